@@ -266,8 +266,8 @@ export interface Store {
   readonly collection: Collection;
   /** Keeps this from now on, safe against power loss with all that is held. */
   keepCollection(collection: Collection): void;
-  /** Whether some row may have been inserted by this version, if it is of this node's own; false for those of others. */
-  mayInsert(actor: ActorId, version: number): boolean;
+  /** Which rows this node itself has inserted in these versions, also where their content is gone. */
+  ownInserts(versions: readonly VersionRange[]): OwnInserts;
   /**
    * Forgets tombstones of stable versions, if they are free to go; looks at some `maxRows` rows.
    * @returns whether there is more to look at.
@@ -288,4 +288,11 @@ export interface Store {
   /** The living rows of a table in primary-key order, values in column order; for people, tests and `--dump`. */
   rows(table: string): Iterable<readonly Value[]>;
   close(): void;
+}
+
+export interface OwnInserts {
+  /** Whether one of the versions began this life of the row. @param table as versions call it */
+  has(table: string, key: readonly Value[], causalLength: number): boolean;
+  /** Own versions of which that is not known: release 0.1.0 committed them, or they were written again. */
+  readonly unrecorded: readonly VersionRange[];
 }

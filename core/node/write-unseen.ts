@@ -16,7 +16,7 @@ import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
 import { WireError } from "../wire/wire-error.ts";
-import type { Chunk, Store, StoreSummary } from "./store.ts";
+import type { Chunk, Store, StoreSummary, VersionRange } from "./store.ts";
 
 /** Versions read at a time. */
 const windowVersions = 256;
@@ -42,15 +42,17 @@ export function writeUnseen(
 ): { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] {
   const again: { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] = [];
   let last: Hlc | null = null;
-  for (const { hlc, chunks } of unseen(from, into)) {
+  const missing = missingIn(into, from);
+  const inserts = from.ownInserts(missing);
+  const unrecorded = VersionSet.of(inserts.unrecorded);
+  for (const { hlc, chunks } of read(from, missing)) {
     const { actor: author, version } = chunks[0] as Chunk;
-    const mayInsert = from.mayInsert(author, version);
+    const isOwnRow = (row: RowChange): boolean =>
+      inserts.has(row.table, row.key, lifeMeantBy(row)) ||
+      (unrecorded.has(author, version) && looksLikeInsert(from, row));
     const rows = chunks
       .flatMap(({ payload }) => decodeChanges(payload))
-      .flatMap((row) => {
-        const kept = keptOf(into, row, mayInsert);
-        return kept === null ? [] : [kept];
-      });
+      .flatMap((row) => keptOf(into, row, isOwnRow(row)) ?? []);
     if (rows.length === 0) continue;
     last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
     const stamp = last;
@@ -81,15 +83,18 @@ function isSameEra({ collection: a }: Store, { collection: b }: Store): boolean 
 export function carryOver(...args: Parameters<typeof writeUnseen>): ReturnType<typeof writeUnseen> {
   const [from, into, wallMs] = args;
   if (!isSameEra(from, into)) return writeUnseen(...args);
-  for (const { chunks } of unseen(from, into)) into.receive(wallMs, chunks, []);
+  for (const { chunks } of read(from, missingIn(into, from))) into.receive(wallMs, chunks, []);
   return [];
 }
 
-/** Whole versions that `from` holds and `into` does not, in the order of their stamps. */
-function unseen(from: Store, into: Store): Version[] {
-  const missing = VersionSet.heldIn(from.holdings()).without(VersionSet.heldIn(into.holdings()));
+function missingIn(into: Store, from: Store): VersionRange[] {
+  return VersionSet.heldIn(from.holdings()).without(VersionSet.heldIn(into.holdings())).ranges();
+}
+
+/** Those of the versions that still have content, in the order of their stamps. */
+function read(from: Store, ranges: readonly VersionRange[]): Version[] {
   const versions = new Map<string, Version>();
-  for (const { actor, from: first, to: last } of missing.ranges()) {
+  for (const { actor, from: first, to: last } of ranges) {
     for (let at = first; at <= last; at += windowVersions) {
       const to = Math.min(last, at + windowVersions - 1);
       const { chunks } = from.serve([{ actor, from: at, to }], Number.MAX_SAFE_INTEGER);
@@ -106,26 +111,29 @@ function unseen(from: Store, into: Store): Version[] {
   );
 }
 
-/** What is to be written again of a change; null: nothing. */
-function keptOf(into: Store, row: RowChange, mayInsert: boolean): RowChange | null {
-  const table = into.tables.find((one) => idOf(one) === row.table);
-  if (table === undefined) return row;
+/** What is to be written again of a change; null: nothing. @param isOwnRow only this node knows of the row's insert */
+function keptOf(into: Store, row: RowChange, isOwnRow: boolean): RowChange | null {
+  if (tableOf(into, row) === undefined) return row;
   const cells = row.cells.filter((cell) => !("add" in cell));
   if (cells.length === 0 && row.cells.length > 0) return null;
   const life = lifeOf(into, row);
-  const begins = mayInsert && row.causalLength % 2 === 1 && isWhole(table, row);
-  const fits =
-    life === 0
-      ? begins
-      : row.causalLength === life ||
-        row.causalLength === life + 1 ||
-        (row.causalLength > life && begins);
-  return fits ? { ...row, cells } : null;
+  const goesOn = life > 0 && (row.causalLength === life || row.causalLength === life + 1);
+  return goesOn || (isOwnRow && row.causalLength > life) ? { ...row, cells } : null;
 }
 
-/** Whether the change writes all columns, as an insert does. */
-function isWhole({ dataColumns }: TableSchema, { cells }: RowChange): boolean {
-  return cells.length >= dataColumns.length;
+/** The causal length of the life that a change begins, changes or ends. */
+function lifeMeantBy({ causalLength }: RowChange): number {
+  return causalLength % 2 === 1 ? causalLength : causalLength - 1;
+}
+
+/** Whether the change writes all columns. */
+function looksLikeInsert(store: Store, row: RowChange): boolean {
+  const columns = tableOf(store, row)?.dataColumns.length ?? 0;
+  return row.causalLength % 2 === 1 && row.cells.length >= columns;
+}
+
+function tableOf(store: Store, { table }: RowChange): TableSchema | undefined {
+  return store.tables.find((one) => idOf(one) === table);
 }
 
 function lifeOf(store: Store, { table, key }: RowChange): number {

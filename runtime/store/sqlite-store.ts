@@ -19,6 +19,7 @@ import type {
   StoreSummary,
   VersionRange,
   Want,
+  OwnInserts,
 } from "../../core/node/store.ts";
 import { targetChunkBytes } from "../../core/wire/limits.ts";
 import { type ApplyOptions, installCapture, SchemaRefusedError } from "./schema/apply-schema.ts";
@@ -57,6 +58,7 @@ import { TableChanges } from "./table-changes.ts";
 import { readTable } from "./local/table-rows.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
 import { ConflictList } from "./conflict-list.ts";
+import { readOwnInserts } from "./engine/own-inserts.ts";
 import { GuardedWork } from "./guarded-work.ts";
 import { StoreFile } from "./store-file.ts";
 
@@ -359,21 +361,15 @@ export class SqliteStore implements Store {
         engine.collected.keep(collection);
         for (const { actor, from, to } of collection.stable) {
           const log = engine.actors.find(actor);
-          if (log !== undefined && from === 1) engine.ownChanges.forget(log.n, to);
+          if (log !== undefined && from === 1) engine.inserts.forget(log.n, to);
         }
       });
       engine.checkpoint();
     });
   }
 
-  mayInsert(actor: ActorId, version: number): boolean {
-    const engine = this.#engine;
-    const log = engine.actors.find(actor);
-    if (log === undefined) return false;
-    return this.#work.guard(() => {
-      engine.foldNow();
-      return engine.ownChanges.mayInsert(log.n, version, log === engine.own);
-    });
+  ownInserts(versions: readonly VersionRange[]): OwnInserts {
+    return this.#work.guard(() => readOwnInserts(this.#engine, versions));
   }
 
   forgetDead(maxRows: number): boolean {

@@ -29,6 +29,7 @@ import {
   type StoreSummary,
   type VersionRange,
   type Want,
+  type OwnInserts,
 } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
@@ -38,6 +39,7 @@ import { WireError } from "../../core/wire/wire-error.ts";
 import { Forgotten } from "./forgotten.ts";
 import { Batch } from "./batch.ts";
 import { MemoryCanaries } from "./memory-canaries.ts";
+import { type MemoryInserts, ownInsertsIn } from "./memory-inserts.ts";
 import { MemoryRegion } from "./memory-region.ts";
 import { type Applied, MemoryState } from "./memory-state.ts";
 import {
@@ -90,8 +92,7 @@ export class MemoryStore implements Store {
   /** Those with versions that a power loss may take. */
   readonly #unsafe: VersionLog[] = [];
   #collection: Collection = nothingCollected;
-  /** By each author that this store wrote as: its versions that inserted nothing. */
-  #changes = new Map<ActorId, IntervalSet>();
+  readonly #inserts: MemoryInserts = new Map();
   readonly #region: MemoryRegion;
   /** Of the store of which this one is made anew, while that lasts. */
   #but: Forgotten | null = null;
@@ -106,7 +107,7 @@ export class MemoryStore implements Store {
     this.#statements = options.schema;
     this.#state = new MemoryState(options.schema, options.checks !== undefined);
     this.#own = this.#logOf(options.actor);
-    this.#changes.set(options.actor, new IntervalSet());
+    this.#inserts.set(options.actor, new Map());
   }
 
   get actor(): ActorId {
@@ -266,9 +267,8 @@ export class MemoryStore implements Store {
       payload,
     }));
     const stored = new StoredVersion(own, hlc, version, chunks, this.#dead);
-    if (!changes.some(({ change }) => this.#state.begins(change))) {
-      this.#changes.get(actor)?.add(version);
-    }
+    const inserts = changes.flatMap(({ change }) => (this.#state.begins(change) ? change : []));
+    this.#inserts.get(actor)?.set(version, inserts);
     for (const { change } of changes) {
       assert(this.#state.merge(change, stored) > 0, "what is written locally wins");
     }
@@ -369,7 +369,7 @@ export class MemoryStore implements Store {
 
   #apply(stored: StoredVersion, chunks: readonly Chunk[]): Applied {
     const isRegional = this.#state.hasRegional && this.#region.has(stored);
-    const whyHeld = this.#changes.has(stored.actor) ? null : this.#canaries.whyHeld(stored.hlc);
+    const whyHeld = this.#inserts.has(stored.actor) ? null : this.#canaries.whyHeld(stored.hlc);
     return this.#state.apply(stored, chunks, this.#but, isRegional, whyHeld);
   }
 
@@ -458,8 +458,8 @@ export class MemoryStore implements Store {
     this.checkpoint();
   }
 
-  mayInsert(actor: ActorId, version: number): boolean {
-    return this.#changes.get(actor)?.has(version) === false;
+  ownInserts(versions: readonly VersionRange[]): OwnInserts {
+    return ownInsertsIn(this.#inserts, versions);
   }
 
   forgetDead(maxRows: number): boolean {
@@ -512,12 +512,12 @@ export class MemoryStore implements Store {
   renew(actor: ActorId): void {
     assert(!this.#logs.has(actor), "a fresh actor has written nothing");
     this.#own = this.#logOf(actor);
-    this.#changes.set(actor, new IntervalSet());
+    this.#inserts.set(actor, new Map());
   }
 
   /** As `renew`, in an image of another node's store. */
   adopt(actor: ActorId): void {
-    this.#changes.clear();
+    this.#inserts.clear();
     this.renew(actor);
   }
 
@@ -571,7 +571,7 @@ export class MemoryStore implements Store {
     }
     store.#but = null;
     store.#collection = this.#collection;
-    for (const [author, versions] of this.#changes) store.#changes.set(author, versions.clone());
+    for (const [author, versions] of this.#inserts) store.#inserts.set(author, new Map(versions));
     store.#state.forgotten = forgotten?.clone() ?? null;
     store.checkpoint();
     return store;

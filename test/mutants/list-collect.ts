@@ -104,10 +104,8 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-writes-dead-rows-again",
     file: "core/node/write-unseen.ts",
-    find: `life === 0
-      ? begins`,
-    replace: `life === 0
-      ? row.causalLength % 2 === 1`,
+    find: "(isOwnRow && row.causalLength > life)",
+    replace: "row.causalLength > life",
     fault: "who was left behind brings a row back by a change of it",
     sim: [],
     tests: ["test/unit/core/node/write-unseen"],

@@ -23,7 +23,7 @@ import { ChangeFeed } from "../tables/change-feed.ts";
 import { KeyRuns } from "../tables/key-runs.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 import { type RefChanges, Origins } from "../log/log-origin.ts";
-import { OwnChanges } from "../log/own-changes.ts";
+import { InsertLog } from "../log/insert-log.ts";
 import { PackedLog, versionsPerPack } from "../log/packed-log.ts";
 import { RowStore } from "../tables/row-store.ts";
 import { readDigests, readState, readUnfolded, writeState } from "./stored-state.ts";
@@ -83,7 +83,7 @@ export class Engine {
   readonly keys: KeyRuns;
   readonly changes: ChangeFeed;
   readonly collected: Collected;
-  readonly ownChanges: OwnChanges;
+  readonly inserts: InsertLog;
   readonly region: StoredRegion;
   /** Of the store from whose versions this one is made anew; null: it is not. */
   roots: Roots | null = null;
@@ -147,7 +147,7 @@ export class Engine {
     this.indexes = new IndexKeeping(db);
     this.changes = new ChangeFeed(db);
     this.collected = new Collected(db, this.statements);
-    this.ownChanges = new OwnChanges(this.statements);
+    this.inserts = new InsertLog(this.statements);
     this.region = new StoredRegion(db, this.statements);
     this.keys = new KeyRuns(db, this.statements, identity.actor);
     this.clock = new HybridClock(undefined, driftMs);
@@ -324,8 +324,11 @@ export class Engine {
     if (this.waiting.isFull) this.beginBulk();
   }
 
-  /** Ends the merging of a transaction: what it did, for the log row about to be written. */
-  settle(): Settled {
+  /**
+   * Ends the merging of a transaction: what it did, for the log row about to be written.
+   * @param inserted as in `RedoRecord`
+   */
+  settle(inserted: readonly number[] | null = null): Settled {
     const live = this.origins.settle();
     let older: number[] = [];
     for (let i = 0; i < live.length; i += 2) {
@@ -338,7 +341,14 @@ export class Engine {
     this.waiting.flush();
     if (this.waiting.tooMany) return { effects: null, live };
     const clock = this.clock.save();
-    const effects = encodeRedoRecord(clock, this.#farSeen, this.#planList, this.waiting, older);
+    const effects = encodeRedoRecord(
+      clock,
+      this.#farSeen,
+      this.#planList,
+      this.waiting,
+      older,
+      inserted,
+    );
     return { effects, live };
   }
 
@@ -386,7 +396,7 @@ export class Engine {
     this.log.fold();
     this.live.fold();
     this.packs.pack(this.lastId);
-    this.ownChanges.fold(this.#own.n);
+    this.inserts.fold(this.#own.n);
     for (const log of this.actors.logs) saveActor(this.statements, log);
     const sums = this.statements.get(
       "UPDATE patina_object SET hash_a = ?, hash_b = ?, rows = ?, dead = ? WHERE n = ?",
@@ -441,9 +451,9 @@ export class Engine {
     this.inTransaction(() => {
       const { identity } = this;
       // What waits is of the former author.
-      this.ownChanges.fold(this.#own.n);
-      if (node === null) this.ownChanges.keep(this.#own.n);
-      else this.ownChanges.forgetAll();
+      this.inserts.fold(this.#own.n);
+      if (node === null) this.inserts.markOwn(this.#own.n, this.#own.head + 1);
+      else this.inserts.forgetAll();
       this.identity = node === null ? { ...identity, actor } : { actor, node, epoch: 0 };
       this.#own = this.actors.findOrAdd(actor);
       this.fold();
@@ -500,7 +510,7 @@ export class Engine {
     this.live.clear();
     this.origins.clear();
     this.log.clearTail();
-    this.ownChanges.clear();
+    this.inserts.clear();
     this.packs.load(state.packed);
     this.waiting.clear(this.plans.values());
     loadActors(this.statements, this.actors);
@@ -515,7 +525,7 @@ export class Engine {
         this.log.addTail(row.actor, row.version, row.id);
       }
       if (row.live !== null) this.live.begin(row.id, row.live);
-      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects));
+      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects), row.version);
       this.#nextId = Math.max(this.#nextId, row.id + 1);
     }
     this.clock = new HybridClock(clock, this.driftMs);
@@ -532,7 +542,8 @@ export class Engine {
     }
   }
 
-  #replay({ clock, farSeen, tables, live }: RedoRecord): ClockState {
+  #replay({ clock, farSeen, tables, live, inserted }: RedoRecord, version: number): ClockState {
+    if (inserted !== null) this.inserts.add(version, inserted);
     this.#farSeen = farSeen;
     for (let i = 0; i < live.length; i += 2) {
       this.live.add(live[i] as number, live[i + 1] as number);

@@ -28,6 +28,7 @@
  * - `patina_clock_…`: clocks of the rows of a replicated table, living or dead (`clock-cell.ts`).
  * - `patina_rowid_…`: of a table whose key is no rowid, clocks under the rowids of living rows
  *   (`rowid-clocks.ts`); `keyed` in `patina_object`: some may stand under their keys all the same.
+ * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
  * - `patina_rival`: for which rows others stand aside, in some tables (`rivals.ts`).
  * - `patina_span`: clocks of many neighbours as one row (`clock-ranges.ts`); `n`: their table.
  */
@@ -35,6 +36,7 @@
 import { quoteName } from "../sql/quoting.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import { type Db, StatementCache } from "../file/db.ts";
+import { insertLogTable } from "../log/insert-log.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 
 /** "Ptna": tells `file` and SQLite tools whose database this is. */
@@ -140,6 +142,7 @@ CREATE TABLE patina_part (
   PRIMARY KEY (actor, version, idx)
 ) WITHOUT ROWID;
 CREATE TABLE patina_credential (key BLOB PRIMARY KEY, credential BLOB NOT NULL) WITHOUT ROWID;
+${insertLogTable}
 ${tableOf5}CREATE TABLE patina_quarantine (id INTEGER PRIMARY KEY, why TEXT NOT NULL);
 CREATE TABLE patina_object (
   n INTEGER PRIMARY KEY,

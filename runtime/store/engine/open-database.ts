@@ -5,6 +5,7 @@ import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { Db } from "../file/db.ts";
 import { storeError } from "../file/store-error.ts";
 import { syncFile } from "../file/sync.ts";
+import { insertLogTable } from "../log/insert-log.ts";
 import { applicationId, collectedLayout, layout, layoutVersion, upgrades } from "./layout.ts";
 
 /** Why a store cannot be opened, and what to do about it, in one line. */
@@ -147,6 +148,7 @@ function upgrade(db: Db): void {
   if (!columns.some(({ name }) => name === "normalised")) {
     db.exec("ALTER TABLE patina_state ADD COLUMN normalised INTEGER NOT NULL DEFAULT 0");
   }
+  db.exec(insertLogTable);
   const before = db.pragma("user_version", { simple: true }) as number;
   if (before >= layoutVersion) return;
   db.transaction(() => {

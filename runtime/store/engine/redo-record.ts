@@ -13,6 +13,7 @@ import { readValue, writeValue } from "../../../core/wire/values.ts";
 import { Writer } from "../../../core/wire/writer.ts";
 import type { ClockCell } from "../clocks/clock-cell.ts";
 import type { ClockRange } from "../clocks/clock-ranges.ts";
+import { readFingerprints, writeFingerprints } from "../log/insert-log.ts";
 import type { RefChanges } from "../log/log-origin.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
@@ -37,6 +38,8 @@ export interface RedoRecord {
   readonly tables: readonly TableRedo[];
   /** Versions of the transaction itself are not in it. */
   readonly live: RefChanges;
+  /** Of a version that this node committed: fingerprints of the rows that it inserted. Else null. */
+  readonly inserted: readonly number[] | null;
 }
 
 /** What a transaction changed of a table's clocks. */
@@ -62,6 +65,7 @@ export function encodeRedoRecord(
   plans: readonly TablePlan[],
   changed: ChangedClocks,
   live: RefChanges,
+  inserted: RedoRecord["inserted"],
 ): Uint8Array {
   writer.reset();
   writer.varint(clock.ms);
@@ -81,6 +85,7 @@ export function encodeRedoRecord(
     writer.varint(live[i] as number);
     writeValue(writer, live[i + 1] as number);
   }
+  if (inserted !== null) writeFingerprints(writer, inserted);
   return writer.view();
 }
 
@@ -133,7 +138,7 @@ export function decodeRedoRecord(bytes: Uint8Array): RedoRecord {
   for (let count = r.varint(); count > 0; count--) tables.push(readTable(r));
   const live: number[] = [];
   for (let count = r.varint(); count > 0; count--) live.push(r.varint(), readValue(r) as number);
-  return { clock, farSeen, tables, live };
+  return { clock, farSeen, tables, live, inserted: r.remaining > 0 ? readFingerprints(r) : null };
 }
 
 function readTable(r: Reader): TableRedo {

@@ -34,6 +34,7 @@ import {
 import { type ClocksAhead, readAhead, readClock, readClocks } from "../engine/clock-table.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ActorLog } from "../log/actor-table.ts";
+import { fingerprintOf } from "../log/insert-log.ts";
 import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
 import { normaliseRow } from "./normalise-row.ts";
 import {
@@ -189,8 +190,8 @@ class LocalCommit {
   dense = false;
   /** Of the version about to be made; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
-  /** Some row's life begins in it. */
-  #inserts = false;
+  /** Fingerprints of the rows that it inserts. */
+  readonly #inserted: number[] = [];
 
   constructor(
     engine: Engine,
@@ -216,7 +217,6 @@ class LocalCommit {
     const engine = this.#engine;
     if (plan.hasPolicies || !knowsNew(engine, plan)) return false;
     const origin = this.#version();
-    this.#inserts = true;
     if (plan.lastSince >= origin.id) return false;
     const values = plan.unknown.slice();
     for (let from = 0; from < rows.length; from += rowsInBatch) {
@@ -232,6 +232,7 @@ class LocalCommit {
         }
         addWholeRow(plan.rules, key, values, origin, plan.sum);
         this.#encoder.addSet(plan.id, key, 1, plan.columns, values);
+        this.#inserted.push(fingerprintOf(plan.idHash, key, 1));
         engine.putClock(plan, key, row[0], origin.id, dense, true);
       }
     }
@@ -317,13 +318,18 @@ class LocalCommit {
   #insertNew(plan: TablePlan, pending: RowChange): boolean {
     if (!pending.born || pending.aliveBefore) return false;
     const origin = this.#version();
-    this.#inserts = true;
     if (plan.lastSince >= origin.id) return false;
     const { key, values } = pending;
     addWholeRow(plan.rules, key, values, origin, plan.sum);
     this.#encoder.addSet(plan.id, key, 1, plan.columns, values);
+    this.#noteInsert(plan, pending, 1);
     this.#putClock(plan, pending, origin.id, true);
     return true;
+  }
+
+  #noteInsert(plan: TablePlan, { key, rowKey }: RowChange, causalLength: number): void {
+    const keyText = typeof rowKey === "string" ? rowKey : undefined;
+    this.#inserted.push(fingerprintOf(plan.idHash, key, causalLength, keyText));
   }
 
   /** One column of a row that one version wrote. */
@@ -413,7 +419,9 @@ class LocalCommit {
     }
     const origin = this.#version();
     const { causalLength } = net.change;
-    if (causalLength % 2 === 1 && causalLength > row.causalLength) this.#inserts = true;
+    if (causalLength % 2 === 1 && causalLength > row.causalLength) {
+      this.#noteInsert(plan, pending, causalLength);
+    }
     this.#encoder.add(net.sent);
     const won = mergeChange(row, net.change, origin, plan.sum);
     assert(won > 0, "what is written locally wins");
@@ -479,12 +487,13 @@ class LocalCommit {
       const chunk = { actor, version, index, count, hlc, payload };
       return engine.sealer === null ? chunk : { ...chunk, seal: engine.sealer.seal(chunk) };
     });
-    const { effects, live } = engine.settle();
     const log = this.#log;
+    // Deleted rows of regional tables are never forgotten.
+    const inserted = log === engine.own ? this.#inserted : null;
+    const { effects, live } = engine.settle(inserted);
     engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
     log.hold(version, version);
-    // Of its region nobody forgets anything.
-    if (!this.#inserts && log === engine.own) engine.ownChanges.add(version);
+    if (inserted !== null) engine.inserts.add(version, inserted);
     return chunks;
   }
 }

@@ -1,4 +1,5 @@
 /** What the store needs to know of one replicated table, worked out once from its schema. */
+import { hashText } from "../../../core/base/hash.ts";
 import { type ClockPlace } from "../clocks/clock-ranges.ts";
 import { quoteName } from "../sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -54,6 +55,7 @@ export class TablePlan implements ClockShape, ClockPlace {
   readonly dataAffinities: readonly Affinity[];
   /** What versions call the table, and its data columns. */
   readonly id: string;
+  readonly idHash: number;
   readonly columns: readonly string[];
   /** For each data column "not told", to begin a row with of which little is known. */
   readonly unknown: Value[];
@@ -129,6 +131,7 @@ export class TablePlan implements ClockShape, ClockPlace {
     this.dataNames = dataColumns.map(({ name }) => quoteName(name));
     this.dataAffinities = affinitiesOf(dataColumns);
     this.id = this.rules.id;
+    this.idHash = hashText(this.id).lo;
     this.columns = dataColumns.map(idOf);
     this.unknown = dataColumns.map(() => undefined as unknown as Value);
     const unique = new Set(uniques.flatMap(({ columns }) => columns));
