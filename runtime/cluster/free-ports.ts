@@ -1,38 +1,66 @@
-/** Ports of loopback that nobody uses just now, for TCP and UDP. */
-import { createSocket } from "node:dgram";
+/**
+ * Ports of loopback, for TCP and UDP, that stay free until a node is started on them, and while it restarts. They lie
+ * below those that systems give to connections and to whoever listens at port 0. Each process takes them from blocks of
+ * its own, which it claims by holding the block's first port.
+ */
+import { randomInt } from "node:crypto";
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
 import { createServer } from "node:net";
 
-/** All are held until the last is found, so that none is given twice. */
+const [firstPort, endPort] = [12_288, 32_768];
+const blockPorts = 64;
+const maxClaims = 1000;
+
+/** Of the blocks of this process, and not given out yet. */
+const unused: number[] = [];
+
 export async function freePorts(count: number): Promise<number[]> {
-  const held: { readonly port: number; readonly release: () => Promise<void> }[] = [];
-  try {
-    while (held.length < count) {
-      const port = await hold();
-      if (port !== null) held.push(port);
-    }
-    return held.map(({ port }) => port);
-  } finally {
-    await Promise.all(held.map(({ release }) => release()));
+  const ports: number[] = [];
+  while (ports.length < count) {
+    const port = unused.shift();
+    if (port === undefined) await claimBlock();
+    else if (await isFree(port)) ports.push(port);
   }
+  return ports;
 }
 
-async function hold(): Promise<{ port: number; release: () => Promise<void> } | null> {
-  const server = createServer();
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  const { port } = server.address() as { port: number };
-  const closeServer = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
+async function claimBlock(): Promise<void> {
+  for (let i = 0; i < maxClaims; i++) {
+    const first = blockPorts * randomInt(firstPort / blockPorts, endPort / blockPorts);
+    const claim = await bindUdp(first);
+    if (claim === null) continue;
+    claim.unref();
+    for (let port = first + 1; port < first + blockPorts; port++) unused.push(port);
+    return;
+  }
+  throw new Error(`no free port of 127.0.0.1 was found between ${firstPort} and ${endPort}`);
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const socket = await bindUdp(port);
+  if (socket === null) return false;
+  await once(socket.close(), "close");
+  const server = createServer().listen(port, "127.0.0.1");
+  try {
+    await once(server, "listening");
+  } catch {
+    return false;
+  }
+  await once(server.close(), "close");
+  return true;
+}
+
+/** Null: the port is taken. */
+async function bindUdp(port: number): Promise<Socket | null> {
   const socket = createSocket("udp4");
-  const bound = await new Promise<boolean>((resolve) => {
-    socket.once("error", () => resolve(false));
-    socket.bind(port, "127.0.0.1", () => resolve(true));
-  });
-  if (!bound) {
-    await closeServer();
+  try {
+    const listening = once(socket, "listening");
+    socket.bind(port, "127.0.0.1");
+    await listening;
+    return socket;
+  } catch {
+    socket.close();
     return null;
   }
-  const closeSocket = (): Promise<void> => new Promise((resolve) => socket.close(() => resolve()));
-  return { port, release: async () => void (await Promise.all([closeServer(), closeSocket()])) };
 }
