@@ -2,9 +2,17 @@
 import type { Opened } from "../writer/store-client.ts";
 
 export function logOpened(
-  { renewal, lacking, unfit, dead, aside, schemaTrouble }: Opened,
+  { renewal, lacking, unfit, dead, aside, schemaTrouble, upgraded }: Opened,
   warn: (message: string, fields: object) => void,
 ): void {
+  if (upgraded?.why === null) {
+    warn("the database of an older release was upgraded, and a copy of it kept", {
+      copy: upgraded.path,
+      hint: "to go back, restore the copy with that release; else remove it",
+    });
+  } else if (upgraded !== null) {
+    warn("the database of an older release was upgraded without a copy", { why: upgraded.why });
+  }
   if (schemaTrouble.length > 0) {
     warn("the schema files differ from the cluster's schema, which is in force", {
       differences: schemaTrouble,

@@ -59,6 +59,7 @@ import { readTable } from "./local/table-rows.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
 import { ConflictList } from "./conflict-list.ts";
 import { readOwnInserts } from "./engine/own-inserts.ts";
+import { copyBeforeUpgrade } from "./engine/upgrade-copy.ts";
 import { GuardedWork } from "./guarded-work.ts";
 import { StoreFile } from "./store-file.ts";
 
@@ -97,6 +98,10 @@ export class SqliteStore implements Store {
         synchronous,
         cacheKiB: options.cacheKiB ?? null,
         maxBytes: options.maxBytes ?? null,
+        beforeUpgrade: (old) => {
+          const copy = copyBeforeUpgrade(old);
+          if (copy !== null) options.upgraded?.(copy);
+        },
       });
       options.prepare?.(db);
       const { actor, driftMs, versionsPerPack } = options;

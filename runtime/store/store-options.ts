@@ -3,6 +3,7 @@ import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { Sealer } from "./engine/engine.ts";
 import type { Synchronous } from "./engine/open-database.ts";
 import type { Renewal } from "./engine/renewal.ts";
+import type { UpgradeCopy } from "./engine/upgrade-copy.ts";
 import type { Db } from "./file/db.ts";
 import type { SchemaSource } from "./sql/schema-source.ts";
 
@@ -19,6 +20,8 @@ export interface SqliteStoreOptions {
   readonly lacking?: (what: readonly string[]) => void;
   /** Is told of an index that some row of the file is in the way of, and that is left out; absent: the row stands aside. */
   readonly unfit?: (why: Error) => void;
+  /** Is told that the file was of an older release, and where its copy is. */
+  readonly upgraded?: (copy: UpgradeCopy) => void;
   readonly driftMs?: number;
   /** Payload at which a version is cut into chunks. */
   readonly chunkBytes?: number;

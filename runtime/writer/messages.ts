@@ -9,6 +9,7 @@ import type { ActorHoldings, Chunk, Collection, StoreSummary } from "../../core/
 import type { SocketKey } from "../process/private-socket.ts";
 import type { HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
+import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
 import type {
@@ -188,6 +189,8 @@ export type StoreAnswer =
       readonly summary: StoreSummary;
       readonly collection: Collection;
       readonly schema: StoredSchema;
+      /** The file was of an older release; null: it was not. */
+      readonly upgraded: UpgradeCopy | null;
       /** Tables and columns that the database has and the schema files lack. */
       readonly lacking: readonly string[];
       /** Why indexes of the schema files were left out, a line each. */

@@ -31,6 +31,7 @@ import {
   NothingToUndoError,
   OtherStateError,
 } from "./node-store.ts";
+import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../store/store-options.ts";
 import { ProgressWriter } from "./progress.ts";
@@ -204,11 +205,15 @@ export class StoreServer {
     this.#path = options.path;
     const begins = (group: number, member: number): void => progress.at(group, member);
     let lacking: readonly string[] = [];
+    let upgraded: UpgradeCopy | null = null;
     // It may be opened twice.
     const unfit = new Set<string>();
     const { node, why } = openSigning(options, begins, {
       lacking: (what) => {
         lacking = what;
+      },
+      upgraded: (copy) => {
+        upgraded = copy;
       },
       unfit: (refused) => unfit.add(refused.message),
     });
@@ -226,6 +231,7 @@ export class StoreServer {
       summary: store.summary(),
       collection: store.collection,
       schema: node.schema(),
+      upgraded,
       lacking,
       unfit: [...unfit],
       dead: deadReferences(storedSchema(store.engine.db)).map(({ why: reason }) => reason),
@@ -249,7 +255,7 @@ export class StoreServer {
 function openSigning(
   options: OpenStore,
   begins: (group: number, member: number) => void,
-  told: Pick<SqliteStoreOptions, "lacking" | "unfit">,
+  told: Pick<SqliteStoreOptions, "lacking" | "unfit" | "upgraded">,
 ): { readonly node: NodeStore; readonly why: string | null } {
   const { path, freshActor, freshNode: node, synchronous, schema, signing, lockWaitMs } = options;
   // Before anything is written: a key that is another's must leave the database as it was.

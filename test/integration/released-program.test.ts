@@ -1,6 +1,6 @@
 /** What was written against the last release goes on: its configuration, its database, and its nodes beside newer ones. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -122,6 +122,14 @@ test.skipIf(released === null)(
         await write();
         await agree();
       }
+      // The way back: the release opens the copy that was made before the upgrade, and catches up.
+      const { dbPath } = plans[0] as (typeof plans)[number];
+      await nodes[0]?.end("SIGTERM");
+      for (const suffix of ["-wal", "-shm"]) rmSync(dbPath + suffix, { force: true });
+      renameSync(`${dbPath}.before-upgrade`, dbPath);
+      await start(0, ReleasedProcess);
+      expect(await agree()).toContain(`host ${round * 10}`);
+      expect(existsSync(`${plans[1]?.dbPath}.before-upgrade`)).toBe(false);
     } finally {
       await Promise.all(nodes.map((node) => node.end("SIGKILL")));
       rmSync(dir, { recursive: true, force: true });

@@ -34,6 +34,8 @@ export interface DatabaseOptions {
   readonly cacheKiB: number | null;
   /** The file may grow to this; null: to what the disk has. */
   readonly maxBytes: number | null;
+  /** Is given a file of an older release before anything in it is changed. */
+  readonly beforeUpgrade?: (db: Db) => void;
 }
 
 // Pages have SQLite's usual 4,096 bytes. With 2,048 a transaction of one row costs 6 % less and a small
@@ -138,24 +140,27 @@ function prepare(db: Db, options: DatabaseOptions): void {
   // Without it a row that REPLACE deletes would not be seen.
   db.pragma("recursive_triggers = ON");
   if (fresh) create(db, options);
-  else upgrade(db);
+  else upgrade(db, options);
 }
 
 /** Brings an older layout up to this program's, all at once or not at all. */
-function upgrade(db: Db): void {
-  const columns = db.pragma("table_info(patina_state)") as { readonly name: string }[];
-  // Older programs do not mind it, and go on with the file if they have to.
-  if (!columns.some(({ name }) => name === "normalised")) {
-    db.exec("ALTER TABLE patina_state ADD COLUMN normalised INTEGER NOT NULL DEFAULT 0");
-  }
-  db.exec(insertLogTable);
+function upgrade(db: Db, { beforeUpgrade }: DatabaseOptions): void {
+  const columnsOf = (table: string): unknown[] =>
+    db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
   const before = db.pragma("user_version", { simple: true }) as number;
-  if (before >= layoutVersion) return;
+  // Release 0.1.0 wrote layout 8 without these two.
+  const hasNormalised = columnsOf("patina_state").includes("normalised");
+  if (before >= layoutVersion && hasNormalised && columnsOf("patina_inserted").length > 0) return;
+  beforeUpgrade?.(db);
   db.transaction(() => {
+    if (!hasNormalised) {
+      db.exec("ALTER TABLE patina_state ADD COLUMN normalised INTEGER NOT NULL DEFAULT 0");
+    }
+    db.exec(insertLogTable);
     for (let version = before; version < layoutVersion; version++) {
       upgrades[version]?.(db);
     }
-    db.pragma(`user_version = ${layoutVersion}`);
+    db.pragma(`user_version = ${Math.max(before, layoutVersion)}`);
   })();
 }
 

@@ -1,0 +1,17 @@
+/** A copy of the database must not fill the disk on which the node writes. */
+import { statfsSync } from "node:fs";
+import { dirname } from "node:path";
+
+/** Of the size of a copy: left for what is written meanwhile. */
+const margin = 0.1;
+
+/** @throws Error unless a file of so many bytes fits beside `path` */
+export function needRoom(path: string, bytes: number): void {
+  const folder = dirname(path);
+  const { bavail, bsize } = statfsSync(folder);
+  const [needed, free] = [bytes * (1 + margin), bavail * bsize];
+  if (needed <= free) return;
+  throw new Error(
+    `${Math.ceil(needed / 1e6)} MB are needed in ${folder}, and ${Math.floor(free / 1e6)} MB are free; make room`,
+  );
+}
