@@ -29,6 +29,8 @@ import { LeftBehind } from "./left-behind.ts";
 const leftOutMs = 10_000;
 /** A node that was left behind asks its host for an image this often, until it has one. */
 const imageEveryMs = 1000;
+/** Members of its own region have this long to say that they have one. */
+const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
 const maxAskedEarly = 256;
 /** How many others are asked whether this node was left behind. */
@@ -277,13 +279,27 @@ export class Collector {
   #beginsAnew(now: Now, out: Effect[]): void {
     this.#leader.end();
     this.#follower.end();
-    this.#askForImage(now, out);
+    const { self, members } = this.#options;
+    const own = members.identityOf(self)?.region;
+    const near = members
+      .members()
+      .filter(
+        ({ address, state, region }) => address !== self && state === "alive" && region === own,
+      )
+      .map(({ address }) => address);
+    if (near.length === 0 || near.some((address) => this.#leftBehind.isSaidBy(address))) {
+      this.#askForImage(now, out);
+      return;
+    }
+    // Only members of other regions have said so. An image should not cross the world if a neighbour has one.
+    for (const address of near.slice(0, maxAskedAtOnce)) this.#tellStanding(address, true, out);
+    this.#imageTimer.arm(now.monoMs, neighboursHaveMs, out);
   }
 
   #askForImage(now: Now, out: Effect[]): void {
     out.push({
       type: "outdated",
-      peer: this.#leftBehind.anyone(),
+      peers: this.#leftBehind.givers(),
       era: this.#leftBehind.era,
     });
     this.#imageTimer.arm(now.monoMs, imageEveryMs, out);

@@ -14,14 +14,19 @@ export type Participants =
 
 /** After so many times `forgetAfterMs` an absent member does not count for the majority any more. */
 const votesForTimes = 7;
+/**
+ * A member that was stopped in order holds up rounds for this long at most. Most such stops are restarts and upgrades,
+ * which should not cost the node its database.
+ */
+const restartMs = 15 * 60_000;
 
 export class Electorate {
   readonly #forgetAfterMs: number;
   readonly #witnesses: number;
   /** Members that are down, and since when. Kept here, because membership forgets them after a while. */
   readonly #down = new Map<Address, Participant & { readonly sinceMs: number }>();
-  /** Members that left in order. */
-  readonly #left = new Set<Address>();
+  /** Members that left in order, and when. */
+  readonly #left = new Map<Address, number>();
   /** Addresses that the node was started with: their nodes may be up where it cannot see them. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
@@ -53,8 +58,8 @@ export class Electorate {
     else if (!this.#down.has(address)) {
       this.#down.set(address, { address, nodeId, sinceMs: now.monoMs });
     }
-    if (state === "left") this.#left.add(address);
-    else this.#left.delete(address);
+    if (state !== "left") this.#left.delete(address);
+    else if (!this.#left.has(address)) this.#left.set(address, now.monoMs);
   }
 
   /** @param members all that membership lists, this node included */
@@ -66,6 +71,10 @@ export class Electorate {
       if (now.monoMs - sinceMs < this.#forgetAfterMs)
         return { ok: false, why: `${address} is down` };
       if (!this.#mayVote(now, member)) this.#down.delete(address);
+    }
+    for (const [address, sinceMs] of this.#left) {
+      if (now.monoMs - sinceMs < Math.min(restartMs, this.#forgetAfterMs))
+        return { ok: false, why: `${address} was stopped, and may come back` };
     }
     const present = members
       .filter(({ state }) => state === "alive")

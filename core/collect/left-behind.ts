@@ -6,7 +6,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Cluster } from "./context.ts";
 
-/** Members counted that say so. Overflow policy: further ones are ignored. */
+/** Members counted that say so. Overflow policy: the one that said it longest ago is forgotten. */
 const maxAhead = 16;
 /** Members remembered that cannot know. Overflow policy: further ones count as if they could. */
 const maxUnknowing = 1024;
@@ -38,7 +38,9 @@ export class LeftBehind {
 
   says(member: Address, era: number): void {
     this.#unknowing.delete(member);
-    if (this.#ahead.size < maxAhead || this.#ahead.has(member)) this.#ahead.set(member, era);
+    this.#ahead.delete(member);
+    this.#ahead.set(member, era);
+    if (this.#ahead.size > maxAhead) this.#ahead.delete(this.#ahead.keys().next().value as Address);
     this.#judge();
   }
 
@@ -55,10 +57,10 @@ export class LeftBehind {
     this.#unknowing.delete(member);
   }
 
-  /** One of those that have an image for this node. */
-  anyone(): Address {
+  /** Those that have an image for this node, beginning with a random one. */
+  givers(): Address[] {
     const all = [...this.#ahead.keys()];
-    return all[this.#options.rng.below(all.length)] as Address;
+    return [...all.splice(this.#options.rng.below(all.length)), ...all];
   }
 
   /** The latest era that enough of them have reached. */

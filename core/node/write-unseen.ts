@@ -16,7 +16,7 @@ import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
 import { WireError } from "../wire/wire-error.ts";
-import type { Chunk, Store, StoreSummary, VersionRange } from "./store.ts";
+import type { Chunk, Served, Store, StoreSummary, VersionRange } from "./store.ts";
 
 /** Versions read at a time. */
 const windowVersions = 256;
@@ -83,7 +83,9 @@ function isSameEra({ collection: a }: Store, { collection: b }: Store): boolean 
 export function carryOver(...args: Parameters<typeof writeUnseen>): ReturnType<typeof writeUnseen> {
   const [from, into, wallMs] = args;
   if (!isSameEra(from, into)) return writeUnseen(...args);
-  for (const { chunks } of read(from, missingIn(into, from))) into.receive(wallMs, chunks, []);
+  for (const { chunks, overwritten } of serve(from, missingIn(into, from))) {
+    into.receive(wallMs, chunks, overwritten);
+  }
   return [];
 }
 
@@ -91,19 +93,25 @@ function missingIn(into: Store, from: Store): VersionRange[] {
   return VersionSet.heldIn(from.holdings()).without(VersionSet.heldIn(into.holdings())).ranges();
 }
 
-/** Those of the versions that still have content, in the order of their stamps. */
-function read(from: Store, ranges: readonly VersionRange[]): Version[] {
-  const versions = new Map<string, Version>();
+function* serve(from: Store, ranges: readonly VersionRange[]): Generator<Served> {
   for (const { actor, from: first, to: last } of ranges) {
     for (let at = first; at <= last; at += windowVersions) {
       const to = Math.min(last, at + windowVersions - 1);
-      const { chunks } = from.serve([{ actor, from: at, to }], Number.MAX_SAFE_INTEGER);
-      for (const chunk of chunks) {
-        const name = `${actor}/${chunk.version}`;
-        const version = versions.get(name);
-        if (version === undefined) versions.set(name, { actor, hlc: chunk.hlc, chunks: [chunk] });
-        else version.chunks.push(chunk);
-      }
+      yield from.serve([{ actor, from: at, to }], Number.MAX_SAFE_INTEGER);
+    }
+  }
+}
+
+/** Those of the versions that still have content, in the order of their stamps. */
+function read(from: Store, ranges: readonly VersionRange[]): Version[] {
+  const versions = new Map<string, Version>();
+  for (const { chunks } of serve(from, ranges)) {
+    for (const chunk of chunks) {
+      const { actor, hlc } = chunk;
+      const name = `${actor}/${chunk.version}`;
+      const version = versions.get(name);
+      if (version === undefined) versions.set(name, { actor, hlc, chunks: [chunk] });
+      else version.chunks.push(chunk);
     }
   }
   return [...versions.values()].sort(

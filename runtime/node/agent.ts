@@ -32,7 +32,7 @@ import type { NetFailure, PeerImage } from "../replication/net-messages.ts";
 import type { BegunAnew } from "../writer/begin-anew.ts";
 import type { AnewStep } from "../writer/begin-anew-worker.ts";
 import type { Proof, Trust } from "../writer/prove-image.ts";
-import { finishAnew } from "../writer/next-database.ts";
+import { finishAnew, removeDatabase, removeImages } from "../writer/next-database.ts";
 import { signingKeyOf } from "../writer/signing-key.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { noteReload, removePid, runningPid, writePid } from "./pid-file.ts";
@@ -98,6 +98,7 @@ export async function startAgent(options: AgentOptions): Promise<Agent> {
   finishAnew(config.db.path);
   writePid(config.db.path);
   try {
+    removeImages(config.db.path);
     return new LastingAgent(options, await start(options));
   } catch (error) {
     removePid(config.db.path);
@@ -166,6 +167,7 @@ class LastingAgent implements Agent {
       const refused = await this.#untilItFits(image);
       if (this.#stopping) return;
       if (refused !== null) {
+        removeDatabase(image.path);
         this.#life.node.refuseImage(refused);
         continue;
       }

@@ -19,7 +19,7 @@ import type { StoreAnswer } from "../writer/messages.ts";
 import { type Opened, StoreClient } from "../writer/store-client.ts";
 import type { MemberInfo } from "../service/node-service.ts";
 import { ClockReports } from "./clock-reports.ts";
-import { ImageDesk } from "./image-desk.ts";
+import { ImageExchange } from "./images/exchange.ts";
 import { Joining } from "./joining.ts";
 import type { NetCommand, NetFailure, NetOptions, NetReport } from "./net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
@@ -84,8 +84,8 @@ export class NetNode {
       return members.find((member) => member.actor === actor)?.name ?? actor;
     });
     this.#requests = new NetRequests(this.#parts, (tls) => this.#rotate(tls));
-    this.#images = new ImageDesk(options.db.path, this.#parts);
-    this.#requests.images = this.#images.images;
+    this.#images = new ImageExchange(options.db.path, this.#parts, this.#rtts);
+    this.#requests.images = this.#images;
   }
 
   #signing: SigningKey | null = null;
@@ -103,7 +103,7 @@ export class NetNode {
   #moving = false;
   #collectedMs = -Infinity;
   #collectEveryMs = collectEveryMs;
-  readonly #images: ImageDesk;
+  readonly #images: ImageExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
     look: () => this.#look(),
@@ -179,7 +179,7 @@ export class NetNode {
         this.#requests.live.tell(command.peer as Address, command.id, command.queries);
         break;
       case "refuseImage":
-        this.#images.images.refuse(performance.now(), command.why);
+        this.#images.refuse(command.why);
         break;
       case "restartStore":
         this.#parts.store?.restart(command.why);
@@ -511,7 +511,7 @@ export class NetNode {
     const { host } = this.#parts;
     if (host !== null) this.#clocks.look(performance.now(), host.clocks);
     this.#requests.sweep(performance.now());
-    this.#images.look();
+    this.#images.tick();
     if (this.#freshRtts.size === 0) return;
     this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });
     this.#freshRtts.clear();
@@ -524,7 +524,7 @@ export class NetNode {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#upkeep.stop();
-    this.#images.images.sweep(performance.now(), true);
+    await this.#images.close();
     await this.#joining?.stop();
     await this.#leave(graceMs);
     const { store, host, transport } = this.#parts;

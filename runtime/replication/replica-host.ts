@@ -61,7 +61,8 @@ export interface ReplicaHostOptions {
 
 export interface ImageNeed {
   readonly why: string;
-  readonly peer: Address;
+  /** Those that can give it. */
+  readonly peers: readonly Address[];
   /** Where the others are in forgetting deleted rows, as enough of them say. */
   readonly era: number;
 }
@@ -247,12 +248,12 @@ export class ReplicaHost {
         this.#options.author(effect.fresh);
         break;
       case "outdated": {
-        const { peer, era } = effect;
-        this.#options.needsImage({ peer, era, why: forgottenWithout });
+        const { peers, era } = effect;
+        this.#options.needsImage({ peers, era, why: forgottenWithout });
         break;
       }
       case "outlier":
-        this.#options.needsImage({ peer: effect.peer, era: this.replica.era, why: oddOne });
+        this.#options.needsImage({ peers: [effect.peer], era: this.replica.era, why: oddOne });
         break;
       case "handedOver":
         this.#options.handedOver(effect.upTo);

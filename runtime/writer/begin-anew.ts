@@ -15,7 +15,7 @@ import type { SchemaSource } from "../store/sql/schema-source.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { takeFreshActor } from "./author-key.ts";
 import type { SigningKey } from "./signing-key.ts";
-import { besides, finishAnew, nextOf } from "./next-database.ts";
+import { besides, finishAnew, nextOf, removeDatabase } from "./next-database.ts";
 import type { Proof } from "./prove-image.ts";
 
 export interface BegunAnew {
@@ -45,7 +45,7 @@ export function fitImage(image: string, schema: readonly SchemaSource[]): Proof 
  */
 export function beginAnew(path: string, image: string, signing: SigningKey | null): BegunAnew {
   const next = nextOf(path);
-  for (const suffix of besides) rmSync(next + suffix, { force: true });
+  removeDatabase(next);
   renameSync(image, next);
   const [into, from] = [openWith(next, null), openWith(path, null)];
   const held = from.holdings().length > 0;
@@ -83,13 +83,18 @@ function takeLocalTables(from: string, into: string): void {
       .prepare("SELECT name FROM main.patina_object WHERE local = 1 AND kind = 'table'")
       .pluck()
       .all() as string[];
-    const sqlOf = (schema: string) =>
-      db
-        .prepare(`SELECT sql FROM ${schema}.sqlite_schema WHERE type = 'table' AND name = ?`)
-        .pluck();
+    const sqlOf = db
+      .prepare("SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = ?")
+      .pluck();
+    const commonColumns = db
+      .prepare(
+        `SELECT name FROM pragma_table_xinfo(:name, 'main') WHERE hidden = 0
+         INTERSECT SELECT name FROM pragma_table_xinfo(:name, 'former')`,
+      )
+      .pluck();
     db.transaction(() => {
       for (const name of tables) {
-        const own = sqlOf("main").get(name) as string | undefined;
+        const own = sqlOf.get(name) as string | undefined;
         if (own === undefined || /^CREATE VIRTUAL/i.test(own)) continue;
         const triggers = db
           .prepare(
@@ -98,13 +103,13 @@ function takeLocalTables(from: string, into: string): void {
           .all(name) as { readonly name: string; readonly sql: string }[];
         for (const trigger of triggers) db.exec(`DROP TRIGGER main.${quoteName(trigger.name)}`);
         db.exec(`DELETE FROM main.${quoteName(name)}`);
-        if (sqlOf("former").get(name) === own) {
-          const columns = db
-            .prepare("SELECT name FROM pragma_table_xinfo(?) WHERE hidden = 0")
-            .pluck()
-            .all(name) as string[];
+        // The table may have got or lost columns while this node was away.
+        const columns = commonColumns.all({ name }) as string[];
+        if (columns.length > 0) {
           const [list, table] = [columns.map(quoteName).join(", "), quoteName(name)];
-          db.exec(`INSERT INTO main.${table} (${list}) SELECT ${list} FROM former.${table}`);
+          db.exec(
+            `INSERT OR IGNORE INTO main.${table} (${list}) SELECT ${list} FROM former.${table}`,
+          );
         }
         for (const { sql } of triggers) db.exec(sql);
       }

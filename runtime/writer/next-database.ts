@@ -5,9 +5,25 @@ import { basename, dirname, join } from "node:path";
 /** What SQLite keeps beside a database. */
 export const besides = ["", "-wal", "-shm"] as const;
 
+export function removeDatabase(path: string): void {
+  for (const suffix of besides) rmSync(path + suffix, { force: true });
+}
+
 /** It is ready to take the place of the one at `path`. */
 export function nextOf(path: string): string {
   return `${path}.next`;
+}
+
+/** Removes images of databases that a node was giving or taking when it ended. Each is as large as a database. */
+export function removeImages(path: string): void {
+  if (!existsSync(path)) return;
+  const [folder, prefix] = [dirname(path), `${basename(path)}.image`];
+  const rest = /^(-partial|-proven|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
+  for (const name of readdirSync(folder)) {
+    if (name.startsWith(prefix) && rest.test(name.slice(prefix.length))) {
+      rmSync(join(folder, name), { force: true });
+    }
+  }
 }
 
 /** Ends what a stop amid `beginAnew` has left. */
@@ -16,11 +32,11 @@ export function finishAnew(path: string): void {
   if (!existsSync(next)) return;
   if (existsSync(path)) {
     // It was not ready.
-    for (const suffix of besides) rmSync(next + suffix, { force: true });
+    removeDatabase(next);
     return;
   }
   // What subscriptions were told belongs to the former file.
-  for (const suffix of besides) rmSync(`${path}-live${suffix}`, { force: true });
+  removeDatabase(`${path}-live`);
   moveLogAside(path);
   renameSync(next, path);
 }

@@ -3,7 +3,7 @@
  * made anew from its versions, each of which its author proves. So whoever gives an image can put no row into it
  * in another's name. It can leave rows out, as with false markers; anti-entropy finds that.
  */
-import { renameSync, rmSync } from "node:fs";
+import { renameSync } from "node:fs";
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { Chunk, Want } from "../../core/node/store.ts";
 import { randomHexId } from "../process/random.ts";
@@ -17,7 +17,7 @@ import { Roots } from "../store/engine/roots.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import type { SigningKey } from "./signing-key.ts";
-import { besides } from "./next-database.ts";
+import { removeDatabase } from "./next-database.ts";
 
 /** What this node knows for certain. */
 export interface Trust {
@@ -46,9 +46,9 @@ export async function proveImage(
   trust: Trust,
 ): Promise<Proof> {
   const proven = `${image}-proven`;
-  remove(proven);
+  removeDatabase(proven);
   const from = open(image, null);
-  let proof: Proof;
+  let proof: Proof | null = null;
   try {
     if (from.collection.era > trust.era) {
       const why = "it says that more deleted rows were forgotten than other members know of";
@@ -62,21 +62,15 @@ export async function proveImage(
     }
   } finally {
     from.close();
+    if (proof?.type !== "proven") removeDatabase(proven);
   }
-  if (proof.type !== "proven") {
-    remove(proven);
-    return proof;
-  }
+  if (proof.type !== "proven") return proof;
   const reseeded = reseedIdOf(path);
   if (reseeded !== null) writeReseedId(proven, reseeded);
   syncFile(proven);
-  remove(image);
+  removeDatabase(image);
   renameSync(proven, image);
   return proof;
-}
-
-function remove(path: string): void {
-  for (const suffix of besides) rmSync(path + suffix, { force: true });
 }
 
 function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore {

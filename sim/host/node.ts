@@ -524,7 +524,7 @@ export class SimNode {
         case "outlier":
           // Nothing is acknowledged any more.
           this.#held ??= [];
-          this.#world.outdated(this, effect.peer);
+          this.#world.outdated(this, "peer" in effect ? effect.peer : (effect.peers[0] as Address));
           break;
         case "handedOver":
           this.#moveRegion(effect.upTo);

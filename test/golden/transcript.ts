@@ -68,7 +68,7 @@ export class Transcript {
       case "handedOver":
         return null;
       case "outdated":
-        return `was left behind, and asks for an image of ${effect.peer}`;
+        return `was left behind, and asks for an image of ${effect.peers[0]}`;
       case "outlier":
         return `is the odd one, and asks for an image of ${effect.peer}`;
       default:

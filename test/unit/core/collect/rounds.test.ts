@@ -125,6 +125,18 @@ describe("a round of collection", () => {
     expect(eras(cluster).map((era) => era > 0)).toEqual([true, true, true, true, false]);
   });
 
+  test("CT03: so does one that was stopped in order, as for an upgrade", () => {
+    const cluster = withTombstone({ nodes: 3 });
+    cluster.handle(2, { type: "leave" });
+    cluster.run(3000);
+    cluster.node(2).down = true;
+    for (const waitMs of [forgetAfterMs, 1000]) {
+      cluster.handle(0, { type: "collect" });
+      cluster.run(waitMs);
+    }
+    expect(whys(cluster)).toEqual(["n2 was stopped, and may come back", null]);
+  });
+
   test("CT03: it holds it up as long once nobody lists it any more", () => {
     const cluster = withTombstone({ nodes: 5, config: remembersFor(10_000) });
     cluster.node(4).down = true;
@@ -205,7 +217,7 @@ describe("who missed a round", () => {
     const cluster = withTombstone({ nodes: 3, absent: [2], ...options });
     const images: string[] = [];
     cluster.watch = (node, effect) => {
-      if (effect.type === "outdated") images.push(`n${node.n} of ${effect.peer}`);
+      if (effect.type === "outdated") images.push(`n${node.n} of ${effect.peers[0]}`);
     };
     cluster.handle(0, { type: "collect" });
     cluster.run(500);
@@ -272,6 +284,7 @@ describe("who missed a round", () => {
     for (const n of [1, 2]) cluster.handle(n, { type: "leave" });
     cluster.run(3000);
     for (const n of [1, 2]) cluster.node(n).down = true;
+    cluster.run(forgetAfterMs);
     cluster.handle(0, { type: "collect" });
     cluster.run(1000);
     expect(whys(cluster)).toEqual(["too few members are there"]);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../../../core/base/ids.ts";
 import type { Op, Store } from "../../../../core/node/store.ts";
-import { writeUnseen } from "../../../../core/node/write-unseen.ts";
+import { carryOver, writeUnseen } from "../../../../core/node/write-unseen.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 
@@ -114,6 +114,14 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     sync(friend, behind);
     again(behind, image);
     expect([...image.rows("kv")].find(([k]) => k === "mine")).toEqual(["mine", "same time", 1]);
+  });
+
+  test("CT06: where nothing was forgotten its versions come as they are, without a gap", () => {
+    const { behind, image } = parted();
+    for (const n of [1, 2]) write(behind, 2000 + n, ["update", "kv", { k: "mine" }, { n }]);
+    behind.checkpoint();
+    expect(carryOver(behind, image, 9000)).toEqual([]);
+    expect(image.holdings()).toEqual(behind.holdings());
   });
 
   test("CT06: where nothing is unseen nothing is written", () => {

@@ -63,6 +63,25 @@ function edit(image: string, sql: string): void {
   db.close();
 }
 
+test("CT05: a node keeps the rows of its local tables, also of one that has got a column since", () => {
+  const folder = tempFolder();
+  const [path, image] = [join(folder, "own.db"), join(folder, "own.db.image")];
+  const withNote = (file: string, { actor }: SigningNode, more: string): SqliteStore => {
+    const note = `CREATE TABLE note /* patina: local */ (text TEXT${more})`;
+    const store = new SqliteStore({ path: file, actor, schema: [kv, note] });
+    store.commitSql(t0, [`INSERT INTO note (text) VALUES ('${actor}')`]);
+    return store;
+  };
+  withNote(path, other, "").close();
+  const given = withNote(join(folder, "giver.db"), giver, ", n INTEGER DEFAULT 7");
+  given.file.backupTo(image);
+  given.close();
+  beginAnew(path, image, null);
+  const db = new Database(path);
+  expect(db.prepare("SELECT * FROM note").raw().all()).toEqual([[other.actor, 7]]);
+  db.close();
+});
+
 describe("an image whose giver may lie", () => {
   test("CT10: gives the rows that its versions make, whatever else stands in it", async () => {
     const folder = tempFolder();

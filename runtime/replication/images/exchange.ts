@@ -1,0 +1,105 @@
+/** Connects the giver and the taker of images with the node: its transport, its replica and its main thread. */
+import type { Address } from "../../../core/base/ids.ts";
+import { encodeHost, type HostMessage } from "../host-messages.ts";
+import type { PeerImage } from "../net-messages.ts";
+import type { NodeParts } from "../net-requests.ts";
+import type { ImageNeed } from "../replica-host.ts";
+import { ImageGiver } from "./giver.ts";
+import { ImageTaker } from "./taker.ts";
+import type { TransferHost } from "./transfer.ts";
+
+export class ImageExchange {
+  readonly #parts: NodeParts;
+  readonly #rtts: ReadonlyMap<Address, number>;
+  readonly #giver: ImageGiver;
+  readonly #taker: ImageTaker;
+  /** Settled by path, when the main thread has made them. */
+  readonly #copies = new Map<string, (why: string | null) => void>();
+  #need: ImageNeed | null = null;
+
+  /** @param parts of the node; its replica and transport may come later. @param rtts to peers, kept up to date */
+  constructor(dbPath: string, parts: NodeParts, rtts: ReadonlyMap<Address, number>) {
+    this.#parts = parts;
+    this.#rtts = rtts;
+    const host: TransferHost = {
+      dbPath,
+      nowMs: () => performance.now(),
+      send: (to, message) => parts.transport?.send(to, "host", true, encodeHost(message)),
+      log: (level, message, fields) => parts.reports.rareLog(level, message, fields),
+    };
+    this.#giver = new ImageGiver({
+      ...host,
+      mayGive: () => parts.host?.replica.giveImage() ?? false,
+      copy: (path) => this.#copy(path),
+    });
+    this.#taker = new ImageTaker({
+      ...host,
+      progress: (what) => this.#report(what, null),
+      taken: (from, path, digest) => {
+        const image = { path, era: this.#need?.era ?? 0, digest };
+        this.#report(`it checks the image that it has got from ${from}`, image);
+      },
+    });
+  }
+
+  /** @returns whether the message was about images. */
+  heard(from: Address, message: HostMessage): boolean {
+    if (message.kind === "askImage") void this.#giver.asked(from, message.id, message.from);
+    else if (message.kind === "imagePart") void this.#taker.heard(from, message);
+    else return false;
+    return true;
+  }
+
+  /** This node is to begin anew with an image of a peer's database. */
+  needs(need: ImageNeed): void {
+    this.#need = need;
+    this.tick();
+  }
+
+  /** The image that was taken is no good. */
+  refuse(why: string): void {
+    this.#taker.refuse(why);
+  }
+
+  /** The copy that was asked for is made; or why it is not. */
+  made(path: string, why: string | null): void {
+    this.#copies.get(path)?.(why);
+    this.#copies.delete(path);
+  }
+
+  tick(): void {
+    void this.#giver.tick();
+    const members = this.#parts.host?.replica.membership;
+    if (this.#need === null || members === undefined) return;
+    const { region } = members.identity;
+    const isNear = (peer: Address): boolean => members.identityOf(peer)?.region === region;
+    this.#taker.want(nearestFirst(this.#need.peers, isNear, this.#rtts));
+  }
+
+  close(): Promise<void> {
+    return this.#giver.close();
+  }
+
+  #report(what: string, image: PeerImage | null): void {
+    this.#parts.reports.send({ type: "leftBehind", why: `${this.#need?.why}: ${what}`, image });
+  }
+
+  #copy(path: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#copies.set(path, (why) => (why === null ? resolve() : reject(new Error(why))));
+      this.#parts.reports.send({ type: "makeImage", path });
+    });
+  }
+}
+
+/** Peers of this node's region before others, then by round-trip time. */
+export function nearestFirst(
+  peers: readonly Address[],
+  isInRegion: (peer: Address) => boolean,
+  rtts: ReadonlyMap<Address, number>,
+): Address[] {
+  const rttOf = (peer: Address): number => rtts.get(peer) ?? Number.MAX_SAFE_INTEGER;
+  return peers.toSorted(
+    (a, b) => Number(isInRegion(b)) - Number(isInRegion(a)) || rttOf(a) - rttOf(b),
+  );
+}

@@ -1,0 +1,140 @@
+/** Gives images of this node's database to peers: has it copied to a file beside it, and sends what is asked for. */
+import { randomInt } from "node:crypto";
+import { open, rm, stat } from "node:fs/promises";
+import type { Address } from "../../../core/base/ids.ts";
+import { digestOf } from "../../store/file/digest.ts";
+import { needRoom } from "../../store/file/free-room.ts";
+import { imageComing, noImage, partBytes, type TransferHost, windowBytes } from "./transfer.ts";
+
+/** A taker that was cut off can go on where it was for so long. */
+const keptMs = 600_000;
+/** Overflow policy: one that nobody has asked for during `idleMs` makes room; else the taker is refused. */
+const maxImages = 4;
+const idleMs = 30_000;
+
+export interface GiverHost extends TransferHost {
+  /** Whether this node has one to give; it takes no part in a round of collection that is under way then. */
+  readonly mayGive: () => boolean;
+  /** Copies the database to a new file. @throws why it cannot */
+  readonly copy: (to: string) => Promise<void>;
+}
+
+interface Image {
+  readonly id: number;
+  readonly path: string;
+  readonly total: number;
+  readonly digest: Uint8Array;
+  /** Those that do not have all of it yet. */
+  readonly takers: Set<Address>;
+  usedMs: number;
+}
+
+export class ImageGiver {
+  readonly #host: GiverHost;
+  readonly #images = new Map<number, Image>();
+  /** For the image that is being made: all of them get the same. */
+  readonly #waiting = new Set<Address>();
+
+  constructor(host: GiverHost) {
+    this.#host = host;
+  }
+
+  async asked(taker: Address, id: number, from: number): Promise<void> {
+    const { mayGive, send } = this.#host;
+    const image = this.#images.get(id);
+    if (image !== undefined && from >= image.total) await this.#release(taker);
+    else if (!mayGive()) send(taker, noImage);
+    else if (image !== undefined) await this.#sendWindow(taker, image, from);
+    else {
+      const isFirst = this.#waiting.size === 0;
+      this.#waiting.add(taker);
+      send(taker, imageComing);
+      await this.#release(taker);
+      if (isFirst) await this.#serveWaiting();
+    }
+  }
+
+  /** About once a second. */
+  async tick(): Promise<void> {
+    for (const taker of this.#waiting) this.#host.send(taker, imageComing);
+    await this.#removeIdle(keptMs);
+  }
+
+  close(): Promise<void> {
+    return this.#removeIdle(0);
+  }
+
+  async #serveWaiting(): Promise<void> {
+    const { mayGive, send, log } = this.#host;
+    const image = await this.#make().catch(({ message: why }: Error) => {
+      log("warn", "no image of the database can be made for a peer", { why });
+      return null;
+    });
+    const takers = [...this.#waiting];
+    this.#waiting.clear();
+    // Asked again: whoever begins with the image has no part in a round that began meanwhile.
+    if (image === null || !mayGive()) {
+      for (const taker of takers) send(taker, noImage);
+      return;
+    }
+    for (const to of takers) {
+      image.takers.add(to);
+      log("info", "a peer takes an image of this node's database", { to, bytes: image.total });
+    }
+    for (const taker of takers) await this.#sendWindow(taker, image, 0);
+  }
+
+  async #make(): Promise<Image> {
+    const { dbPath, copy, nowMs } = this.#host;
+    if (this.#images.size >= maxImages) await this.#removeIdle(idleMs);
+    if (this.#images.size >= maxImages) throw new Error(`${maxImages} are being sent already`);
+    needRoom(dbPath, (await stat(dbPath)).size);
+    // Random, so that nobody goes on with the bytes of another image after a restart of this node.
+    const id = randomInt(1, 2 ** 31);
+    const path = `${dbPath}.image-${id}`;
+    await copy(path);
+    const digest = Buffer.from(await digestOf(path), "hex");
+    const { size: total } = await stat(path);
+    const image = { id, path, total, digest, takers: new Set<Address>(), usedMs: nowMs() };
+    this.#images.set(id, image);
+    return image;
+  }
+
+  async #sendWindow(taker: Address, image: Image, from: number): Promise<void> {
+    const { send, nowMs } = this.#host;
+    const { id, total, digest } = image;
+    image.usedMs = nowMs();
+    const window = new Uint8Array(Math.min(windowBytes, total - from));
+    try {
+      const file = await open(image.path);
+      await file.read(window, 0, window.length, from).finally(() => file.close());
+    } catch {
+      await this.#remove(image);
+      send(taker, noImage);
+      return;
+    }
+    for (let at = 0; at < window.length; at += partBytes) {
+      const bytes = window.subarray(at, at + partBytes);
+      send(taker, { kind: "imagePart", id, total, from: from + at, bytes, digest });
+    }
+  }
+
+  /** This peer needs nothing more of the image that it was taking. */
+  async #release(taker: Address): Promise<void> {
+    for (const image of this.#images.values()) {
+      if (image.takers.delete(taker) && image.takers.size === 0) await this.#remove(image);
+    }
+  }
+
+  async #removeIdle(forMs: number): Promise<void> {
+    for (const image of this.#images.values()) {
+      if (this.#host.nowMs() - image.usedMs >= forMs) await this.#remove(image);
+    }
+  }
+
+  async #remove({ id, path }: Image): Promise<void> {
+    this.#images.delete(id);
+    // What cannot be removed now goes at the next start.
+    await rm(path, { force: true }).catch(() => {});
+  }
+}

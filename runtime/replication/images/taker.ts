@@ -1,0 +1,161 @@
+/**
+ * Takes an image of a peer's database into a file beside this node's own. After a cut it goes on where it was. What has
+ * come is given up only when another image begins to arrive.
+ */
+import { appendFile, rename, rm, writeFile } from "node:fs/promises";
+import type { Address } from "../../../core/base/ids.ts";
+import { needRoom } from "../../store/file/free-room.ts";
+import { type ImagePart, type TransferHost, windowBytes } from "./transfer.ts";
+
+/** A question is repeated when nothing was heard for so long… */
+const askAgainMs = 3000;
+/** …and after this long the next peer is asked too. */
+const askNextMs = 10_000;
+/** After a failure of the disk. Each try makes a peer copy its database. */
+const pauseMs = 30_000;
+/** A peer whose image was no good is not asked for so long. */
+const refusedForMs = 60_000;
+
+export interface TakerHost extends TransferHost {
+  /** What is going on, for people. */
+  readonly progress: (what: string) => void;
+  /** The image is whole, in this file. @param digest as its giver told it, in hex digits */
+  readonly taken: (from: Address, path: string, digest: string) => void;
+}
+
+interface Download {
+  readonly from: Address;
+  readonly id: number;
+  /** Bytes in the file. */
+  at: number;
+  /** Bytes up to here were asked for. */
+  askedTo: number;
+}
+
+export class ImageTaker {
+  readonly #host: TakerHost;
+  readonly #partial: string;
+  #download: Download | null = null;
+  /** Who was asked for a new image. */
+  #asked: Address | null = null;
+  #askedMs = -Infinity;
+  #heardMs = -Infinity;
+  /** Peers that were asked since the list was last gone through. */
+  readonly #tried = new Set<Address>();
+  readonly #refusedUntilMs = new Map<Address, number>();
+  #pausedUntilMs = -Infinity;
+  /** Who gave the image that is here. */
+  #takenFrom: Address | null = null;
+  /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
+  #writing = Promise.resolve();
+
+  constructor(host: TakerHost) {
+    this.#host = host;
+    this.#partial = `${host.dbPath}.image-partial`;
+  }
+
+  /** About once a second, while this node needs an image. @param givers the best first */
+  want(givers: readonly Address[]): void {
+    const nowMs = this.#host.nowMs();
+    if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
+    const download = this.#download;
+    if (download !== null && nowMs - this.#askedMs >= askAgainMs) this.#askOn(download);
+    if (nowMs - this.#heardMs < askNextMs) return;
+    const fit = givers.filter(
+      (peer) => peer !== download?.from && (this.#refusedUntilMs.get(peer) ?? -Infinity) <= nowMs,
+    );
+    if (fit.every((peer) => this.#tried.has(peer))) this.#tried.clear();
+    const next = fit.find((peer) => !this.#tried.has(peer));
+    if (next === undefined) return;
+    this.#tried.add(next);
+    this.#asked = next;
+    this.#heardMs = nowMs;
+    this.#host.progress(`it has asked ${next} for an image of its database`);
+    this.#host.send(next, { kind: "askImage", id: 0, from: 0 });
+  }
+
+  heard(from: Address, part: ImagePart): Promise<void> {
+    if (!this.#expects(from)) return this.#writing;
+    this.#writing = this.#writing
+      .then(() => this.#take(from, part))
+      .catch((error: Error) => this.#failed(from, part, error));
+    return this.#writing;
+  }
+
+  /** The image that is here is no good: another peer is to give one. */
+  refuse(why: string): void {
+    const from = this.#takenFrom;
+    if (from === null) return;
+    this.#takenFrom = null;
+    this.#refusedUntilMs.set(from, this.#host.nowMs() + refusedForMs);
+    this.#host.log("error", "the image of a peer's database was refused", { from, why });
+    this.#host.progress(`the image of ${from} was refused, another one will be taken: ${why}`);
+  }
+
+  #expects(from: Address): boolean {
+    return from === this.#asked || from === this.#download?.from;
+  }
+
+  async #take(from: Address, part: ImagePart): Promise<void> {
+    if (!this.#expects(from)) return;
+    const { nowMs, progress } = this.#host;
+    if (part.total === 0) {
+      if (from === this.#download?.from) this.#download = null;
+      this.#heardMs = -Infinity;
+      return;
+    }
+    this.#heardMs = this.#askedMs = nowMs();
+    if (part.id === 0) return;
+    if (part.id !== this.#download?.id && part.from === 0) await this.#begin(from, part);
+    const download = this.#download;
+    if (download?.id !== part.id || download.at !== part.from) return;
+    this.#asked = null;
+    const end = part.from + part.bytes.length;
+    await appendFile(this.#partial, part.bytes, { flush: end >= part.total });
+    download.at = end;
+    if (end >= part.total) await this.#finish(from, part);
+    else if (end >= download.askedTo) {
+      const percent = Math.floor((100 * end) / part.total);
+      progress(`it takes an image of the database of ${from}, ${percent} % of it so far`);
+      this.#askOn(download);
+    }
+  }
+
+  async #begin(from: Address, { id, total }: ImagePart): Promise<void> {
+    await writeFile(this.#partial, "");
+    needRoom(this.#partial, total);
+    this.#download = { from, id, at: 0, askedTo: windowBytes };
+  }
+
+  #askOn(download: Download): void {
+    download.askedTo = download.at + windowBytes;
+    this.#askedMs = this.#host.nowMs();
+    this.#host.send(download.from, { kind: "askImage", id: download.id, from: download.at });
+  }
+
+  async #finish(from: Address, part: ImagePart): Promise<void> {
+    const path = `${this.#host.dbPath}.image`;
+    await rename(this.#partial, path);
+    this.#end(from, part);
+    this.#takenFrom = from;
+    this.#host.taken(from, path, Buffer.from(part.digest).toString("hex"));
+  }
+
+  async #failed(from: Address, part: ImagePart, { message: why }: Error): Promise<void> {
+    const { nowMs, log, progress } = this.#host;
+    this.#end(from, part);
+    this.#pausedUntilMs = nowMs() + pauseMs;
+    const what = `the image of a peer's database cannot be stored, and is tried again every ${pauseMs / 1000} s`;
+    log("error", what, { from, why });
+    progress(`${what}: ${why}`);
+    await rm(this.#partial, { force: true }).catch(() => {});
+  }
+
+  /** Lets the giver remove its copy. */
+  #end(giver: Address, { id, total }: ImagePart): void {
+    this.#host.send(giver, { kind: "askImage", id, from: total });
+    this.#download = this.#asked = null;
+    this.#heardMs = -Infinity;
+    this.#tried.clear();
+  }
+}

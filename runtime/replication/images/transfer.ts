@@ -1,0 +1,32 @@
+/**
+ * What both ends of the transfer of an image agree on. The taker asks for the bytes from an offset on, and gets a window of
+ * parts. With an id that the giver does not know it gets a new image from its beginning. Asking for the end says: done.
+ */
+import type { Address } from "../../../core/base/ids.ts";
+import type { HostMessage } from "../host-messages.ts";
+
+export const partBytes = 256 * 1024;
+/** What one question brings. */
+export const windowBytes = 8 * partBytes;
+
+export type ImagePart = Extract<HostMessage, { kind: "imagePart" }>;
+
+const nothing = new Uint8Array(0);
+
+/** The answers without an id: the giver has no image to give, or is still making it. */
+export const noImage: ImagePart = {
+  kind: "imagePart",
+  id: 0,
+  total: 0,
+  from: 0,
+  bytes: nothing,
+  digest: nothing,
+};
+export const imageComing: ImagePart = { ...noImage, total: 1 };
+
+export interface TransferHost {
+  readonly dbPath: string;
+  readonly nowMs: () => number;
+  readonly send: (to: Address, message: HostMessage) => void;
+  readonly log: (level: "info" | "warn" | "error", message: string, fields: object) => void;
+}
