@@ -101,6 +101,7 @@ export class Collector {
     const { about, state, epoch } = notice;
     this.#admission.restarted(about, epoch);
     this.#leader.memberChanged(now, notice, out);
+    this.#follower.memberChanged(now, notice, out);
     // So that its first data need not be refused. In a large cluster few members ever send data to this one.
     const { members, self } = this.#options;
     if (state !== "alive" || about === self || members.aliveCount > maxAskedEarly) return;

@@ -5,7 +5,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
-import type { Effect, Now } from "../node/event.ts";
+import type { Effect, MemberNotice, Now } from "../node/event.ts";
 import type { Participant, VersionRange } from "../node/store.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
 import type { CollectAnswer, CollectOrder, HeldOfActor } from "../wire/collect-messages.ts";
@@ -21,6 +21,8 @@ interface Part {
   readonly round: number;
   readonly leader: Address;
   readonly members: readonly Participant[];
+  /** Of those members, when the round began. */
+  readonly epochs: ReadonlyMap<Address, number | undefined>;
   /** The order to agree, until this node holds all that it names; null: not received yet, or answered. */
   agree: Order<"agree"> | null;
 }
@@ -72,6 +74,17 @@ export class Follower {
 
   timer(token: number): void {
     if (this.#timer.take(token)) this.end();
+  }
+
+  /** Leaves a round of which a member is gone or has restarted. Until then this node would refuse that member's data. */
+  memberChanged(now: Now, { about, state, epoch }: MemberNotice, out: Effect[]): void {
+    const part = this.#part;
+    if (part === null || !part.epochs.has(about)) return;
+    const isGone = state === "down" || state === "left";
+    if (!isGone && epoch === (part.epochs.get(about) ?? epoch)) return;
+    this.end();
+    const why = `${about} ${isGone ? "is gone" : "has restarted"}`;
+    this.#told.answer(now, part.leader, { type: "refused", round: part.round, why }, out);
   }
 
   obey(now: Now, from: Address, order: CollectOrder, out: Effect[]): void {
@@ -175,7 +188,10 @@ export class Follower {
   }
 
   #close(now: Now, from: Address, { round, members }: Order<"close">, out: Effect[]): void {
-    this.#part = { round, leader: from, members, agree: null };
+    const epochs = new Map(
+      members.map(({ address }) => [address, this.#options.members.identityOf(address)?.epoch]),
+    );
+    this.#part = { round, leader: from, members, epochs, agree: null };
     this.#timer.arm(now.monoMs, partMs, out);
     this.#told.joined(members, round);
     this.#told.answer(now, from, { type: "held", round, actors: this.#held() }, out);

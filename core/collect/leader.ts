@@ -85,7 +85,9 @@ export class Leader {
 
   answered(now: Now, from: Address, answer: CollectAnswer, out: Effect[]): void {
     const round = this.#round;
-    if (round === null || round.id !== answer.round || !round.waiting.has(from)) return;
+    if (round === null || round.id !== answer.round) return;
+    // A member may also leave after it has answered.
+    if (!round.waiting.has(from) && answer.type !== "refused") return;
     switch (answer.type) {
       case "refused":
         if (round.step !== "begin") this.#giveUp(now, `${from} refused: ${answer.why}`, out);

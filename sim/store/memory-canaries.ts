@@ -26,10 +26,6 @@ export class MemoryCanaries {
   nowMs = 0;
   #held: HeldTables = new Map();
 
-  get any(): boolean {
-    return this.#held.size > 0;
-  }
-
   follow(state: MemoryState, name = this.name): void {
     this.name = name;
     this.#held = heldBy(name, canariesIn(state));

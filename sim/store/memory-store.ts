@@ -5,6 +5,7 @@
  */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
+import { heldFor } from "../../core/crdt/canary.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
@@ -94,8 +95,8 @@ export class MemoryStore implements Store {
   #collection: Collection = nothingCollected;
   readonly #inserts: MemoryInserts = new Map();
   readonly #region: MemoryRegion;
-  /** Of the store of which this one is made anew, while that lasts. */
-  #but: Forgotten | null = null;
+  /** The store from which this one is rebuilt, while that lasts. What that has applied is not held back again. */
+  #source: MemoryStore | null = null;
   readonly #canaries = new MemoryCanaries();
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */
@@ -137,7 +138,7 @@ export class MemoryStore implements Store {
   }
 
   get holdsBack(): boolean {
-    return this.#canaries.any && this.#quarantined.length > 0;
+    return this.#quarantined.some(({ quarantined }) => heldFor(quarantined ?? "") !== null);
   }
 
   orderCanary(wallMs: number, first: string, seconds: number): CommitOutcome {
@@ -369,8 +370,14 @@ export class MemoryStore implements Store {
 
   #apply(stored: StoredVersion, chunks: readonly Chunk[]): Applied {
     const isRegional = this.#state.hasRegional && this.#region.has(stored);
-    const whyHeld = this.#inserts.has(stored.actor) ? null : this.#canaries.whyHeld(stored.hlc);
-    return this.#state.apply(stored, chunks, this.#but, isRegional, whyHeld);
+    const source = this.#source;
+    const isApplied =
+      source !== null &&
+      source.#logs.get(stored.actor)?.versions.get(stored.version)?.quarantined === null;
+    const mayHold = !isApplied && !this.#inserts.has(stored.actor);
+    const whyHeld = mayHold ? this.#canaries.whyHeld(stored.hlc) : null;
+    const forgotten = source === null ? null : source.#state.forgotten;
+    return this.#state.apply(stored, chunks, forgotten, isRegional, whyHeld);
   }
 
   #keep(stored: StoredVersion): void {
@@ -556,7 +563,7 @@ export class MemoryStore implements Store {
     const store = new MemoryStore({ ...this.#options, actor, schema, region: this.region });
     store.nodeName = this.#canaries.name;
     const { forgotten } = this.#state;
-    store.#but = forgotten;
+    store.#source = this;
     for (const log of this.#logs.values()) {
       const lost = lostOf(log);
       const markers = log.overwritten.clone();
@@ -569,7 +576,7 @@ export class MemoryStore implements Store {
       const ranges = markers.ranges().map(([from, to]) => ({ actor: log.actor, from, to }));
       store.receive(wallMs, chunks, ranges);
     }
-    store.#but = null;
+    store.#source = null;
     store.#collection = this.#collection;
     for (const [author, versions] of this.#inserts) store.#inserts.set(author, new Map(versions));
     store.#state.forgotten = forgotten?.clone() ?? null;

@@ -31,6 +31,20 @@ const stories: readonly Story[] = [
     seed: "1",
     story: "seven members come back at once with new identities while all are suspected",
   },
+  {
+    scenario: "everything",
+    nodes: 3,
+    seed: "sweep/613",
+    story:
+      "the leader of a round of collection leaves, and for 30 s its followers refuse the data of members that restart",
+  },
+  {
+    scenario: "everything",
+    nodes: 4,
+    seed: "sweep/507",
+    story:
+      "the node that goes first for a canary table begins anew with an image in which versions are held back",
+  },
 ];
 
 test.each(stories)("SI27: $scenario, $seed: $story", ({ scenario, nodes, seed }) => {

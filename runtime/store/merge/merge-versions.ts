@@ -38,7 +38,8 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
   const { rules, gone, region, held, nowMs } = engine;
   const first = chunks[0] as Chunk;
   const isRegional = region.isKept && region.has(first.actor);
-  const mayBeHeld = held.size > 0 && !engine.isOwn(first);
+  // A store that is made from an image applies what its giver has applied: later nobody knows which rows of it are dead.
+  const mayBeHeld = held.size > 0 && engine.roots === null && !engine.isOwn(first);
   let bytes = 0;
   for (const { payload } of chunks) bytes += payload.length;
   const kept: PreparedChange[] | null = bytes <= maxKeptBytes ? [] : null;

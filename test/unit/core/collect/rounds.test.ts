@@ -111,6 +111,19 @@ describe("a round of collection", () => {
     },
   );
 
+  test.each([0, 2])("CT04: node %i restarts amid a round, and is heard again at once", (n) => {
+    const cluster = withTombstone({ nodes: 3 });
+    cluster.loses = ({ effect }) => effect.kind === "collectAnswer";
+    cluster.handle(0, { type: "collect" });
+    cluster.run(100);
+    cluster.heal();
+    cluster.restart(n);
+    cluster.run(500);
+    cluster.put(n, "b");
+    cluster.run(2000);
+    expect(cluster.agrees).toBe(true);
+  });
+
   test("CT03: a member that is down holds it up, for as long as is configured", () => {
     const cluster = withTombstone({ nodes: 5 });
     cluster.node(4).down = true;

@@ -49,7 +49,8 @@ export class ClusterNode {
   readonly n: number;
   readonly identity: Identity;
   readonly store: MemoryStore;
-  readonly replica: Replica;
+  replica: Replica;
+  readonly boot: (epoch: number) => Replica;
   readonly notices: Notice[] = [];
   storeFails = false;
   /** Answers of the store are kept back until `releaseStore`. */
@@ -63,15 +64,17 @@ export class ClusterNode {
     this.identity = { ...identityOf(n), region: options.regionOf?.(n) ?? "" };
     this.store = new MemoryStore({ actor: this.identity.actor, schema, chunkBytes });
     options.fill?.(this.store, n);
-    this.replica = new Replica({
-      self: this.identity,
-      actor: this.identity.actor,
-      holdings: this.store.holdings(),
-      summary: this.store.summary(),
-      config,
-      rng: createRng(seed).fork(`node/${n}`),
-      directory: new Directory(),
-    });
+    this.boot = (epoch) =>
+      new Replica({
+        self: { ...this.identity, epoch },
+        actor: this.identity.actor,
+        holdings: this.store.holdings(),
+        summary: this.store.summary(),
+        config,
+        rng: createRng(seed).fork(`node/${n}`),
+        directory: new Directory(),
+      });
+    this.replica = this.boot(this.identity.epoch);
   }
 }
 
@@ -164,6 +167,13 @@ export class Cluster {
   join(n: number, seed: number): void {
     this.node(n).down = false;
     this.handle(n, { type: "start", seeds: [this.node(seed).identity.address] });
+  }
+
+  /** Its process ends and starts again, with the store as it is. */
+  restart(n: number): void {
+    const node = this.node(n);
+    node.replica = node.boot(node.replica.membership.identity.epoch + 1);
+    this.join(n, (n + 1) % this.nodes.length);
   }
 
   /** Runs for so long. */
