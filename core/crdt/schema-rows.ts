@@ -69,7 +69,7 @@ export const objectKinds: readonly ObjectKind[] = [
   "trigger",
 ];
 
-/** The kind of rows that wait for the node that began their table anew (`runtime/store/late-rows.ts`). */
+/** The kind of rows that wait for the node that began their table anew (`runtime/store/migration/late-rows.ts`). */
 export const lateKind = "late";
 
 /** @param id what versions call a table; the name of anything else, in lower case */

@@ -13,8 +13,8 @@ import {
   quarantinedVersions,
 } from "../store/merge/quarantine.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
-import type { NotUndoable } from "../store/schema-changes.ts";
-import { regionalTables } from "../store/schema-undo.ts";
+import type { NotUndoable } from "../store/migration/schema-changes.ts";
+import { regionalTables } from "../store/migration/schema-undo.ts";
 import type { SqliteStoreOptions } from "../store/store-options.ts";
 import type {
   CanaryOrder,

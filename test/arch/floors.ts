@@ -19,7 +19,7 @@ export const floors: readonly (readonly string[])[] = [
   ["rights"],
   ["config", "cluster"],
   ["transport", "store"],
-  ["store/check", "store/local"],
+  ["store/check", "store/local", "store/migration"],
   ["store/merge", "store/schema"],
   ["store/engine"],
   ["store/capture"],

@@ -2,9 +2,9 @@
  * Takes a store from one region to another: its regional tables begin anew, without rows, and nothing of their versions
  * counts as held any more. So it can come back to a region later like any newcomer.
  */
-import { leavingMs } from "../../core/node/region.ts";
-import type { Engine } from "./engine/engine.ts";
-import type { SchemaSource } from "./sql/schema-source.ts";
+import { leavingMs } from "../../../core/node/region.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { SchemaSource } from "../sql/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
 /** As of the Store port. */

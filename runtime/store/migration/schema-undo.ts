@@ -2,18 +2,18 @@
  * What changes of the cluster's schema took from this node, whoever made them: the schema before each, and a copy of
  * the tables, columns and values that went. For a while any node can take the last change back with that.
  */
-import { normalise } from "../../core/crdt/affinity.ts";
-import { countOf } from "../../core/crdt/policies.ts";
-import type { Declared } from "../../core/crdt/schema-rows.ts";
-import { type Affinity, idOf, type TableSchema } from "../../core/crdt/schema.ts";
-import { type Value, valuesEqual } from "../../core/crdt/value.ts";
-import type { Op } from "../../core/node/store.ts";
-import type { Db, Statement } from "./file/db.ts";
-import { fromSqlExact, toSqlExact } from "./file/sql-value.ts";
-import { replicatedIn } from "./schema/rebuilt.ts";
-import { quoteName } from "./sql/quoting.ts";
-import { isTable } from "./tables/rowid-clocks.ts";
-import { asideNameOf } from "./tables/table-plan.ts";
+import { normalise } from "../../../core/crdt/affinity.ts";
+import { countOf } from "../../../core/crdt/policies.ts";
+import type { Declared } from "../../../core/crdt/schema-rows.ts";
+import { type Affinity, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import type { Op } from "../../../core/node/store.ts";
+import type { Db, Statement } from "../file/db.ts";
+import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
+import { replicatedIn } from "../schema/rebuilt.ts";
+import { quoteName } from "../sql/quoting.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import { asideNameOf } from "../tables/table-plan.ts";
 
 /** So long a change can be taken back. */
 export const undoKeptMs = 7 * 86_400_000;

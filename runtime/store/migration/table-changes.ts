@@ -2,25 +2,25 @@
  * Changes the tables of an open store: all of a change or nothing of it, and with the tables what is known of them in
  * memory.
  */
-import { goneIn, schemaTable } from "../../core/crdt/schema-rows.ts";
+import { goneIn, schemaTable } from "../../../core/crdt/schema-rows.ts";
 import {
   type ApplyOptions,
   applySchema,
   installCapture,
   SchemaRefusedError,
-} from "./schema/apply-schema.ts";
-import type { ClusterSchema } from "./schema/cluster-schema.ts";
-import { loadPlans, schemaTraits } from "./schema/stored-objects.ts";
-import { hasConstraints } from "./schema/constraints.ts";
-import type { Capture } from "./capture/capture.ts";
-import type { Engine } from "./engine/engine.ts";
-import { makeConflictsView, makeOwn } from "./schema/aside-tables.ts";
-import { settleAll } from "./merge/row-places.ts";
+} from "../schema/apply-schema.ts";
+import type { ClusterSchema } from "../schema/cluster-schema.ts";
+import { loadPlans, schemaTraits } from "../schema/stored-objects.ts";
+import { hasConstraints } from "../schema/constraints.ts";
+import type { Capture } from "../capture/capture.ts";
+import type { Engine } from "../engine/engine.ts";
+import { makeConflictsView, makeOwn } from "../schema/aside-tables.ts";
+import { settleAll } from "../merge/row-places.ts";
 import { RemadeTables } from "./remade-tables.ts";
-import { renameStored } from "./schema/rename-stored.ts";
-import { renewTriggers } from "./schema/renew-triggers.ts";
-import type { SchemaSource } from "./sql/schema-source.ts";
-import type { TablePlan } from "./tables/table-plan.ts";
+import { renameStored } from "../schema/rename-stored.ts";
+import { renewTriggers } from "../schema/renew-triggers.ts";
+import type { SchemaSource } from "../sql/schema-source.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {
   /** @param plain tables that no trigger watches. @param fails some conflict clause is FAIL */

@@ -2,26 +2,26 @@
  * The rows of a table as they were when it began anew here, with all that decides their merges (`late-rows.ts`). What
  * others had written to them is merged in, and what that changes is written to the table that has taken their place.
  */
-import { normalise } from "../../core/crdt/affinity.ts";
-import { decodeKey, keyText } from "../../core/crdt/key.ts";
-import { Origin } from "../../core/crdt/origin.ts";
-import { parseSchema } from "../../core/crdt/parse-schema.ts";
-import { countOf, extremeOrder } from "../../core/crdt/policies.ts";
-import { exportRow, mergeRowState } from "../../core/crdt/row-exchange.ts";
-import { Row } from "../../core/crdt/row.ts";
-import type { SchemaStep, Successor } from "../../core/crdt/schema-history.ts";
-import { type ColumnSchema, idOf, type TableSchema } from "../../core/crdt/schema.ts";
-import { StateSum } from "../../core/crdt/state-hash.ts";
-import { TableRules } from "../../core/crdt/table-rules.ts";
-import { integerValue, type Value, valuesEqual } from "../../core/crdt/value.ts";
-import type { Op, RowState } from "../../core/node/store.ts";
-import { decodeRowCells } from "../../core/wire/row-state.ts";
-import type { Engine } from "./engine/engine.ts";
-import type { Db } from "./file/db.ts";
-import { fromSqlExact, toSqlExact } from "./file/sql-value.ts";
-import { quoteName } from "./sql/quoting.ts";
-import { isTable } from "./tables/rowid-clocks.ts";
-import type { TablePlan } from "./tables/table-plan.ts";
+import { normalise } from "../../../core/crdt/affinity.ts";
+import { decodeKey, keyText } from "../../../core/crdt/key.ts";
+import { Origin } from "../../../core/crdt/origin.ts";
+import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import { countOf, extremeOrder } from "../../../core/crdt/policies.ts";
+import { exportRow, mergeRowState } from "../../../core/crdt/row-exchange.ts";
+import { Row } from "../../../core/crdt/row.ts";
+import type { SchemaStep, Successor } from "../../../core/crdt/schema-history.ts";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { StateSum } from "../../../core/crdt/state-hash.ts";
+import { TableRules } from "../../../core/crdt/table-rules.ts";
+import { integerValue, type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import type { Op, RowState } from "../../../core/node/store.ts";
+import { decodeRowCells } from "../../../core/wire/row-state.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { Db } from "../file/db.ts";
+import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
+import { quoteName } from "../sql/quoting.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
 
 /** What one late row comes to. */
 export interface LateChange {

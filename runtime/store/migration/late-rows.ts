@@ -5,20 +5,20 @@
  * and the maker lacked beside the cluster's schema, where they wait for the maker. It merges them into what it kept, and
  * writes the difference into the new table, or to whatever has taken its place by then.
  */
-import type { ActorId } from "../../core/base/ids.ts";
-import type { Row } from "../../core/crdt/row.ts";
-import { exportRow } from "../../core/crdt/row-exchange.ts";
-import { type SchemaStep, stepsIn } from "../../core/crdt/schema-history.ts";
-import { lateKind, type SchemaRow, schemaTable } from "../../core/crdt/schema-rows.ts";
-import { type ColumnSchema, idOf } from "../../core/crdt/schema.ts";
-import { realValue } from "../../core/crdt/value.ts";
-import type { CommitOutcome, Op, RowState } from "../../core/node/store.ts";
-import type { Engine } from "./engine/engine.ts";
+import type { ActorId } from "../../../core/base/ids.ts";
+import type { Row } from "../../../core/crdt/row.ts";
+import { exportRow } from "../../../core/crdt/row-exchange.ts";
+import { type SchemaStep, stepsIn } from "../../../core/crdt/schema-history.ts";
+import { lateKind, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { type ColumnSchema, idOf } from "../../../core/crdt/schema.ts";
+import { realValue } from "../../../core/crdt/value.ts";
+import type { CommitOutcome, Op, RowState } from "../../../core/node/store.ts";
+import type { Engine } from "../engine/engine.ts";
 import { FormerTable, type LateChange } from "./former-table.ts";
-import { quarantinedVersions } from "./merge/quarantine.ts";
+import { quarantinedVersions } from "../merge/quarantine.ts";
 import { undoKeptMs } from "./schema-undo.ts";
-import { isTable } from "./tables/rowid-clocks.ts";
-import type { TablePlan } from "./tables/table-plan.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
 
 /** So much is put into one row of the cluster's. */
 const maxRows = 500;

@@ -3,32 +3,32 @@
  * made anew with the schema, and filled again with its rows and all that decides their merges. What stems from
  * dropped columns and tables is let go, so that the log need not keep it.
  */
-import { parseSchema } from "../../core/crdt/parse-schema.ts";
-import type { Row } from "../../core/crdt/row.ts";
-import { releaseRow, type SentValue, transferRow } from "../../core/crdt/row-transfer.ts";
-import { schemaChange } from "../../core/crdt/schema-change.ts";
-import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
-import { putTogether, takeApart } from "../../core/crdt/schema-text.ts";
-import type { TableRules } from "../../core/crdt/table-rules.ts";
-import { valuesEqual } from "../../core/crdt/value.ts";
-import type { Engine } from "./engine/engine.ts";
-import type { Db } from "./file/db.ts";
-import { storedSchema } from "./file/stored-statements.ts";
-import { mergeFromLog } from "./merge/from-log.ts";
-import { KeyRange } from "./merge/key-range.ts";
-import { RowBatch } from "./merge/row-batch.ts";
-import { SentValues } from "./merge/sent-values.ts";
-import type { ApplyOptions, Emptied } from "./schema/apply-schema.ts";
-import { makeAside } from "./schema/aside-tables.ts";
-import { withConstants } from "./schema/expression-defaults.ts";
-import { haveSameKey } from "./schema/rebuilt.ts";
-import { dropReaders, renameTable } from "./schema/rename-stored.ts";
-import { tableDiff } from "./schema/schema-diff.ts";
-import { formatBirths, parseBirths } from "./schema/stored-objects.ts";
-import { quoteName } from "./sql/quoting.ts";
-import { type SchemaObject, type SchemaSource, splitSchema } from "./sql/schema-source.ts";
-import { rowidClockNameOf } from "./tables/rowid-clocks.ts";
-import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "./tables/table-plan.ts";
+import { parseSchema } from "../../../core/crdt/parse-schema.ts";
+import type { Row } from "../../../core/crdt/row.ts";
+import { releaseRow, type SentValue, transferRow } from "../../../core/crdt/row-transfer.ts";
+import { schemaChange } from "../../../core/crdt/schema-change.ts";
+import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
+import type { TableRules } from "../../../core/crdt/table-rules.ts";
+import { valuesEqual } from "../../../core/crdt/value.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { Db } from "../file/db.ts";
+import { storedSchema } from "../file/stored-statements.ts";
+import { mergeFromLog } from "../merge/from-log.ts";
+import { KeyRange } from "../merge/key-range.ts";
+import { RowBatch } from "../merge/row-batch.ts";
+import { SentValues } from "../merge/sent-values.ts";
+import type { ApplyOptions, Emptied } from "../schema/apply-schema.ts";
+import { makeAside } from "../schema/aside-tables.ts";
+import { withConstants } from "../schema/expression-defaults.ts";
+import { haveSameKey } from "../schema/rebuilt.ts";
+import { dropReaders, renameTable } from "../schema/rename-stored.ts";
+import { tableDiff } from "../schema/schema-diff.ts";
+import { formatBirths, parseBirths } from "../schema/stored-objects.ts";
+import { quoteName } from "../sql/quoting.ts";
+import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
+import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
+import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 interface SetAside {
   /** What it is called meanwhile. */

@@ -2,7 +2,7 @@
  * How the schema of an open store changes: by the files of its node, or by rows that the whole cluster shares.
  * Versions that waited for a table or a column are applied as soon as it is there.
  */
-import type { Canary } from "../../core/crdt/canary.ts";
+import type { Canary } from "../../../core/crdt/canary.ts";
 import {
   isSameSchema,
   nextStep,
@@ -14,18 +14,23 @@ import {
   stepsIn,
   takenBack,
   takenBackByRegion,
-} from "../../core/crdt/schema-history.ts";
-import { anewKey } from "../../core/crdt/schema-names.ts";
-import { idOf } from "../../core/crdt/schema.ts";
-import type { Op, CommitOutcome, ReceiveOutcome, VersionOutcome } from "../../core/node/store.ts";
-import type { Capture } from "./capture/capture.ts";
-import type { Engine } from "./engine/engine.ts";
-import { storedSchema } from "./file/stored-statements.ts";
-import { isSomeDue, releaseQuarantined } from "./merge/quarantine.ts";
-import { type ApplyOptions, installCapture, SchemaRefusedError } from "./schema/apply-schema.ts";
-import type { ClusterSchema } from "./schema/cluster-schema.ts";
+} from "../../../core/crdt/schema-history.ts";
+import { anewKey } from "../../../core/crdt/schema-names.ts";
+import { idOf } from "../../../core/crdt/schema.ts";
+import type {
+  Op,
+  CommitOutcome,
+  ReceiveOutcome,
+  VersionOutcome,
+} from "../../../core/node/store.ts";
+import type { Capture } from "../capture/capture.ts";
+import type { Engine } from "../engine/engine.ts";
+import { storedSchema } from "../file/stored-statements.ts";
+import { isSomeDue, releaseQuarantined } from "../merge/quarantine.ts";
+import { type ApplyOptions, installCapture, SchemaRefusedError } from "../schema/apply-schema.ts";
+import type { ClusterSchema } from "../schema/cluster-schema.ts";
 import { heldWhole, isAboutRows, LateRows } from "./late-rows.ts";
-import { rebuiltBy, refuseRebuild, successorsOf } from "./schema/rebuilt.ts";
+import { rebuiltBy, refuseRebuild, successorsOf } from "../schema/rebuilt.ts";
 import {
   type Refill,
   regionalTables,
@@ -38,7 +43,7 @@ import {
   type SchemaSource,
   splitSchema,
   type SplitSchema,
-} from "./sql/schema-source.ts";
+} from "../sql/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
 /** What the store that is changed does for it. */
