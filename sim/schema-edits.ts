@@ -51,7 +51,10 @@ export function schemaEdit(n: number): SchemaEdit {
         // What was text becomes a number, and text again.
         const parts = table.parts.map((part) => {
           if (part.column !== name) return part;
-          return { ...part, sql: part.sql === "TEXT" ? "INTEGER" : "TEXT" };
+          return {
+            ...part,
+            sql: part.sql.replace(/^\w+/, (type) => (type === "TEXT" ? "INTEGER" : "TEXT")),
+          };
         });
         return put({ ...table, parts });
       }

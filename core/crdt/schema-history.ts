@@ -3,6 +3,7 @@
  * nodes know which was the last, and which were taken back.
  */
 import type { Op } from "../node/store.ts";
+import type { RowChange } from "../wire/changes.ts";
 import {
   type Declared,
   keyOfRow,
@@ -29,6 +30,8 @@ export interface SchemaStep {
   readonly anew: readonly Successor[];
   /** Then: up to which version of each author their rows have all that was written. */
   readonly held: Readonly<Record<string, number>>;
+  /** Its author has copied rows for it, in the versions before. Nobody applies it without them. */
+  readonly copies: boolean;
 }
 
 /** What versions call a table, and its columns, that has begun anew. */
@@ -42,12 +45,12 @@ export interface Successor {
 /** Stored before the name of that region, which may be empty. */
 const regionWord = "region ";
 
-type Rest = Pick<SchemaStep, "region" | "anew" | "held">;
+type Rest = Pick<SchemaStep, "region" | "anew" | "held" | "copies">;
 
-const plainStep: Rest = { region: null, anew: [], held: {} };
+const plainStep: Rest = { region: null, anew: [], held: {}, copies: false };
 
-function textOf({ region, anew, held }: Rest): string {
-  if (anew.length > 0) return JSON.stringify({ region, anew, held });
+function textOf({ region, anew, held, copies }: Rest): string {
+  if (anew.length > 0 || copies) return JSON.stringify({ region, anew, held, copies });
   return region === null ? "" : regionWord + region;
 }
 
@@ -56,12 +59,32 @@ function restOf(text: string): Rest {
   if (text.startsWith(regionWord)) return { ...plainStep, region: text.slice(regionWord.length) };
   if (!text.startsWith("{")) return plainStep;
   try {
-    const { region, anew, held } = JSON.parse(text) as Partial<Rest>;
+    const { region, anew, held, copies } = JSON.parse(text) as Partial<Rest>;
     const isWhole = Array.isArray(anew) && typeof held === "object";
-    return { ...plainStep, region: region ?? null, ...(isWhole ? { anew, held } : {}) };
+    return {
+      ...plainStep,
+      region: region ?? null,
+      copies: copies === true,
+      ...(isWhole ? { anew, held } : {}),
+    };
   } catch {
     return plainStep;
   }
+}
+
+/** Why a version waits in which `needsCopies` is true of a row. */
+export const whyCopiesLack =
+  "the rows that were copied for a change of the schema have not all arrived";
+
+export function needsCopies({ table, key, cells }: RowChange): boolean {
+  if (table !== schemaTable || key[0] !== stepKind) return false;
+  const cell = cells.find(({ column }) => column === "sql");
+  return (
+    cell !== undefined &&
+    "value" in cell &&
+    typeof cell.value === "string" &&
+    restOf(cell.value).copies
+  );
 }
 
 /** In the order in which they were made. */

@@ -18,11 +18,14 @@ interface Known {
   readonly used: Set<string>;
   /** These are nobody's any more. */
   readonly gone: ReadonlySet<string>;
+  /** Of what begins anew: what its new identity says beside the name. */
+  readonly tagOf: (id: string) => string | undefined;
 }
 
 /**
  * `next` with each table and column under its identity. @param now what the node has.
- * @param anew `anewKey` of what begins anew, though it is called as before.
+ * @param anew by `anewKey`, what begins anew though it is called as before, with a tag for how its rows merge from now on.
+ * The tag is in the new identity: two nodes that ask for the same at once make one thing, else they make two.
  * @param isOld `next` is a schema of before: what has the same identity still is the same, whatever it is called by now.
  */
 export function withIdentities(
@@ -30,14 +33,14 @@ export function withIdentities(
   now: readonly Declared[],
   next: readonly Declared[],
   isOld = false,
-  anew: ReadonlySet<string> = new Set(),
+  anew: ReadonlyMap<string, string> = new Map(),
 ): Declared[] {
   const before = now.filter(isTable).map(({ sql }) => takeApart(sql));
   const after = next.map((object) => (isTable(object) ? takeApart(object.sql) : null));
   const tables = knownOf(
     before,
     rows.filter(({ kind }) => kind === "table" || kind === "local"),
-    (id) => anew.has(anewKey(id, null)),
+    (id) => anew.get(anewKey(id, null)),
   );
   const ids = identities(
     tables,
@@ -53,7 +56,7 @@ export function withIdentities(
     const owned = rows.filter(({ kind, owner }) => kind === "column" && owner === id);
     const wanted = text.parts.flatMap(namedColumn);
     const found = identities(
-      knownOf(columns, owned, (column) => anew.has(anewKey(id, column))),
+      knownOf(columns, owned, (column) => anew.get(anewKey(id, column))),
       wanted,
       isOld,
     );
@@ -83,24 +86,21 @@ function namedColumn({
   return column === null ? [] : [{ name: column, was }];
 }
 
-function knownOf(
-  now: readonly Named[],
-  rows: readonly SchemaRow[],
-  isAnew: (id: string) => boolean,
-): Known {
+function knownOf(now: readonly Named[], rows: readonly SchemaRow[], tagOf: Known["tagOf"]): Known {
   const here = now.map(({ name, was }) => [foldCase(name), was ?? name] as const);
   return {
     ids: new Map(here),
     used: new Set([...rows.map(({ id }) => id), ...here.map(([, id]) => id)]),
     gone: new Set([
       ...rows.filter(({ gone }) => gone).map(({ id }) => id),
-      ...here.map(([, id]) => id).filter(isAnew),
+      ...here.map(([, id]) => id).filter((id) => tagOf(id) !== undefined),
     ]),
+    tagOf,
   };
 }
 
 function identities(
-  { ids, used, gone }: Known,
+  { ids, used, gone, tagOf }: Known,
   wanted: readonly Named[],
   isOld: boolean,
 ): Map<Named, string> {
@@ -133,8 +133,10 @@ function identities(
   }
   for (const one of wanted) {
     if (found.has(one)) continue;
-    let id = one.name;
-    for (let n = 2; used.has(id) || taken.has(id); n++) id = `${one.name}~${n}`;
+    const tag = tagOf(ids.get(foldCase(one.name)) ?? ids.get(foldCase(one.was ?? "")) ?? "");
+    const first = tag === undefined ? one.name : `${one.name}~${tag}`;
+    let id = first;
+    for (let n = 2; used.has(id) || taken.has(id); n++) id = `${first}~${n}`;
     take(one, id);
   }
   return found;

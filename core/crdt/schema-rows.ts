@@ -7,7 +7,7 @@
  * tables (`canary.ts`).
  */
 import { foldCase, parseSchema } from "./parse-schema.ts";
-import { putTogether, regionalMark, renameInIndex, tableNames } from "./schema-text.ts";
+import { putTogether, regionalMark, renameInIndex, tableNames, withOneKey } from "./schema-text.ts";
 
 /** No schema file may use this name. */
 export const schemaTable = "patina_schema";
@@ -176,10 +176,10 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
     was: table.id,
     local: table.kind === "local",
     regional: table.sql.startsWith(regionalMark),
-    parts: [
+    parts: withOneKey([
       ...columns.map(({ id, name, sql }) => ({ column: name, was: id, sql })),
       ...constraints.map(({ sql }) => ({ column: null, was: null, sql })),
-    ],
+    ]),
     options: table.sql.replace(regionalMark, "").trimStart(),
   });
 }

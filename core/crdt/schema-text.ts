@@ -145,6 +145,25 @@ function formerComment(id: string): string {
   return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoted(id)} */`;
 }
 
+/** Two people may have made one table at once, each with another primary key: the first that is declared stays. */
+export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
+  let hasKey = false;
+  return parts.flatMap((part) => {
+    const tokens = /primary/i.test(part.sql) ? tokenize(part.sql) : [];
+    const at = tokens.findIndex((token) => isWord(token, "PRIMARY"));
+    if (at < 0 || !hasKey) {
+      hasKey ||= at >= 0;
+      return part;
+    }
+    if (part.column === null) return [];
+    const from = (tokens[at] as Token).at;
+    const rest = part.sql.slice(from).replace(keyClause, "");
+    return { ...part, sql: (part.sql.slice(0, from) + rest).trim() };
+  });
+}
+
+const keyClause = /^PRIMARY\s+KEY(\s+(ASC|DESC))?(\s+ON\s+CONFLICT\s+\w+)?/i;
+
 /** Equal for constraints that differ in layout alone. */
 export function constraintKey(sql: string): string {
   return tokenize(sql)

@@ -30,15 +30,18 @@ const schemaKinds: ReadonlySet<string> = new Set<RowKind>([...objectKinds, "colu
 /**
  * The operations after which the rows describe the schema `next`.
  * @param now the schema of this node, which may have objects without rows; all that is not in `next` is dropped
+ * @param isOld `next` is a schema of before: columns that come back stand where they stood
  */
 export function rowsToWrite(
   rows: readonly SchemaRow[],
   now: readonly Declared[],
   next: readonly Declared[],
+  isOld = false,
 ): Op[] {
   const before = byKey(rows);
   const present = rowsOf(now, before);
-  const wanted = rowsOf(next, byKey([...present, ...rows]));
+  const placed = isOld ? rows.map((row) => ({ ...row, gone: false })) : rows;
+  const wanted = rowsOf(next, byKey([...present, ...placed]));
   const found = new Set(wanted.map(keyOfRow));
   const tables = new Set(wanted.map(({ owner }) => owner));
   const all = [...wanted];
@@ -120,7 +123,7 @@ function isSame(a: SchemaRow, b: SchemaRow): boolean {
 }
 
 /** Writes only the fields that differ, so that concurrent changes of different things both count. */
-function opOf(row: SchemaRow, old: SchemaRow | undefined): Op {
+export function opOf(row: SchemaRow, old: SchemaRow | undefined): Op {
   const { kind, owner, id, name, sql, place, gone } = row;
   const key = { kind, owner, id };
   const end = holdsData(kind) ? "dropped" : "gone";
@@ -177,7 +180,8 @@ function placeOfFormer(
     if (row.kind !== "column" || row.owner !== owner || row.gone) return false;
     return foldCase(row.name) === name && columns.every(({ id }) => id !== row.id);
   };
-  return before.values().find(isFormer)?.place;
+  const places = [...before.values()].filter(isFormer).map(({ place }) => place);
+  return places.length === 0 ? undefined : Math.max(...places);
 }
 
 /** Rising numbers; new ones are spread evenly between their neighbours. */

@@ -11,6 +11,7 @@
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { encodeKey } from "../crdt/key.ts";
+import { schemaTable } from "../crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts";
@@ -121,7 +122,8 @@ function read(from: Store, ranges: readonly VersionRange[]): Version[] {
 
 /** What is to be written again of a change; null: nothing. @param isOwnRow only this node knows of the row's insert */
 function keptOf(into: Store, row: RowChange, isOwnRow: boolean): RowChange | null {
-  if (tableOf(into, row) === undefined) return row;
+  // Rows of the cluster's schema are never deleted.
+  if (row.table === schemaTable || tableOf(into, row) === undefined) return row;
   const cells = row.cells.filter((cell) => !("add" in cell));
   if (cells.length === 0 && row.cells.length > 0) return null;
   const life = lifeOf(into, row);

@@ -14,9 +14,9 @@ export function logOpened(
     warn("the database of an older release was upgraded without a copy", { why: upgraded.why });
   }
   if (schemaTrouble.length > 0) {
-    warn("the schema files differ from the cluster's schema, which is in force", {
+    warn("this node's schema files or tables differ from the cluster's schema, which is in force", {
       differences: schemaTrouble,
-      hint: "patina schema apply FILE… gives all nodes what the files say; or leave out db.schema_paths",
+      hint: "patina schema apply FILE… gives all nodes one schema; patina schema show prints the present one for db.schema_paths",
     });
   }
   if (lacking.length > 0) {

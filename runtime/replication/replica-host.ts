@@ -6,6 +6,7 @@
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { heldFor } from "../../core/crdt/canary.ts";
+import { isCopyStamp } from "../../core/crdt/copy-stamp.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { ReplicaConfig } from "../../core/node/config.ts";
 import type {
@@ -301,7 +302,7 @@ export class ReplicaHost {
           counters.lostCells += outcome.lost;
           moved.add(actor);
           const stamp = stamps.get(`${actor}/${version}`);
-          if (stamp !== undefined) {
+          if (stamp !== undefined && !isCopyStamp(stamp, wallMs)) {
             this.lag.add(nowMs, actor, wallMs - stamp.ms);
             if (request.via === "gossip") this.clocks.add(nowMs, wallMs, actor, stamp);
           }

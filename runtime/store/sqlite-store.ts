@@ -127,7 +127,7 @@ export class SqliteStore implements Store {
         {
           guard: (work) => this.#work.guard(work),
           merge: (work) => this.#work.merge(work),
-          commit: (wallMs, ops, mode, also) => this.commit(wallMs, ops, mode, also),
+          commit: (wallMs, ops, also) => this.commit(wallMs, ops, also),
           prove: (sources, how) => this.#prove(sources, how),
         },
         this.#engine,
@@ -182,7 +182,7 @@ export class SqliteStore implements Store {
     this.#work.merge(() => normaliseStored(engine));
     installCapture(engine, this.#capture);
     this.#work.merge(() => releaseQuarantined(engine, null));
-    if (this.#cluster.isAwaitedByAny) this.schemaChanges.follow(null);
+    if (this.#cluster.isAwaitedByAny || this.#cluster.isBehind) this.schemaChanges.follow(null);
     const { region = this.region } = options;
     if (region !== this.region && holdsNoRegion(engine)) this.enterRegion(region);
     return opening;
@@ -234,16 +234,8 @@ export class SqliteStore implements Store {
     return this.#engine.summary();
   }
 
-  /**
-   * @param mode whether the rows are held to constraints, as those of clients, or not, as merged ones.
-   * @param also run in the same transaction: what it writes is this node's alone.
-   */
-  commit(
-    wallMs: number,
-    ops: readonly Op[],
-    mode?: "local" | "merge",
-    also?: () => void,
-  ): CommitOutcome {
+  /** @param also run in the same transaction: what it writes is this node's alone. */
+  commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome {
     const body = (): void => {
       this.#session.expectOperations();
       for (let i = 0; i < ops.length; i++) runOp(this.#engine, ops[i] as Op);
@@ -251,7 +243,7 @@ export class SqliteStore implements Store {
         this.#session.asides.settle(0, (to) => this.#session.expectTriggers(to));
       also?.();
     };
-    return this.#work.guard(() => this.#writer.one(wallMs, body, mode));
+    return this.#work.guard(() => this.#writer.one(wallMs, body));
   }
 
   /**
@@ -392,7 +384,7 @@ export class SqliteStore implements Store {
 
   /**
    * Gives the whole cluster this schema: what is another in it is written as rows, which all nodes follow, this one
-   * too. @returns the version; without chunks where the cluster has it already. @throws SchemaRefusedError
+   * too. @returns its versions, several if it copies rows; without chunks where the cluster has it already. @throws SchemaRefusedError
    */
   changeSchema(
     wallMs: number,

@@ -6,6 +6,7 @@ import { storedSchema, storedStatements } from "../store/file/stored-statements.
 import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
 import { asideNews, schemaNews } from "../store/schema/schema-news.ts";
+import type { CommitOutcome } from "../../core/node/store.ts";
 import type { SchemaObject, SchemaSource } from "../store/sql/schema-source.ts";
 import {
   type HeldVersion,
@@ -44,9 +45,11 @@ export class ClusterDecidesError extends RangeError {
 export class DestructiveError extends RangeError {
   override name = "DestructiveError";
 
-  constructor(loses: readonly string[]) {
+  constructor(loses: readonly string[], isUndo = false) {
     super(
-      `the schema leaves out what the cluster has, and this would be dropped: ${loses.join("; ")}; put it back, or drop it with --allow-destructive`,
+      isUndo
+        ? `taking the change back would drop this: ${loses.join("; ")}; to go ahead, add --allow-destructive`
+        : `the schema leaves out what the cluster has, and this would be dropped: ${loses.join("; ")}; put it back, or drop it with --allow-destructive`,
     );
   }
 }
@@ -121,9 +124,6 @@ export class NodeStore {
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
     this.maintenance = new Maintenance(this.sqlite, options.path, this.#outcomes, scrub);
-    // A change may have been cut short. Where the disk is full, that is no reason not to start.
-    for (const { type } of this.sqlite.schemaChanges.refill(Date.now()))
-      if (type === "failed") break;
     this.#noteSchema();
   }
 
@@ -196,12 +196,9 @@ export class NodeStore {
     const loses = lossesBy(this.sqlite, schema);
     if (loses.length > 0 && !destructive) throw new DestructiveError(loses);
     const mayDrop = destructive ? () => true : undefined;
-    const versions: CommittedVersion[] = [];
+    let versions: CommittedVersion[] = [];
     const change = (): void => {
-      const outcome = this.sqlite.changeSchema(Date.now(), schema, { unfit, mayDrop });
-      if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
-      if (outcome.chunks.length > 0) versions.push(outcome);
-      this.#refill(versions);
+      versions = versionsOf(this.sqlite.changeSchema(Date.now(), schema, { unfit, mayDrop }));
     };
     const news = this.#telling(() => {
       try {
@@ -211,14 +208,6 @@ export class NodeStore {
       }
     });
     return { ...news, versions };
-  }
-
-  /** Tables and columns that began anew get their rows back. */
-  #refill(versions: CommittedVersion[]): void {
-    for (const outcome of this.sqlite.schemaChanges.refill(Date.now())) {
-      if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
-      if (outcome.chunks.length > 0) versions.push(outcome);
-    }
   }
 
   /** Takes back the last change that stands, whoever made it. @throws SchemaRefusedError, DestructiveError */
@@ -232,13 +221,10 @@ export class NodeStore {
     const found = this.sqlite.schemaChanges.undoable(wallMs, change);
     if ("why" in found) throw new NothingToUndoError(found);
     const loses = found.schema === null ? [] : lossesBy(this.sqlite, found.schema, true);
-    if (loses.length > 0 && !destructive) throw new DestructiveError(loses);
-    const versions: CommittedVersion[] = [];
+    if (loses.length > 0 && !destructive) throw new DestructiveError(loses, true);
+    let versions: CommittedVersion[] = [];
     const news = this.#telling(() => {
-      for (const outcome of this.sqlite.schemaChanges.undo(wallMs, found)) {
-        if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
-        if (outcome.chunks.length > 0) versions.push(outcome);
-      }
+      versions = versionsOf(this.sqlite.schemaChanges.undo(wallMs, found));
     });
     const tables = regionalTables(found.record).join(", ");
     if (tables === "") return { ...news, versions };
@@ -253,9 +239,7 @@ export class NodeStore {
     const versions: CommittedVersion[] = [];
     const { news, ...rest } = this.#telling(() => {
       if (ops.length === 0) return;
-      const outcome = this.sqlite.schemaChanges.orderCanaries(Date.now(), ops);
-      if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
-      versions.push(outcome);
+      versions.push(...versionsOf(this.sqlite.schemaChanges.orderCanaries(Date.now(), ops)));
     });
     return { ...rest, news: [...told, ...news], versions };
   }
@@ -285,13 +269,8 @@ export class NodeStore {
   #telling(change: () => void): SchemaNews {
     const { engine } = this.sqlite;
     const [had, stood] = [storedSchema(engine.db), asideCounts(engine)];
-    const { leftOut } = this.sqlite.schemaChanges;
     change();
-    const news = this.#newsSince(had, stood);
-    const lacking = this.sqlite.schemaChanges.leftOut - leftOut;
-    if (lacking === 0) return news;
-    const line = `${lacking} ${lacking === 1 ? "row has" : "rows have"} no place in the new tables: look for equal UNIQUE values; patina schema undo brings back what was there`;
-    return { ...news, news: [...news.news, line] };
+    return this.#newsSince(had, stood);
   }
 
   #newsSince(had: readonly SchemaObject[], stood: ReadonlyMap<string, number>): SchemaNews {
@@ -324,4 +303,11 @@ export class NodeStore {
       tables: this.sqlite.tables.map(({ name }) => name),
     };
   }
+}
+
+/** @throws Error where it has failed */
+function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
+  if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
+  const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);
+  return [...versions.values()].map((chunks) => ({ chunks, summary: outcome.summary }));
 }

@@ -10,10 +10,11 @@ import { storedSchema, storedStatements } from "../store/file/stored-statements.
 import { isWord, quoteName } from "../store/sql/quoting.ts";
 import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
-import { rebuiltBy, refuseRebuild } from "../store/schema/rebuilt.ts";
+import { rebuiltBy, refuseRebuild, replicatedIn } from "../store/schema/rebuilt.ts";
 import { schemaNews } from "../store/schema/schema-news.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "../store/sql/schema-source.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
+import { asideNameOf } from "../store/tables/table-plan.ts";
 
 /** Equal for equal schemas, in whatever order their parts were made. */
 export function schemaState(store: SqliteStore): string {
@@ -71,6 +72,7 @@ export function lossesBy(
   const before = storedSchema(store.engine.db);
   refuseDead(before, split.objects);
   refuseLocalParent(before, split.objects);
+  refuseCanaries(store, before, split.objects);
   for (const one of rebuiltBy(before, split.objects)) {
     const object = split.objects.find(({ name }) => name === one.to.name) as SchemaObject;
     if (!isOld) refuseRebuild(store.engine.db, one, object);
@@ -109,6 +111,26 @@ function refuseBroken({ kind, local, sql, source, line }: SchemaObject): void {
   if (parsed === null || parsed.ok) return;
   const at = line + sql.slice(0, parsed.at).split("\n").length - 1;
   throw new SchemaRefusedError({ source, line: at, why: parsed.error });
+}
+
+/** Nodes show different rows of a canary table, so none can copy them, or keep them for an undo. @throws SchemaRefusedError */
+function refuseCanaries(
+  store: SqliteStore,
+  before: readonly SchemaObject[],
+  after: readonly SchemaObject[],
+): void {
+  const canaries = new Set(store.schemaChanges.canaries().map(({ table }) => table));
+  if (canaries.size === 0) return;
+  const rebuilt = new Set(rebuiltBy(before, after).map(({ from }) => idOf(from)));
+  const left = new Map(replicatedIn(after).map((table) => [idOf(table), table.columns.map(idOf)]));
+  for (const table of replicatedIn(before)) {
+    const [id, { name }] = [idOf(table), table];
+    const isKept = table.columns.every((column) => left.get(id)?.includes(idOf(column)));
+    if (!canaries.has(id) || (isKept && !rebuilt.has(id))) continue;
+    const { source = "schema", line = 1 } = after.find((object) => object.name === name) ?? {};
+    const why = `table ${name} is a canary table, and this change would drop or copy its rows; run patina canary stop ${name} first`;
+    throw new SchemaRefusedError({ source, line, why });
+  }
 }
 
 /** A table that refers to one that goes could take no row any more. @throws SchemaRefusedError */
@@ -162,22 +184,33 @@ function losses(
       return [text.was ?? text.name, new Set(columns)] as const;
     }),
   );
-  const count = (what: string, table: string, unit: string, isRegional: boolean): string => {
-    const found = db
-      .prepare(`SELECT count(${what}) FROM ${quoteName(table)}`)
-      .pluck()
-      .get();
-    const told = `${(found as number).toLocaleString("en-US")} ${unit}${found === 1 ? "" : "s"}`;
+  const count = (
+    column: string | null,
+    table: string,
+    unit: string,
+    isRegional: boolean,
+  ): string => {
+    let found = 0;
+    for (const from of [table, asideNameOf(table)]) {
+      const has = "SELECT 1 FROM pragma_table_xinfo(?) WHERE name = coalesce(?, name)";
+      if (db.prepare(has).get(from, column) === undefined) continue;
+      const what = column === null ? "*" : quoteName(column);
+      found += db
+        .prepare(`SELECT count(${what}) FROM ${quoteName(from)}`)
+        .pluck()
+        .get() as number;
+    }
+    const told = `${found.toLocaleString("en-US")} ${unit}${found === 1 ? "" : "s"}`;
     return isRegional ? `${told}, and those of other regions` : told;
   };
   return before.filter(isTable).flatMap(({ name, sql }) => {
     const text = takeApart(sql);
     const columns = left.get(text.was ?? name);
     const { regional } = text;
-    if (columns === undefined) return [`table ${name}: ${count("*", name, "row", regional)}`];
+    if (columns === undefined) return [`table ${name}: ${count(null, name, "row", regional)}`];
     return text.parts.flatMap(({ column, was }) => {
       if (column === null || columns.has(was ?? column)) return [];
-      return [`column ${name}.${column}: ${count(quoteName(column), name, "value", regional)}`];
+      return [`column ${name}.${column}: ${count(column, name, "value", regional)}`];
     });
   });
 }

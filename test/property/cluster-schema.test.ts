@@ -51,6 +51,13 @@ const edits: readonly ((sql: readonly string[], n: number) => readonly string[])
         .replace(/\bid INTEGER PRIMARY KEY/, "id INTEGER")
         .replace(/\ba TEXT\b/, "a TEXT NOT NULL PRIMARY KEY"),
     ),
+  (sql, n) =>
+    inTable(
+      sql,
+      n,
+      (columns) =>
+        `${columns.replace(/\bid INTEGER PRIMARY KEY/, "id INTEGER NOT NULL").replace(/\ba TEXT\b/, "a TEXT NOT NULL")}, PRIMARY KEY (id, a)`,
+    ),
   // Something else takes the name of what is dropped.
   (sql, n) => {
     const [from, to] = [nameIn(sql, n), nameIn(sql, n + 1)];
@@ -156,7 +163,6 @@ function change(
       mayDrop: () => true,
     });
     take(outcome, log);
-    for (const more of store.schemaChanges.refill(wallMs)) take(more, log);
   } catch (error) {
     // People try what cannot be, too.
     if (!(error instanceof SchemaRefusedError)) throw error;
@@ -167,7 +173,7 @@ function undo(store: SqliteStore, wallMs: number, log: Chunk[]): void {
   const found = store.schemaChanges.undoable(wallMs);
   if ("why" in found) return;
   try {
-    for (const outcome of store.schemaChanges.undo(wallMs, found)) take(outcome, log);
+    take(store.schemaChanges.undo(wallMs, found), log);
   } catch (error) {
     if (!(error instanceof SchemaRefusedError)) throw error;
   }

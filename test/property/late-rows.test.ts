@@ -20,11 +20,12 @@ const afters = [
   before
     .replace("n INTEGER COUNTER NOT NULL DEFAULT 0", "n INTEGER NOT NULL DEFAULT 0")
     .replace("seen INTEGER", "seen INTEGER MAX"),
+  before.replace("seen INTEGER", "seen INTEGER COUNTER NOT NULL DEFAULT 0"),
 ];
 
 const write = fc.record({
   node: fc.nat(2),
-  row: fc.nat(4),
+  row: fc.nat(2),
   what: fc.constantFrom("insert", "delete", "v", "n", "seen", "top", "mail"),
   value: fc.nat(9),
 });
@@ -60,14 +61,17 @@ class Cluster {
   write(one: Write): void {
     const { sqlite } = this.nodes[one.node] as NodeStore;
     const now = ask(sqlite, `SELECT n FROM t WHERE id = ${one.row}`)[0]?.[0] ?? 0;
-    const outcome = sqlite.commit(this.#ms++, [opOf(one, now as number, this.#n++)]);
+    // Changes of the schema are stamped by the real clock.
+    this.#ms = Math.max(this.#ms, Date.now()) + 1;
+    const outcome = sqlite.commit(this.#ms, [opOf(one, now as number, this.#n++)]);
     if (outcome.type === "failed") throw new Error(outcome.error);
     this.log.push(...outcome.chunks);
   }
 
-  change(text: string): void {
-    const [first] = this.nodes as [NodeStore];
-    const { versions } = first.changeSchema([{ name: "s.sql", text }], { destructive: true });
+  change(text: string, node = 0): void {
+    const { versions } = (this.nodes[node] as NodeStore).changeSchema([{ name: "s.sql", text }], {
+      destructive: true,
+    });
     this.log.push(...versions.flatMap(({ chunks }) => chunks));
   }
 
@@ -104,7 +108,8 @@ test("SC11: what others write to a table until they hear that it began anew coun
       fc.array(write, { maxLength: 6 }),
       fc.array(write, { minLength: 1, maxLength: 8 }),
       fc.boolean(),
-      (after, first, late, isReversed) => {
+      fc.constantFrom([0], [0, 1], [2, 1, 0]),
+      (after, first, late, isReversed, makers) => {
         const [inTime, tooLate] = [new Cluster(), new Cluster()];
         try {
           for (const cluster of [inTime, tooLate]) {
@@ -114,7 +119,8 @@ test("SC11: what others write to a table until they hear that it began anew coun
             cluster.settle();
             for (const one of late) cluster.write(one);
             if (cluster === inTime) cluster.settle();
-            cluster.change(after);
+            // Several may make the same change, each before it hears of the others.
+            for (const node of cluster === inTime ? [0] : makers) cluster.change(after, node);
             cluster.settle(isReversed);
           }
           expect(tooLate.rows()).toEqual(inTime.rows());

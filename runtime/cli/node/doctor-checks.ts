@@ -256,7 +256,7 @@ export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Ge
   yield finding(
     "schema",
     "warning",
-    `the cluster's schema has changed than the files: ${what}; ${mend}`,
+    `the cluster's schema differs from the files: ${what}; ${mend}`,
   );
 }
 

@@ -164,7 +164,7 @@ export class Engine {
   }
 
   /** As whom it writes to this table. */
-  authorOf({ schema }: TablePlan): ActorId {
+  authorOf({ schema }: Pick<TablePlan, "schema">): ActorId {
     return schema.regional === true ? this.regionalActor : this.identity.actor;
   }
 

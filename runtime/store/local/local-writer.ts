@@ -37,17 +37,14 @@ export class LocalWriter {
     this.#chunkBytes = chunkBytes;
   }
 
-  /**
-   * @param mode whether the rows are held to constraints.
-   * @throws what `body` throws if that is no error of SQL; and damage.
-   */
-  one(wallMs: number, body: () => void, mode: "local" | "merge" = "local"): CommitOutcome {
+  /** @throws what `body` throws if that is no error of SQL; and damage. */
+  one(wallMs: number, body: () => void): CommitOutcome {
     const engine = this.#engine;
     const freed = engine.freed.length;
     let inMemory = false;
     try {
       this.#readyTriggers();
-      engine.begin(mode);
+      engine.begin("local");
       this.#run(body);
       inMemory = true;
       const outcome = this.#commitChanges(wallMs);

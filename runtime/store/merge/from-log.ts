@@ -70,6 +70,8 @@ function changesOf(
   columns: ReadonlySet<string> | null,
 ): readonly PreparedChange[] {
   const changes: PreparedChange[] = [];
+  // The table that was set aside is still there, under the same id.
+  const rules = new Map([[plan.id, plan.rules]]);
   const author = engine.actors.byNumber(actor);
   for (let index = 0; index < count; index++) {
     const { payload } = engine.log.chunk(author, { id, version, hlc, count }, index);
@@ -77,7 +79,7 @@ function changesOf(
       if (sent.table !== plan.id) continue;
       const wanted = columns === null ? sent : onlyCells(sent, columns);
       if (columns !== null && wanted.cells.length === 0) continue;
-      const change = prepareChange(engine.rules, wanted, engine.gone);
+      const change = prepareChange(rules, wanted, engine.gone);
       if (typeof change === "string") return [];
       if (change !== null) changes.push(change);
     }

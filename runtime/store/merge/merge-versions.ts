@@ -6,6 +6,7 @@
 import { isHeld, whyHeld } from "../../../core/crdt/canary.ts";
 import { piecesOf, type PreparedChange } from "../../../core/crdt/merge.ts";
 import { prepareChange } from "../../../core/crdt/prepare.ts";
+import { needsCopies, whyCopiesLack } from "../../../core/crdt/schema-history.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { whyNotWritten } from "../../../core/node/region.ts";
 import type { Chunk } from "../../../core/node/store.ts";
@@ -49,6 +50,8 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
         const change = prepareChange(rules, sent, gone);
         if (typeof change === "string") return { type: "quarantined", why: change };
         if (change === null) continue;
+        if (needsCopies(sent) && !holdsAllBefore(engine, first))
+          return { type: "quarantined", why: whyCopiesLack };
         const why = region.isKept ? whyNotWritten(change.rules.schema, isRegional) : null;
         if (why !== null) return { type: "quarantined", why };
         const { id } = change.rules;
@@ -62,6 +65,14 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
     return { type: "rejected", why: error.message };
   }
   return { type: "applicable", changes: kept };
+}
+
+/** Whether the store holds every earlier version of this one's author. */
+export function holdsAllBefore(
+  engine: Engine,
+  { actor, version }: Pick<Chunk, "actor" | "version">,
+): boolean {
+  return (engine.actors.find(actor)?.complete ?? 0) >= version - 1;
 }
 
 interface Gathered {

@@ -1,6 +1,8 @@
 /** Versions that wait: for a schema that knows their tables and columns, or for the release of a canary table. */
 import { type ActorId, compareIds } from "../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/crdt/canary.ts";
+import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
+import { whyCopiesLack } from "../../../core/crdt/schema-history.ts";
 import type { Chunk, ReceiveOutcome, VersionOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { VersionMerge, prepareVersion } from "./merge-versions.ts";
@@ -59,36 +61,55 @@ export function releaseQuarantined(
   only = false,
 ): ReceiveOutcome {
   if (wallMs !== null) engine.nowMs = wallMs;
-  const versions: VersionOutcome[] = [];
   const tables = [...engine.held.keys()];
   const ids = waitingIds(engine).filter((id) => {
     if (!only) return true;
     const { hlc } = engine.origins.get(id);
     return tables.some((table) => !isHeld(engine.held, table, hlc, engine.nowMs));
   });
-  if (ids.length === 0) return { versions, farFuture: 0, summary: engine.summary() };
+  if (ids.length === 0) return { versions: [], farFuture: 0, summary: engine.summary() };
   engine.begin();
   try {
-    const waiting = ids.map((id) => engine.origins.get(id)).sort(compareVersions);
-    const released: LogOrigin[] = [];
-    const merging = new VersionMerge(engine);
-    for (const origin of waiting) {
-      if (release(engine, wallMs, origin, merging, versions)) released.push(origin);
-    }
-    merging.flush();
-    engine.settle();
-    // From now on pieces of state are counted; those that it won are added when this is folded.
-    const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
-    for (const { id } of released) {
-      count.run(id);
-      engine.live.begin(id, 0);
-    }
+    const versions = releaseSome(engine, wallMs, ids);
     engine.commit(true);
+    return { versions, farFuture: 0, summary: engine.summary() };
   } catch (error) {
     engine.rollback();
     throw error;
   }
-  return { versions, farFuture: 0, summary: engine.summary() };
+}
+
+/** Applies rows that were copied for a change of the schema, inside the transaction that makes their tables. */
+export function releaseCopies(engine: Engine): VersionOutcome[] {
+  const nowMs = engine.clock.last.ms;
+  const ids = waitingIds(engine).filter((id) => isCopyStamp(engine.origins.get(id).hlc, nowMs));
+  return ids.length === 0 ? [] : releaseSome(engine, null, ids);
+}
+
+/** Changes of the schema that wait for the rows which were copied for them. */
+export function lackingCopies(engine: Engine): HeldVersion[] {
+  const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why = ?");
+  return (waiting.all(whyCopiesLack) as number[]).map((id) => engine.origins.get(id));
+}
+
+function releaseSome(
+  engine: Engine,
+  wallMs: number | null,
+  ids: readonly number[],
+): VersionOutcome[] {
+  const versions: VersionOutcome[] = [];
+  const waiting = ids.map((id) => engine.origins.get(id)).sort(compareVersions);
+  const merging = new VersionMerge(engine);
+  const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
+  merging.flush();
+  engine.settle();
+  // From now on pieces of state are counted; those that it won are added when this is folded.
+  const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
+  for (const { id } of released) {
+    count.run(id);
+    engine.live.begin(id, 0);
+  }
+  return versions;
 }
 
 function release(

@@ -2,76 +2,65 @@
  * The rows of a table as they were when it began anew here, with all that decides their merges (`late-rows.ts`). What
  * others had written to them is merged in, and what that changes is written to the table that has taken their place.
  */
-import { normalise } from "../../../core/crdt/affinity.ts";
 import { decodeKey, keyText } from "../../../core/crdt/key.ts";
 import { Origin } from "../../../core/crdt/origin.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
-import { countOf, extremeOrder } from "../../../core/crdt/policies.ts";
 import { exportRow, mergeRowState } from "../../../core/crdt/row-exchange.ts";
 import { Row } from "../../../core/crdt/row.ts";
 import type { SchemaStep, Successor } from "../../../core/crdt/schema-history.ts";
-import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
+import { putTogether, type TablePart, takeApart } from "../../../core/crdt/schema-text.ts";
+import { opOf } from "../../../core/crdt/schema-to-rows.ts";
+import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import { TableRules } from "../../../core/crdt/table-rules.ts";
-import { integerValue, type Value, valuesEqual } from "../../../core/crdt/value.ts";
 import type { Op, RowState } from "../../../core/node/store.ts";
 import { decodeRowCells } from "../../../core/wire/row-state.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../file/db.ts";
-import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
-import { quoteName } from "../sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { renamed, valuesOf } from "./copy-writer.ts";
+import type { LateChange, Target } from "./late-writer.ts";
 
-/** What one late row comes to. */
-export interface LateChange {
-  readonly ops: readonly Op[];
-  /** In the transaction that carries them out: it is not late any more. */
+export interface MergedRow extends LateChange {
+  /** Once it is copied: it is not late any more. Inside a transaction. */
   readonly keep: () => void;
-}
-
-/** A row by what versions called its columns, those of the key too. */
-type Values = ReadonlyMap<string, Value>;
-
-/** Where its rows are by now. */
-interface Target {
-  readonly table: TableSchema;
-  /** By what versions called the former columns; of a table that stayed, only those that began anew, and the key. */
-  readonly columns: ReadonlyMap<string, ColumnSchema>;
-  /** The table itself began anew, once or more often. */
-  readonly times: number;
 }
 
 export class FormerTable {
   readonly #engine: Engine;
   readonly #n: number;
   readonly #change: string;
+  readonly #sql: string;
   readonly #rules: TableRules;
 
   private constructor(engine: Engine, n: number, change: string, sql: string) {
     this.#engine = engine;
     this.#n = n;
     this.#change = change;
+    this.#sql = sql;
     this.#rules = rulesOf(sql);
   }
 
   /** Adds to its rows, in the transaction that takes them away. */
   static keep(engine: Engine, { id }: SchemaStep, plan: TablePlan, rows: readonly Row[]): void {
     const { db } = engine;
+    // `done` lists what must happen only once: rival changes that were sent rows, and new names that were carried over.
     db.exec(
-      "CREATE TABLE IF NOT EXISTS patina_former (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, sql TEXT NOT NULL, UNIQUE (change, id))",
+      "CREATE TABLE IF NOT EXISTS patina_former (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, sql TEXT NOT NULL, done TEXT NOT NULL DEFAULT '[]', UNIQUE (change, id))",
     );
     db.prepare(
       "INSERT OR IGNORE INTO patina_former (change, id, sql) SELECT ?, ?, sql FROM patina_object WHERE n = ?",
     ).run(id, plan.id, plan.n);
     const n = numberOf(db, id, plan.id) as number;
     db.exec(
-      `CREATE TABLE IF NOT EXISTS patina_former_${n} (key BLOB PRIMARY KEY, life INTEGER NOT NULL, cells BLOB NOT NULL) WITHOUT ROWID`,
+      `CREATE TABLE IF NOT EXISTS patina_former_${n} (key BLOB PRIMARY KEY, life INTEGER NOT NULL, cells BLOB NOT NULL, versions TEXT) WITHOUT ROWID`,
     );
-    const insert = db.prepare(`INSERT INTO patina_former_${n} VALUES (?, ?, ?)`);
+    const insert = db.prepare(`INSERT OR IGNORE INTO patina_former_${n} VALUES (?, ?, ?, ?)`);
     for (const row of rows) {
       const { key, causalLength, cells } = exportRow(plan.rules, row);
-      insert.run(key, causalLength, cells);
+      insert.run(key, causalLength, cells, JSON.stringify(versionsOf(plan.rules, row, null)));
     }
   }
 
@@ -82,6 +71,11 @@ export class FormerTable {
     if (n === null) return null;
     const sql = db.prepare("SELECT sql FROM patina_former WHERE n = ?").pluck().get(n) as string;
     return new FormerTable(engine, n, change, sql);
+  }
+
+  static all(engine: Engine): FormerTable[] {
+    const all = engine.db.prepare("SELECT n, change, sql FROM patina_former").raw().all();
+    return (all as [number, string, string][]).map((row) => new FormerTable(engine, ...row));
   }
 
   /** Gives back the room of what began anew with other changes than these. */
@@ -112,33 +106,110 @@ export class FormerTable {
       now = successor.to;
       follow(names, successor);
     }
-    const table = this.#engine.byId.get(now)?.schema;
-    if (table === undefined) return null;
-    const present = new Map(table.columns.map((column) => [idOf(column), column]));
-    const columns = new Map<string, ColumnSchema>();
-    const keys = new Set(this.#rules.keyColumns.map(idOf));
-    for (const [was, is] of names) {
-      const column = present.get(is);
-      // All else of a table that stayed comes as ever.
-      const counts = times > 0 || keys.has(was) || was !== is;
-      if (column !== undefined && counts) columns.set(was, column);
-    }
-    return { table, columns, times };
+    const plan = this.#engine.byId.get(now);
+    if (plan === undefined) return null;
+    const present = new Set(plan.schema.columns.map(idOf));
+    const keys = this.#rules.keyColumns.map(idOf);
+    // All else of a table that stayed comes as ever.
+    const columns = new Map(
+      [...names].filter(
+        ([was, is]) => present.has(is) && (times > 0 || keys.includes(was) || was !== is),
+      ),
+    );
+    const formerKey = keys.flatMap((key) => columns.get(key) ?? []);
+    const own = this.#successorIn(steps);
+    const isShared = this.#rivalsIn(steps).some(({ anew }) =>
+      anew.some(({ to }) => to === own?.to),
+    );
+    return { plan, columns, formerKey, times, isShared };
   }
 
   /** @param states rows as another node has written them. */
-  changesOf(states: readonly RowState[], target: Target | null): readonly LateChange[] {
-    const writer = target === null ? null : new TargetWriter(this.#engine.db, this.#rules, target);
+  merged(states: readonly RowState[], { columns }: Target): MergedRow[] {
+    const valuesIn = (row: Row) =>
+      row.alive ? renamed(valuesOf(this.#rules, row), columns) : null;
     return states.map((state) => {
       const row = this.#read(state.key);
-      const before = valuesOf(this.#rules, row);
+      const [before, life] = [valuesIn(row), row.causalLength];
       this.#merge(row, state);
-      const after = valuesOf(this.#rules, row);
-      return {
-        ops: writer?.opsFor(before, after) ?? [],
-        keep: () => this.#write(row),
-      };
+      const isReborn = row.causalLength !== life;
+      return { before, after: valuesIn(row), isReborn, keep: () => this.#write(row) };
     });
+  }
+
+  /**
+   * Another node may have begun the same table anew at the same time. For its change this node is one more that has late
+   * rows: they are put into `patina_late`, once. Inside a transaction.
+   */
+  queueForRivals(steps: readonly SchemaStep[]): void {
+    const { db } = this.#engine;
+    const mark = db.prepare(
+      "UPDATE patina_former SET done = json_insert(done, '$[#]', :change) WHERE n = :n AND :change NOT IN (SELECT value FROM json_each(done))",
+    );
+    for (const { id: change, held } of this.#rivalsIn(steps)) {
+      if (mark.run({ change, n: this.#n }).changes === 0) continue;
+      db.prepare(
+        `INSERT INTO patina_late (change, id, key, life, cells)
+         SELECT ?, ?, former.key, life, cells FROM patina_former_${this.#n} AS former
+         WHERE versions IS NULL OR EXISTS (
+           SELECT 1 FROM json_each(versions) AS one WHERE one.value > coalesce(json_extract(?, one.fullkey), 0))`,
+      ).run(change, this.#rules.id, JSON.stringify(held));
+    }
+  }
+
+  /**
+   * Others may have added or renamed columns of the table, not knowing that it had begun anew.
+   * @returns what does the same to its successor, and what notes here that it is done; null: there is nothing
+   */
+  lateColumns(
+    rows: readonly SchemaRow[],
+    steps: readonly SchemaStep[],
+  ): { ops: Op[]; keep: () => void } | null {
+    const own = this.#successorIn(steps);
+    if (own === undefined || own.from === own.to) return null;
+    const columnsOf = (table: string) =>
+      rows.filter(({ kind, owner }) => kind === "column" && owner === table);
+    const now = new Map(columnsOf(own.to).map((row) => [row.id, row]));
+    const lastPlace = Math.max(...[...now.values()].map(({ place }) => place));
+    const text = takeApart(this.#sql);
+    const added: TablePart[] = [];
+    const { db } = this.#engine;
+    const done = JSON.parse(
+      db.prepare("SELECT done FROM patina_former WHERE n = ?").pluck().get(this.#n) as string,
+    ) as string[];
+    const ops = columnsOf(own.from).flatMap((row) => {
+      const had = text.parts.find(({ column, was }) => (was ?? column) === row.id);
+      const id = new Map(own.columns).get(row.id) ?? adoptedId(own.from, row.id);
+      const next = now.get(id);
+      if (row.gone) return [];
+      if (had === undefined) {
+        added.push({ column: adoptedId(own.from, row.id), was: row.id, sql: row.sql });
+        const adopted = { ...row, owner: own.to, id, place: lastPlace + row.place };
+        return next === undefined ? [opOf(adopted, next)] : [];
+      }
+      const rename = `${row.id} is ${row.name}`;
+      if (row.name === had.column || next?.name !== had.column || done.includes(rename)) return [];
+      done.push(rename);
+      return [opOf({ ...next, name: row.name }, next)];
+    });
+    if (ops.length + added.length === 0) return null;
+    const sql = putTogether({ ...text, parts: [...added, ...text.parts] });
+    const update = db.prepare("UPDATE patina_former SET sql = ?, done = ? WHERE n = ?");
+    return { ops, keep: () => void update.run(sql, JSON.stringify(done), this.#n) };
+  }
+
+  #successorIn(steps: readonly SchemaStep[]): Successor | undefined {
+    return steps
+      .find(({ id }) => id === this.#change)
+      ?.anew.find(({ from }) => from === this.#rules.id);
+  }
+
+  /** Other changes by which the same table, or one of the same columns, began anew. */
+  #rivalsIn(steps: readonly SchemaStep[]): SchemaStep[] {
+    const own = new Map(this.#successorIn(steps)?.columns);
+    const isRival = ({ from, columns }: Successor): boolean =>
+      from === this.#rules.id && columns.some(([column]) => own.has(column));
+    return steps.filter(({ id, anew }) => id !== this.#change && anew.some(isRival));
   }
 
   #read(key: Uint8Array): Row {
@@ -169,7 +240,7 @@ export class FormerTable {
   #write(row: Row): void {
     const { key, causalLength, cells } = exportRow(this.#rules, row);
     this.#engine.db
-      .prepare(`INSERT OR REPLACE INTO patina_former_${this.#n} VALUES (?, ?, ?)`)
+      .prepare(`INSERT OR REPLACE INTO patina_former_${this.#n} VALUES (?, ?, ?, NULL)`)
       .run(key, causalLength, cells);
   }
 }
@@ -189,151 +260,31 @@ function rulesOf(sql: string): TableRules {
 
 function follow(names: Map<string, string>, { from, to, columns }: Successor): void {
   const next = new Map(columns);
-  for (const [was, is] of names) {
-    const after = next.get(is);
-    if (after !== undefined) names.set(was, after);
-    else if (from !== to) names.delete(was);
-  }
+  for (const [was, is] of names)
+    names.set(was, next.get(is) ?? (from === to ? is : adoptedId(from, is)));
 }
 
-/** Null: it is dead, or never was. */
-function valuesOf(rules: TableRules, row: Row): Values | null {
-  if (!row.alive) return null;
-  return new Map([
-    ...rules.keyColumns.map((column, i) => [idOf(column), row.key[i] as Value] as const),
-    ...rules.dataColumns.map((column, i) => [idOf(column), row.values[i] as Value] as const),
-  ]);
+/** What a table calls a column that somebody added to its predecessor, not knowing that this had begun anew. */
+function adoptedId(predecessor: string, column: string): string {
+  return `${column}~${predecessor}`;
 }
 
-class TargetWriter {
-  readonly #db: Db;
-  readonly #former: TableRules;
-  readonly #target: Target;
-  readonly #keys: readonly ColumnSchema[];
-
-  constructor(db: Db, former: TableRules, target: Target) {
-    this.#db = db;
-    this.#former = former;
-    this.#target = target;
-    const { table } = target;
-    this.#keys = table.keyColumns.map((i) => table.columns[i] as ColumnSchema);
-  }
-
-  opsFor(before: Values | null, after: Values | null): readonly Op[] {
-    const { table, times } = this.#target;
-    const { name } = table;
-    if (before === null && after === null) return [];
-    if (times === 0)
-      return after === null ? [] : this.#update(before ?? this.#unwritten(after), after);
-    if (before === null) return this.#insert(after as Values);
-    if (after !== null) return this.#update(before, after);
-    const row = this.#present(before);
-    return row !== null && this.#isOf(row, before) ? [["delete", name, this.#keyOf(before)]] : [];
-  }
-
-  /** A row that came with its table has the defaults in columns that began anew. */
-  #unwritten(after: Values): Values {
-    const defaults = this.#former.dataColumns.map(
-      (column) => [idOf(column), column.defaultValue] as const,
-    );
-    return new Map([...after, ...defaults]);
-  }
-
-  /** Where another row has its key it is refused when it is carried out, and so told. */
-  #insert(after: Values): readonly Op[] {
-    const { table, columns } = this.#target;
-    const row = this.#present(after);
-    const isThere = ([was, column]: readonly [string, ColumnSchema]): boolean =>
-      valuesEqual(row?.get(column.name) ?? null, stored(column, after.get(was) ?? null));
-    if (row !== null && [...columns].every(isThere)) return [];
-    const all = [...columns].map(([was, column]) => {
-      return [column.name, made(column, after.get(was) ?? null)] as const;
-    });
-    return [["insert", table.name, Object.fromEntries(all)]];
-  }
-
-  #update(before: Values, after: Values): readonly Op[] {
-    const { table, columns, times } = this.#target;
-    const row = this.#present(before);
-    // Whoever has made the table once more may not have written its rows yet.
-    if (row === null) return times > 1 ? this.#insert(after) : [];
-    const set: Record<string, Value> = {};
-    for (const [was, column] of columns) {
-      const [old, value] = [before.get(was) ?? null, after.get(was) ?? null];
-      if (valuesEqual(old, value)) continue;
-      const next = this.#next(was, column, old, value, row.get(column.name) ?? null);
-      if (next !== undefined) set[column.name] = next;
-    }
-    return Object.keys(set).length === 0 ? [] : [["update", table.name, this.#keyOf(before), set]];
-  }
-
-  /** Undefined: what has been written there since stays. */
-  #next(
-    was: string,
-    column: ColumnSchema,
-    old: Value,
-    value: Value,
-    now: Value,
-  ): Value | undefined {
-    const { policy } = column;
-    const at = this.#former.position(was);
-    if (policy === "counter" || (at !== undefined && this.#former.policies[at] === "counter")) {
-      const added = BigInt(countOf(value)) - BigInt(countOf(old));
-      return integerValue(BigInt(countOf(now)) + added);
-    }
-    if (policy !== "lww") return extremeOrder(policy, value, now) > 0 ? value : undefined;
-    return valuesEqual(now, stored(column, old)) ? made(column, value) : undefined;
-  }
-
-  /** The row that has the key of these values; null: none has. */
-  #present(values: Values): Values | null {
-    const { table } = this.#target;
-    const key = this.#keyOf(values);
-    const names = table.columns.map(({ name }) => name);
-    const where = this.#keys.map(({ name }) => `${quoteName(name)} IS ?`).join(" AND ");
-    const found = this.#db
-      .prepare(
-        `SELECT ${names.map(quoteName).join(", ")} FROM ${quoteName(table.name)} WHERE ${where}`,
-      )
-      .raw()
-      .safeIntegers()
-      .get(...this.#keys.map(({ name }) => toSqlExact(key[name] ?? null)));
-    if (found === undefined) return null;
-    return new Map(
-      (found as unknown[]).map((value, i) => [names[i] as string, fromSqlExact(value)]),
-    );
-  }
-
-  /** The row there is still this one, as far as its former key tells. */
-  #isOf(row: Values, before: Values): boolean {
-    return this.#former.keyColumns.every((one) => {
-      const column = this.#target.columns.get(idOf(one));
-      if (column === undefined) return true;
-      return valuesEqual(
-        row.get(column.name) ?? null,
-        stored(column, before.get(idOf(one)) ?? null),
-      );
-    });
-  }
-
-  #keyOf(values: Values): Record<string, Value> {
-    const { columns } = this.#target;
-    const names = new Map([...columns].map(([was, { name }]) => [name, was]));
-    return Object.fromEntries(
-      this.#keys.map((column) => {
-        const was = names.get(column.name);
-        return [column.name, made(column, was === undefined ? null : (values.get(was) ?? null))];
-      }),
-    );
-  }
-}
-
-/** What is written to a column for a value of the former one. */
-function made({ policy, notNull, defaultValue }: ColumnSchema, value: Value): Value {
-  if (policy === "counter") return countOf(value);
-  return value === null && notNull ? defaultValue : value;
-}
-
-function stored(column: ColumnSchema, value: Value): Value {
-  return normalise(made(column, value), column.affinity);
+/** The latest version of each author that the row stems from. @param columns only these; null: all */
+export function versionsOf(
+  rules: TableRules,
+  row: Row,
+  columns: ReadonlySet<string> | null,
+): Record<string, number> {
+  const versions: Record<string, number> = {};
+  const add = (origin: Origin | null): void => {
+    if (origin !== null)
+      versions[origin.actor] = Math.max(versions[origin.actor] ?? 0, origin.version);
+  };
+  if (columns === null) add(row.sentinel);
+  rules.dataColumns.forEach((column, i) => {
+    if (columns !== null && !columns.has(idOf(column))) return;
+    add(row.origins[i] ?? null);
+    for (const { origin } of row.counters?.[i]?.tallies ?? []) add(origin);
+  });
+  return versions;
 }

@@ -7,7 +7,7 @@ import { parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import { releaseRow, type SentValue, transferRow } from "../../../core/crdt/row-transfer.ts";
 import { schemaChange } from "../../../core/crdt/schema-change.ts";
-import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { valuesEqual } from "../../../core/crdt/value.ts";
@@ -172,8 +172,13 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
   // Its versions are of other authors.
   if (from.regional !== to.regional) return false;
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
+  // SQLite adds columns at the end. One that comes back has another id than its name, and is to stand where it stood.
+  const lastKnown = to.columns.findLastIndex((column) => known.has(idOf(column)));
+  const isBack = (column: ColumnSchema): boolean =>
+    !known.has(idOf(column)) && idOf(column) !== column.name;
   let isOther =
     isForced ||
+    to.columns.slice(0, lastKnown).some(isBack) ||
     !haveSameKey(from, to) ||
     tableDiff(stored, next).type === "refused" ||
     schemaChange([from], [to]) !== null;

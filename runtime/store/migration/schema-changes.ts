@@ -14,10 +14,11 @@ import {
   stepsIn,
   takenBack,
   takenBackByRegion,
+  whyCopiesLack,
 } from "../../../core/crdt/schema-history.ts";
-import { anewKey } from "../../../core/crdt/schema-names.ts";
-import { idOf } from "../../../core/crdt/schema.ts";
+import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type {
+  Chunk,
   Op,
   CommitOutcome,
   ReceiveOutcome,
@@ -26,18 +27,24 @@ import type {
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
-import { isSomeDue, releaseQuarantined } from "../merge/quarantine.ts";
+import { StoreError } from "../file/store-error.ts";
+import { holdsAllBefore } from "../merge/merge-versions.ts";
+import {
+  type HeldVersion,
+  isSomeDue,
+  lackingCopies,
+  releaseCopies,
+  releaseQuarantined,
+} from "../merge/quarantine.ts";
+import { receiveVersions } from "../merge/receive.ts";
 import { type ApplyOptions, installCapture, SchemaRefusedError } from "../schema/apply-schema.ts";
 import type { ClusterSchema } from "../schema/cluster-schema.ts";
-import { heldWhole, isAboutRows, LateRows } from "./late-rows.ts";
-import { rebuiltBy, refuseRebuild, successorsOf } from "../schema/rebuilt.ts";
-import {
-  type Refill,
-  regionalTables,
-  undoKeptMs,
-  type UndoRecord,
-  UndoRecords,
-} from "./schema-undo.ts";
+import { NoPlaceAside } from "../tables/row-store.ts";
+import { copyToSuccessor, keepDefaults } from "./copy-rows.ts";
+import { CopyWriter } from "./copy-writer.ts";
+import { heldWhole, LateRows } from "./late-rows.ts";
+import { rebuiltBy, refuseRebuild, replicatedIn, successorsOf, tagsOf } from "../schema/rebuilt.ts";
+import { regionalTables, undoKeptMs, type UndoRecord, UndoRecords } from "./schema-undo.ts";
 import {
   type SchemaObject,
   type SchemaSource,
@@ -52,16 +59,8 @@ export interface ChangingStore {
   guard<T>(work: () => T): T;
   /** Runs what merges rows. @throws StoreError */
   merge<T>(work: () => T): T;
-  /**
-   * @param mode whether the rows are held to constraints, as those of clients, or not, as merged ones
-   * @param also run in the same transaction: what it writes is this node's alone
-   */
-  commit(
-    wallMs: number,
-    ops: readonly Op[],
-    mode?: "local" | "merge",
-    also?: () => void,
-  ): CommitOutcome;
+  /** @param also run in the same transaction: what it writes is this node's alone */
+  commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome;
   /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError */
   prove(sources: readonly SchemaSource[], options: ApplyOptions): void;
 }
@@ -97,8 +96,10 @@ export class SchemaChanges {
   readonly late: LateRows;
   /** Counts changes that came from the cluster. */
   followed = 0;
-  /** Counts rows that could not be written back. */
-  leftOut = 0;
+  /** Changes that wait for the rows which were copied for them; null: that has to be looked up. */
+  #lacking: readonly HeldVersion[] | null = null;
+  /** Copies that the last `apply` has applied with their tables. */
+  #filled: readonly VersionOutcome[] = [];
 
   constructor(
     store: ChangingStore,
@@ -113,8 +114,9 @@ export class SchemaChanges {
     this.#tables = tables;
     this.#cluster = cluster;
     this.#undo = new UndoRecords(engine.db);
-    this.late = new LateRows(engine, (wallMs, ops, also) => {
-      return store.commit(wallMs, ops, "merge", also);
+    this.late = new LateRows(engine, {
+      commit: (wallMs, ops, also) => this.#followOwn(wallMs, store.commit(wallMs, ops, also)),
+      copy: (wallMs, chunks) => this.#receiveOwn(wallMs, chunks),
     });
   }
 
@@ -129,7 +131,7 @@ export class SchemaChanges {
   /** As `SqliteStore.changeSchema`. @throws SchemaRefusedError */
   change(wallMs: number, files: readonly SchemaSource[], options: ApplyOptions): CommitOutcome {
     const before = storedSchema(this.#engine.db);
-    const { sources, split, refill, anew } = this.#settled(files, before, options);
+    const { sources, split, anew } = this.#settled(files, before, options);
     const step = this.#nextStep(wallMs, options.undoes ?? null, anew);
     this.#store.guard(() => {
       // What takes something away happens once it is written, or a full disk could leave this node alone with it.
@@ -139,22 +141,59 @@ export class SchemaChanges {
         this.#cluster.makeTable((all, how) => this.#tables.apply(all, how));
       }
       const keep = (): void => {
-        if (step.undoes === null) this.#undo.keep(step.id, before, split.objects, refill);
+        if (step.undoes === null) this.#undo.keep(step.id, before, split.objects);
         else this.#undo.note(step.id);
       };
-      if (refill.length > 0) this.#engine.inTransaction(keep);
-      else this.#keepIfRoom(keep, [step.id]);
+      this.#keepIfRoom(keep, [step.id]);
       installCapture(this.#engine, this.#capture);
     });
-    const ops = this.#cluster.changesFor(before, split.objects);
-    if (ops.length > 0 || step.undoes !== null) ops.push(opOfStep(step));
-    this.late.expect([step], true);
-    return this.#write(wallMs, ops);
+    const ops = this.#cluster.changesFor(before, split.objects, step.undoes !== null);
+    if (ops.length === 0 && step.undoes === null) return this.#write(wallMs, []);
+    return this.#writeStep(wallMs, step, ops, replicatedIn(split.objects));
+  }
+
+  /** A change and the rows that it copies are stored in one transaction. @param tables as they are going to be */
+  #writeStep(
+    wallMs: number,
+    step: SchemaStep,
+    ops: readonly Op[],
+    tables: readonly TableSchema[],
+  ): CommitOutcome {
+    const engine = this.#engine;
+    const writer = new CopyWriter(engine, wallMs);
+    const undone = this.#undo.all().find(({ id }) => id === step.undoes);
+    this.#store.guard(() => {
+      if (undone !== undefined) this.#undo.copyBack(engine, writer, undone, tables);
+      for (const table of tables) {
+        const successor = step.anew.find(({ to }) => to === idOf(table));
+        if (successor !== undefined && undone === undefined)
+          copyToSuccessor(engine, writer, successor, table);
+        keepDefaults(engine, writer, table);
+      }
+    });
+    if (writer.chunks.length === 0) return this.#write(wallMs, [...ops, opOfStep(step)]);
+    writer.writeSchema([...ops, opOfStep({ ...step, copies: true })]);
+    return this.#followOwn(wallMs, this.#receiveOwn(wallMs, writer.chunks));
+  }
+
+  #receiveOwn(wallMs: number, chunks: readonly Chunk[]): CommitOutcome {
+    try {
+      const { summary } = this.#store.merge(() =>
+        receiveVersions(this.#engine, wallMs, chunks, []),
+      );
+      return { type: "committed", chunks, summary };
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.damaged) throw error;
+      return { type: "failed", code: error.code, error: error.message };
+    }
   }
 
   /** Rows that the whole cluster follows, this node first. */
   #write(wallMs: number, ops: readonly Op[]): CommitOutcome {
-    const outcome = this.#store.commit(wallMs, ops);
+    return this.#followOwn(wallMs, this.#store.commit(wallMs, ops));
+  }
+
+  #followOwn(wallMs: number, outcome: CommitOutcome): CommitOutcome {
     if (outcome.type === "failed") return outcome;
     this.#store.guard(() => this.apply(null, {}));
     this.follow(wallMs);
@@ -208,11 +247,10 @@ export class SchemaChanges {
   ): {
     readonly sources: readonly SchemaSource[];
     readonly split: Extract<SplitSchema, { ok: true }>;
-    readonly refill: readonly Refill[];
     readonly anew: readonly Successor[];
   } {
     const isOld = undoes !== undefined;
-    const settle = (anew?: ReadonlySet<string>) => {
+    const settle = (anew?: ReadonlyMap<string, string>) => {
       const sources = this.#cluster.settleNames(files, isOld, anew);
       const split = splitSchema(sources);
       if (!split.ok) throw new SchemaRefusedError(split.refusal);
@@ -220,45 +258,14 @@ export class SchemaChanges {
     };
     const first = settle();
     const rebuilt = mayDrop === undefined ? [] : rebuiltBy(before, first.split.objects);
-    if (rebuilt.length === 0) return { ...first, refill: [], anew: [] };
-    const anew = new Set<string>();
-    const refill = rebuilt.map((one): Refill => {
-      const { from, to, columns } = one;
-      const object = first.split.objects.find(({ name }) => name === to.name) as SchemaObject;
-      // What comes back has the rows of before.
-      if (!isOld) refuseRebuild(this.#engine.db, one, object);
-      for (const column of columns ?? [null]) anew.add(anewKey(idOf(from), column));
-      const pairs = from.columns.flatMap((column) => {
-        const isKey = from.keyColumns.includes(from.columns.indexOf(column));
-        const after = to.columns.find((other) => idOf(other) === idOf(column));
-        const goes = columns === null || isKey || columns.has(idOf(column));
-        return after === undefined || !goes ? [] : [[column.name, after.name] as const];
-      });
-      return { table: from.name, to: to.name, columns: pairs };
-    });
-    const settled = settle(anew);
-    const successors = successorsOf(rebuilt, settled.split.objects);
-    return { ...settled, refill: isOld ? [] : refill, anew: successors };
-  }
-
-  /** Fills what a change has begun anew, also one that was cut short, with what there was. */
-  *refill(wallMs: number): Generator<CommitOutcome> {
-    for (const record of this.#undo.all()) {
-      const { refill = [], after } = record;
-      if (refill.length === 0 || after === null) continue;
-      const tables = [...this.#engine.plans.values()].map((plan) => plan.schema);
-      for (const ops of this.#undo.writesBack(record, tables, refill))
-        yield* this.#writeBack(wallMs, ops);
-      this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.refilled(record)));
+    if (rebuilt.length === 0) return { ...first, anew: [] };
+    // What comes back has the rows of before.
+    for (const one of isOld ? [] : rebuilt) {
+      const object = first.split.objects.find(({ name }) => name === one.to.name) as SchemaObject;
+      refuseRebuild(this.#engine.db, one, object);
     }
-  }
-
-  /** A row that has no place any more is left out, and holds up no other. */
-  *#writeBack(wallMs: number, ops: readonly Op[]): Generator<CommitOutcome> {
-    const outcome = this.#store.commit(wallMs, ops, "merge");
-    if (!isAboutRows(outcome)) yield outcome;
-    else if (ops.length === 1) this.leftOut++;
-    else for (const op of ops) yield* this.#writeBack(wallMs, [op]);
+    const settled = settle(tagsOf(rebuilt));
+    return { ...settled, anew: successorsOf(rebuilt, settled.split.objects) };
   }
 
   /** @param sources what the node's files say; null: what they said before. @returns whether anything changed. */
@@ -272,20 +279,31 @@ export class SchemaChanges {
   }
 
   #applied(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
-    const leaving: ApplyOptions["leaving"] = (plan, rows) => this.late.take(plan, rows);
-    try {
-      return this.#cluster.apply(sources, options, (all, how) => {
-        if (all !== null) this.#keepForUndo(all);
+    const steps = stepsIn(this.#cluster.rows());
+    const leaving: ApplyOptions["leaving"] = (plan, rows) => this.late.take(steps, plan, rows);
+    const fill = (): void => {
+      this.#filled = releaseCopies(this.#engine);
+    };
+    this.late.wake();
+    return this.#cluster.apply(sources, options, (all, how) => {
+      if (all !== null) this.#keepForUndo(all);
+      this.#filled = [];
+      try {
+        const hasCopies = steps.some(({ copies }) => copies);
+        return this.#tables.change(all, { ...how, leaving, fill: hasCopies ? fill : undefined });
+      } catch (error) {
+        if (!(error instanceof NoPlaceAside)) throw error;
+        // SQLite refuses a copied row. The ordinary release that follows makes a place aside for it.
         return this.#tables.change(all, { ...how, leaving });
-      });
-    } finally {
-      this.late.settled();
-    }
+      }
+    });
   }
 
   /** A merge may have brought rows of the cluster's schema. @returns its outcome, with what was applied that waited. */
   followAfter(wallMs: number, outcome: ReceiveOutcome): ReceiveOutcome {
-    if (!this.#cluster.isBehind && !this.#cluster.isAwaited(outcome)) return outcome;
+    const cluster = this.#cluster;
+    if (!cluster.isBehind && !cluster.isAwaited(outcome) && !this.#hasAllCopies(outcome))
+      return outcome;
     const late = new Map<string, VersionOutcome>(
       this.follow(wallMs).map((one) => [`${one.actor} ${one.version}`, one]),
     );
@@ -298,6 +316,14 @@ export class SchemaChanges {
     return { ...outcome, versions, late: [...late.values()], summary: this.#engine.summary() };
   }
 
+  /** Whether a change that waited for its copies has them now. */
+  #hasAllCopies({ versions }: ReceiveOutcome): boolean {
+    if (versions.some((one) => one.type === "quarantined" && one.why === whyCopiesLack))
+      this.#lacking = null;
+    this.#lacking ??= this.#store.guard(() => lackingCopies(this.#engine));
+    return this.#lacking.some((version) => holdsAllBefore(this.#engine, version));
+  }
+
   /** Brings the schema to what the cluster's is by now. @returns what was applied that waited for it. */
   follow(wallMs: number | null): readonly VersionOutcome[] {
     const applied: VersionOutcome[] = [];
@@ -306,6 +332,7 @@ export class SchemaChanges {
       applied.push(...this.#store.merge(() => releaseQuarantined(this.#engine, wallMs)).versions);
     };
     this.followed++;
+    this.#lacking = null;
     this.#store.guard(() =>
       this.#cluster.makeTable((sources, options) => this.#tables.apply(sources, options)),
     );
@@ -313,6 +340,7 @@ export class SchemaChanges {
     // What waited may itself be of the schema.
     while (this.#cluster.isBehind) {
       this.#store.guard(() => this.apply(null, {}));
+      applied.push(...this.#filled);
       release();
     }
     return applied;
@@ -325,7 +353,6 @@ export class SchemaChanges {
     const steps = stepsIn(this.#cluster.rows());
     const news = steps.filter(({ id }) => !this.#undo.knows(id));
     if (news.length === 0) return;
-    this.late.expect(news, false);
     const split = splitSchema(next);
     // What was taken back meanwhile is of use still where its rows come back region by region.
     const isOver = (id: string): boolean =>
@@ -361,8 +388,6 @@ export class SchemaChanges {
   undoable(wallMs: number, asked: string | null = null): Undoable | NotUndoable {
     const steps = stepsIn(this.#cluster.rows());
     const records = this.#undo.all();
-    const begun = records.find((record) => record.begun && isUndone(steps, record.id));
-    if (begun !== undefined) return { record: begun, schema: null };
     const partly = records.find((record) => this.#lacksRegion(steps, record));
     if (partly !== undefined) return { record: partly, schema: null };
     const back = asked === null ? takenBackByRegion(steps) : null;
@@ -393,26 +418,17 @@ export class SchemaChanges {
     return regionalTables(record).some((name) => plans.get(name)?.schema.regional === true);
   }
 
-  /** Takes that change back: the schema, and then what it had dropped, as new writes. */
-  *undo(wallMs: number, { record, schema }: Undoable): Generator<CommitOutcome> {
-    const mark = (begun: boolean): void =>
-      this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.begin(record, begun)));
-    if (schema !== null) {
-      mark(true);
-      try {
-        yield this.change(wallMs, schema, { mayDrop: () => true, undoes: record.id });
-      } catch (error) {
-        mark(false);
-        throw error;
-      }
-    }
-    const isPartly = this.#lacksRegion(stepsIn(this.#cluster.rows()), record);
-    const tables = [...this.#engine.plans.values()].map((plan) => plan.schema);
-    const only = isPartly ? record.lost.filter(({ regional }) => regional).map(asItWas) : null;
-    for (const ops of this.#undo.writesBack(record, tables, only))
-      yield* this.#writeBack(wallMs, ops);
-    if (isPartly) yield this.#write(wallMs, [opOfStep(this.#nextStep(wallMs, record.id))]);
-    this.#forget(record.id);
+  /** Takes that change back: the schema, and what it had dropped. */
+  undo(wallMs: number, { record, schema }: Undoable): CommitOutcome {
+    const regional = [...this.#engine.plans.values()].flatMap((plan) =>
+      plan.schema.regional === true ? plan.schema : [],
+    );
+    const outcome =
+      schema === null
+        ? this.#writeStep(wallMs, this.#nextStep(wallMs, record.id), [], regional)
+        : this.change(wallMs, schema, { mayDrop: () => true, undoes: record.id });
+    if (outcome.type === "committed") this.#forget(record.id);
+    return outcome;
   }
 
   /** The node goes to another region. */
@@ -433,10 +449,10 @@ export class SchemaChanges {
     if (records.length === 0) return;
     const steps = stepsIn(this.#cluster.rows());
     for (const record of records) {
-      const { id, begun } = record;
+      const { id } = record;
       const step = steps.find((one) => one.id === id);
       const isOld = step === undefined || wallMs - step.atMs > undoKeptMs;
-      const isBack = !begun && isUndone(steps, id) && !this.#lacksRegion(steps, record);
+      const isBack = isUndone(steps, id) && !this.#lacksRegion(steps, record);
       if (isOld || isBack) this.#forget(id);
     }
   }
@@ -444,12 +460,6 @@ export class SchemaChanges {
   #forget(id: string): void {
     this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.forget(id)));
   }
-}
-
-/** What has been written there since stays. */
-function asItWas({ table, keys, columns, retyped }: UndoRecord["lost"][number]): Refill {
-  const names = [...keys, ...columns, ...retyped.map(({ column }) => column)];
-  return { table, to: table, columns: names.map((name) => [name, name]) };
 }
 
 function isUndone(steps: readonly SchemaStep[], id: string): boolean {

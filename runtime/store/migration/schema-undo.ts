@@ -1,42 +1,34 @@
 /**
  * What changes of the cluster's schema took from this node, whoever made them: the schema before each, and a copy of
- * the tables, columns and values that went. For a while any node can take the last change back with that.
+ * the tables and columns that went. For a while any node can take the last change back with that.
  */
-import { normalise } from "../../../core/crdt/affinity.ts";
-import { countOf } from "../../../core/crdt/policies.ts";
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
-import { type Affinity, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
-import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
-import type { Op } from "../../../core/node/store.ts";
-import type { Db, Statement } from "../file/db.ts";
-import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
+import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { RowChange } from "../../../core/wire/changes.ts";
+import type { Engine } from "../engine/engine.ts";
+import type { Db } from "../file/db.ts";
+import { fromSqlExact } from "../file/sql-value.ts";
 import { replicatedIn } from "../schema/rebuilt.ts";
 import { quoteName } from "../sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
+import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
 
 /** So long a change can be taken back. */
 export const undoKeptMs = 7 * 86_400_000;
 
-/** Rows that are written back in one transaction. */
+/** Rows that are copied back in one version. */
 const rowsAtOnce = 500;
 
 interface Lost {
   readonly table: string;
   readonly keys: readonly string[];
   readonly columns: readonly string[];
-  /** Their values became those of another type. */
-  readonly retyped: readonly Retyped[];
   /** The table itself goes. */
   readonly whole: boolean;
   /** What the copy has is of the rows of one region. */
   readonly regional: boolean;
-}
-
-interface Retyped {
-  readonly column: string;
-  readonly from: Affinity;
-  readonly to: Affinity;
 }
 
 export interface UndoRecord {
@@ -46,18 +38,6 @@ export interface UndoRecord {
   /** What there was once it was in force; null: it is not. */
   readonly after: readonly Declared[] | null;
   readonly lost: readonly Lost[];
-  /** It is being taken back here. */
-  readonly begun: boolean;
-  /** What was dropped here comes back under another identity, and is not written there yet. */
-  readonly refill?: readonly Refill[];
-}
-
-/** Where a dropped table, or some columns of a table, go. */
-export interface Refill {
-  readonly table: string;
-  readonly to: string;
-  /** What columns were called, and are; others are left out. */
-  readonly columns: readonly (readonly [from: string, to: string])[];
 }
 
 /** Of those that a change dropped, or dropped something of. */
@@ -90,17 +70,12 @@ export class UndoRecords {
   }
 
   /** Before the change is in force. */
-  keep(
-    id: string,
-    before: readonly Declared[],
-    next: readonly Declared[],
-    refill: readonly Refill[] = [],
-  ): void {
+  keep(id: string, before: readonly Declared[], next: readonly Declared[]): void {
     this.forget(id);
     this.note(id);
     const lost = lostBy(before, next);
-    lost.forEach(({ table, keys, columns, retyped }, i) => {
-      const names = [...keys, ...columns, ...retyped.map(({ column }) => column)].map(quoteName);
+    lost.forEach(({ table, keys, columns }, i) => {
+      const names = [...keys, ...columns].map(quoteName);
       const copy = this.#copyOf(id, i);
       // Without types, so that each value stays what it is.
       this.#db.exec(`CREATE TABLE ${copy} (${names.join(", ")})`);
@@ -110,7 +85,7 @@ export class UndoRecords {
       }
     });
     const declared = before.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
-    this.#write({ id, before: declared, after: null, lost, begun: false, refill });
+    this.#write({ id, before: declared, after: null, lost });
   }
 
   /** Changes that were kept are in force by now. */
@@ -120,14 +95,6 @@ export class UndoRecords {
       const after = now.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
       this.#write({ ...record, after });
     }
-  }
-
-  begin(record: UndoRecord, begun: boolean): void {
-    this.#write({ ...record, begun });
-  }
-
-  refilled(record: UndoRecord): void {
-    this.#write({ ...record, refill: [] });
   }
 
   all(): readonly UndoRecord[] {
@@ -160,32 +127,45 @@ export class UndoRecords {
     }
   }
 
-  /** Writes that bring back what was lost, some hundred rows at a time; the schema is as it was. */
-  *writesBack(
+  /** Copies back what a change has dropped. @param tables as they are once it is taken back; others stay as they are */
+  copyBack(
+    engine: Engine,
+    writer: CopyWriter,
     { id, lost }: UndoRecord,
     tables: readonly TableSchema[],
-    refill: readonly Refill[] | null = null,
-  ): Generator<Op[]> {
+  ): void {
     for (const [i, one] of lost.entries()) {
-      const to = refill?.find(({ table }) => table === one.table) ?? null;
-      if (refill !== null && to === null) continue;
-      const schema = tables.find(({ name }) => name === (to?.to ?? one.table));
+      const table = tables.find(({ name }) => name === one.table);
       // Somebody has changed it again.
-      if (schema === undefined) continue;
-      const back = new RowsBack(this.#db, one, schema, to);
-      const copy = this.#copyOf(id, i);
-      const select = this.#db
-        .prepare(`SELECT rowid, * FROM ${copy} WHERE rowid > ? ORDER BY rowid LIMIT ${rowsAtOnce}`)
-        .raw()
-        .safeIntegers();
-      for (let after = 0n; ; ) {
-        const rows = select.all(after) as [bigint, ...unknown[]][];
-        const last = rows.at(-1);
-        if (last === undefined) break;
-        [after] = last;
-        const ops = rows.flatMap(([, ...values]) => back.opsOf(values.map(fromSqlExact)));
-        if (ops.length > 0) yield ops;
+      if (table === undefined) continue;
+      const columns = table.columns.filter(({ name }) =>
+        [...one.keys, ...one.columns].includes(name),
+      );
+      for (const rows of this.#rowsOf(
+        this.#copyOf(id, i),
+        columns.map(({ name }) => name),
+      )) {
+        const changes = rows.flatMap((row) => {
+          const values = new Map(columns.map((column, at) => [idOf(column), row[at] as Value]));
+          return changeOf(table, values, 1) ?? [];
+        });
+        writer.copy(table, one.whole ? changes : inPresentLives(engine, table, changes));
       }
+    }
+  }
+
+  *#rowsOf(copy: string, columns: readonly string[]): Generator<Value[][]> {
+    const list = ["_rowid_", ...columns.map(quoteName)].join(", ");
+    const select = this.#db
+      .prepare(`SELECT ${list} FROM ${copy} WHERE _rowid_ > ? ORDER BY _rowid_ LIMIT ${rowsAtOnce}`)
+      .raw()
+      .safeIntegers();
+    for (let after = 0n; ; ) {
+      const rows = select.all(after) as [bigint, ...unknown[]][];
+      const last = rows.at(-1);
+      if (last === undefined) return;
+      [after] = last;
+      yield rows.map(([, ...values]) => values.map(fromSqlExact));
     }
   }
 
@@ -207,103 +187,23 @@ export class UndoRecords {
   }
 }
 
-/** What the copy of a table says of each row that has to be written. */
-class RowsBack {
-  readonly #lost: Lost;
-  readonly #schema: TableSchema;
-  readonly #refill: Refill | null;
-  /** What the table has by now in the columns of `#read`; undefined: no such row. */
-  readonly #now: Statement | null;
-  readonly #read: readonly string[];
-  readonly #present: Statement | null;
-
-  constructor(db: Db, lost: Lost, schema: TableSchema, refill: Refill | null) {
-    this.#lost = lost;
-    this.#schema = schema;
-    this.#refill = refill;
-    const newKeys = schema.keyColumns.map((i) => quoteName(schema.columns[i]?.name ?? ""));
-    this.#present =
-      lost.whole && refill !== null
-        ? db.prepare(
-            `SELECT 1 FROM ${quoteName(schema.name)} WHERE ${newKeys.map((key) => `${key} IS ?`).join(" AND ")}`,
-          )
-        : null;
-    const keys = lost.keys.map((key) => this.#nameOf(key));
-    this.#read = lost.whole
-      ? []
-      : [...lost.retyped.map(({ column }) => column), ...(refill === null ? [] : lost.columns)];
-    const names = this.#read.map((column) => {
-      const name = this.#nameOf(column);
-      return name === null ? "NULL" : quoteName(name);
-    });
-    const isAsked = this.#read.length > 0 && !keys.includes(null);
-    const where = keys.map((key) => `${quoteName(key ?? "")} IS ?`).join(" AND ");
-    this.#now = isAsked
-      ? db
-          .prepare(`SELECT ${names.join(", ")} FROM ${quoteName(schema.name)} WHERE ${where}`)
-          .raw()
-          .safeIntegers()
-      : null;
-  }
-
-  opsOf(values: readonly Value[]): Op[] {
-    const { keys, columns, retyped, whole } = this.#lost;
-    const key = this.#record(keys, values);
-    const rest = this.#record(columns, values.slice(keys.length));
-    const table = this.#schema.name;
-    const all = { ...key, ...rest };
-    if (whole) return this.#isThere(all) ? [] : [["upsert", table, all]];
-    const row = this.#now?.get(...values.slice(0, keys.length).map(toSqlExact));
-    const now = (row as readonly unknown[] | undefined)?.map(fromSqlExact) ?? [];
-    retyped.forEach(({ column, from, to }, i) => {
-      const name = this.#nameOf(column);
-      const old = values[keys.length + columns.length + i] as Value;
-      const made = normalise(normalise(old, to), from);
-      const found = now[i];
-      // What was written since stays.
-      if (name === null || found === undefined || valuesEqual(made, old)) return;
-      if (valuesEqual(found, made)) rest[name] = old;
-    });
-    if (this.#refill !== null) this.#leaveWritten(rest, now.slice(retyped.length));
-    return Object.keys(rest).length === 0 ? [] : [["update", table, key, rest]];
-  }
-
-  /** Somebody has been faster, where a table is filled under another key. */
-  #isThere(row: Readonly<Record<string, Value>>): boolean {
-    if (this.#present === null) return false;
-    const { keyColumns, columns } = this.#schema;
-    const keys = keyColumns.map((i) => row[columns[i]?.name ?? ""] ?? null);
-    return this.#present.get(...keys.map(toSqlExact)) !== undefined;
-  }
-
-  #leaveWritten(rest: Record<string, Value>, now: readonly Value[]): void {
-    this.#lost.columns.forEach((was, i) => {
-      const name = this.#nameOf(was);
-      const column = this.#schema.columns.find((one) => one.name === name);
-      if (name === null || column === undefined) return;
-      if (!valuesEqual(now[i] ?? null, column.defaultValue)) delete rest[name];
-    });
-  }
-
-  #record(names: readonly string[], values: readonly Value[]): Record<string, Value> {
-    const record: Record<string, Value> = {};
-    names.forEach((was, i) => {
-      const name = this.#nameOf(was);
-      const column = this.#schema.columns.find((one) => one.name === name);
-      if (name === null || column === undefined) return;
-      const value = values[i] as Value;
-      if (column.policy === "counter") record[name] = countOf(value);
-      else record[name] = value === null && column.notNull ? column.defaultValue : value;
-    });
-    return record;
-  }
-
-  /** What a column is called there; null: it is not there. */
-  #nameOf(was: string): string | null {
-    const name =
-      this.#refill === null ? was : this.#refill.columns.find(([from]) => from === was)?.[1];
-    return this.#schema.columns.some((column) => column.name === name) ? (name ?? null) : null;
-  }
+/** Columns come back only in rows that are still there. */
+function inPresentLives(
+  engine: Engine,
+  table: TableSchema,
+  changes: readonly RowChange[],
+): RowChange[] {
+  const plan = engine.byId.get(idOf(table));
+  if (plan === undefined) return [];
+  const rows = readRows(
+    engine,
+    plan,
+    changes.map(({ key }) => key),
+  );
+  return rows.flatMap(({ alive, causalLength }, i) => {
+    const change = changes[i] as RowChange;
+    return alive && change.cells.length > 0 ? { ...change, causalLength } : [];
+  });
 }
 
 function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] {
@@ -311,18 +211,15 @@ function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] 
   return replicatedIn(before).flatMap((table): Lost[] => {
     const to = left.get(idOf(table));
     const columns: string[] = [];
-    const retyped: Retyped[] = [];
     for (const i of table.dataColumns) {
       const column = table.columns[i] as TableSchema["columns"][number];
-      const { name, affinity: from } = column;
       const after = to?.columns.find((one) => idOf(one) === idOf(column));
-      if (after === undefined) columns.push(name);
-      else if (after.affinity !== from) retyped.push({ column: name, from, to: after.affinity });
+      if (after === undefined) columns.push(column.name);
     }
     const keys = table.keyColumns.map((i) => (table.columns[i] as { name: string }).name);
     const whole = to === undefined;
-    if (!whole && columns.length + retyped.length === 0) return [];
+    if (!whole && columns.length === 0) return [];
     const regional = table.regional === true;
-    return [{ table: table.name, keys, columns, retyped, whole, regional }];
+    return [{ table: table.name, keys, columns, whole, regional }];
   });
 }

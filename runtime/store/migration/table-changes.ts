@@ -68,7 +68,7 @@ export class TableChanges {
       }
       // Last, as what a trigger has to tell depends on all that there is.
       return renewTriggers(engine.db) || applied || made || remade?.any === true;
-    });
+    }, options.fill);
     const asksMore = ({ schema, checks }: TablePlan): boolean => {
       const asked = before.get(schema.name)?.checks ?? [];
       return checks.some((check) => !asked.includes(check));
@@ -78,19 +78,19 @@ export class TableChanges {
     return changed;
   }
 
-  /** @param change changes tables, and tells whether it did; all of it or nothing. */
-  reshape(change: () => boolean): boolean {
+  /** @param change changes tables, and tells whether it did; all of it or nothing. @param fill as of `ApplyOptions` */
+  reshape(change: () => boolean, fill?: () => void): boolean {
     const engine = this.#engine;
     // Rows that break a constraint are no reason to refuse it.
     engine.hold("merge");
     try {
-      return this.#reshapeInTransaction(change);
+      return this.#reshapeInTransaction(change, fill);
     } finally {
       engine.hold("local");
     }
   }
 
-  #reshapeInTransaction(change: () => boolean): boolean {
+  #reshapeInTransaction(change: () => boolean, fill?: () => void): boolean {
     const engine = this.#engine;
     engine.begin();
     try {
@@ -101,10 +101,13 @@ export class TableChanges {
       const hasRegion = [...engine.plans.values()].some(({ schema }) => schema.regional === true);
       if (hasRegion && !engine.region.isKept) engine.region.keep();
       settleAll(engine);
+      if (changed) fill?.();
       engine.commit(true);
       return changed;
     } catch (error) {
-      if (engine.db.inTransaction) engine.db.exec("ROLLBACK");
+      engine.rollbackRows();
+      engine.indexes.forget();
+      this.#capture.forgetSilence();
       this.adoptPlans();
       engine.reload();
       installCapture(engine, this.#capture);

@@ -92,6 +92,8 @@ export interface ApplyOptions {
   readonly remake?: ReadonlySet<string>;
   /** Is told of the rows of each table that is made anew or dropped, in the transaction that does so. */
   readonly leaving?: (plan: TablePlan, rows: readonly Row[]) => void;
+  /** Is run when the tables are as asked for, in the same transaction: readers never see them before. */
+  readonly fill?: (() => void) | undefined;
   /** With a schema that is in force: nothing else changes. */
   readonly emptied?: Emptied;
   /** Is told of tables and columns that stay though the sources lack them; absent: that is refused. */

@@ -124,7 +124,7 @@ export class ClusterSchema {
   settleNames(
     files: readonly SchemaSource[],
     isOld = false,
-    anew: ReadonlySet<string> = new Set(),
+    anew: ReadonlyMap<string, string> = new Map(),
   ): SchemaSource[] {
     const split = splitSchema(files);
     if (!split.ok) throw new SchemaRefusedError(split.refusal);
@@ -145,8 +145,8 @@ export class ClusterSchema {
   }
 
   /** What has to be written for the cluster to have `next`, and nothing else of what this node had `before`. */
-  changesFor(before: readonly SchemaObject[], next: readonly SchemaObject[]): Op[] {
-    return rowsToWrite(this.rows(), before, next);
+  changesFor(before: readonly SchemaObject[], next: readonly SchemaObject[], isOld: boolean): Op[] {
+    return rowsToWrite(this.rows(), before, next, isOld);
   }
 }
 

@@ -160,7 +160,7 @@ function differences(cluster: ClusterSchema, files: readonly SchemaObject[]): Un
       found.push({ what: `${what} is called ${theirs.name} in the cluster`, asks: true });
     } else if (kind === "table") found.push(...tableDifferences(name, theirs.sql, sql));
     else if (oneLine(theirs.sql) !== oneLine(sql))
-      found.push({ what: `${what} is another in the cluster`, asks: true });
+      found.push({ what: `${what} is defined differently in the cluster`, asks: true });
   }
   for (const [key, { kind, name }] of said) {
     if (!named.has(key)) found.push({ what: `the files lack ${kind} ${name}`, asks: false });

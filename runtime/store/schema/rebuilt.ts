@@ -2,8 +2,10 @@
  * What no merge can bridge: another primary key, and another way to merge a column. Such a table or column begins anew
  * under an identity of its own, and the node on which that is asked fills it with what it has.
  */
+import { hashText } from "../../../core/base/hash.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { Successor } from "../../../core/crdt/schema-history.ts";
+import { anewKey } from "../../../core/crdt/schema-names.ts";
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Db } from "../file/db.ts";
@@ -63,10 +65,28 @@ export function replicatedIn(objects: readonly Declared[]): readonly TableSchema
 }
 
 export function haveSameKey(one: TableSchema, two: TableSchema): boolean {
-  const [a, b] = [one, two].map((table) => {
-    return JSON.stringify(keysOf(table).map((column) => [idOf(column), column.affinity]));
-  });
-  return a === b && one.rowidKey === two.rowidKey;
+  return keyForm(one) === keyForm(two);
+}
+
+function keyForm(table: TableSchema): string {
+  const columns = keysOf(table).map((column) => [idOf(column), column.affinity]);
+  return JSON.stringify([columns, table.rowidKey]);
+}
+
+/** What begins anew, as `withIdentities` takes it. */
+export function tagsOf(rebuilt: readonly Rebuilt[]): ReadonlyMap<string, string> {
+  const tags = new Map<string, string>();
+  for (const { from, to, columns } of rebuilt) {
+    const table = idOf(from);
+    if (columns === null) {
+      tags.set(anewKey(table, null), (hashText(keyForm(to)).lo >>> 0).toString(16));
+    }
+    for (const column of to.columns) {
+      if (columns?.has(idOf(column)) === true)
+        tags.set(anewKey(table, idOf(column)), column.policy);
+    }
+  }
+  return tags;
 }
 
 function keysOf({ columns, keyColumns }: TableSchema): readonly ColumnSchema[] {
@@ -86,7 +106,7 @@ export function refuseRebuild(db: Db, { from, to, columns }: Rebuilt, object: Sc
   }
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
   if (columns !== null) return;
-  // All else becomes what the column stores, and a NULL its default.
+  // All else becomes what the column stores.
   const isOther = to.columns.some((column) => {
     const before = known.get(idOf(column));
     return before !== undefined && (before.affinity !== column.affinity || !from.strict);

@@ -56,10 +56,10 @@ export function trySql(
 }
 
 /** Brings `to` everything that `from` holds. */
-export function sync(from: SqliteStore, to: SqliteStore): void {
+export function sync(from: SqliteStore, to: SqliteStore, nowMs = t0): void {
   const wants = from.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
   const { chunks, overwritten } = from.serve(wants, Number.MAX_SAFE_INTEGER);
-  to.receive(t0, chunks, overwritten);
+  to.receive(nowMs, chunks, overwritten);
 }
 
 export function rows(store: SqliteStore, table: string): (readonly Value[])[] {

@@ -1,0 +1,19 @@
+/**
+ * A change of the schema may copy rows: into a table with another key, or back into one that was dropped. A copy must lose
+ * against every write of a client, also one that was made earlier on the other side of a cut, and win against an earlier
+ * copy. So its stamp is the present one, moved far into the past.
+ */
+import type { Hlc } from "../clock/hlc.ts";
+
+/** About 35 years. */
+const copyAgeMs = 2 ** 40;
+
+/** @param now a stamp that is used for nothing else. A clock that stands before 2005 has no room below it. */
+export function copyStamp(now: Hlc): Hlc {
+  return now.ms < copyAgeMs ? now : { ms: now.ms - copyAgeMs, counter: now.counter };
+}
+
+/** Such a stamp says nothing about its author's clock, or about how long the version was on its way. */
+export function isCopyStamp({ ms }: Hlc, wallMs: number): boolean {
+  return Math.abs(wallMs - copyAgeMs - ms) < copyAgeMs / 4;
+}
