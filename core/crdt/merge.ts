@@ -6,7 +6,7 @@
 import { assert, unreachable } from "../base/assert.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import { wins } from "./policies.ts";
-import { beginLife, hashRowOf, type Row, setCell, setSentinel, setTally, tallyOf } from "./row.ts";
+import { beginLife, type Row, setCell, setSentinel, setTally, tallyOf } from "./row.ts";
 import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
@@ -91,7 +91,7 @@ function mergeIntoLife(row: Row, change: PreparedChange, origin: Origin, sum: St
       : mergeCell(rules, row, i, value, origin, sum);
     if (changed) won++;
   }
-  if (hasGone && won > 0) forgetSentinel(row, sum);
+  if (hasGone && won > 0) forgetSentinel(row);
   return won;
 }
 
@@ -107,13 +107,9 @@ export function isWritten({ origins, counters }: Row): boolean {
  * Where columns were dropped, a living row remembers a change without cells only as long as none of its cells is
  * written: whoever merged that change before the column went knows nothing of it any more.
  */
-export function forgetSentinel(row: Row, sum: StateSum): void {
-  const { seedA, seedB, causalLength, sentinel } = row;
-  if (sentinel === null) return;
-  sum.remove(hashRowOf(seedA, seedB, causalLength, sentinel));
-  sentinel.release();
+export function forgetSentinel(row: Row): void {
+  row.sentinel?.release();
   row.sentinel = null;
-  sum.add(hashRowOf(seedA, seedB, causalLength, null));
 }
 
 /** A change without cells: of several for one life the larger (stamp, actor) is remembered. */

@@ -95,7 +95,7 @@ export function mergeRowState(
   for (const { i, cell } of known) {
     if (mergeCellState(rules, row, i, cell, originOf, sum)) changed = true;
   }
-  if (rules.gone.size > 0 && row.alive && isWritten(row)) forgetSentinel(row, sum);
+  if (rules.gone.size > 0 && row.alive && isWritten(row)) forgetSentinel(row);
   return changed;
 }
 

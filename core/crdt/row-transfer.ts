@@ -24,13 +24,11 @@ export function transferRow(
   if (from.sentinel !== null) setSentinel(to, from.sentinel, sum);
   if (!from.alive) return;
   let latest: Origin | null = null;
-  let isLess = false;
   before.dataColumns.forEach((column, i) => {
     const at = rules.position(idOf(column));
     const origin = from.origins[i] ?? null;
     const tallies = from.counters?.[i]?.tallies ?? [];
     if (at === undefined) {
-      isLess = true;
       for (const one of [origin, ...tallies.map((tally) => tally.origin)]) {
         if (one !== null && (latest === null || compareOrigins(one, latest) > 0)) latest = one;
       }
@@ -49,8 +47,8 @@ export function transferRow(
     }
     for (const tally of tallies) setTally(rules, to, at, tally.total, tally.origin, sum);
   });
-  if (!isLess && rules.gone.size === 0) return;
-  if (isWritten(to)) forgetSentinel(to, sum);
+  if (rules.gone.size === 0) return;
+  if (isWritten(to)) forgetSentinel(to);
   else if (latest !== null) mergeSentinel(to, latest, sum);
 }
 

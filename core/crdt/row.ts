@@ -23,6 +23,7 @@ export class Row {
   causalLength = 0;
   /** The version of the latest change without cells: of a tombstone, or of a row of key columns alone. */
   sentinel: Origin | null = null;
+  readonly hashesSentinel: boolean;
   /** By data column; empty unless the row is alive. */
   values: Value[] = noValues;
   /** By data column; null: the column has its default, written by nobody. */
@@ -36,6 +37,7 @@ export class Row {
     const seed = rowSeed(rules, key);
     this.seedA = seed.a;
     this.seedB = seed.b;
+    this.hashesSentinel = rules.hashesSentinels;
   }
 
   get alive(): boolean {
@@ -92,7 +94,12 @@ export function hashCellOf(
 }
 
 function hashRow(row: Row): Hasher {
-  return hashRowOf(row.seedA, row.seedB, row.causalLength, row.sentinel);
+  return hashRowOf(
+    row.seedA,
+    row.seedB,
+    row.causalLength,
+    row.hashesSentinel ? row.sentinel : null,
+  );
 }
 
 function hashCell(row: Row, columnSeed: number, value: Value, origin: Origin): Hasher {

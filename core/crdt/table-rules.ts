@@ -37,6 +37,14 @@ export class TableRules {
   isCommon = false;
   readonly #positions = new Map<string, number>();
 
+  /**
+   * Whether the state hash covers the sentinels of living rows. Not once a column was dropped: which write to it a row
+   * remembers then depends on the order in which the drops came, and changes nothing that anybody reads.
+   */
+  get hashesSentinels(): boolean {
+    return this.gone.size === 0;
+  }
+
   constructor(schema: TableSchema) {
     this.schema = schema;
     this.name = schema.name;

@@ -19,7 +19,7 @@ export function addWholeRow(
 ): void {
   const { a, b } = rowSeed(rules, key);
   const columns = values.length;
-  sum.add(hashRowOf(a, b, 1, columns === 0 ? origin : null));
+  sum.add(hashRowOf(a, b, 1, columns === 0 && rules.hashesSentinels ? origin : null));
   sum.rows++;
   for (let i = 0; i < columns; i++) {
     sum.add(hashCellOf(a, b, rules.columnSeeds[i] as number, values[i] as Value, origin));
@@ -38,7 +38,7 @@ export function removeWholeRow(
 ): void {
   const { a, b } = rowSeed(rules, key);
   const columns = values.length;
-  sum.remove(hashRowOf(a, b, 1, columns === 0 ? origin : null));
+  sum.remove(hashRowOf(a, b, 1, columns === 0 && rules.hashesSentinels ? origin : null));
   sum.rows--;
   for (let i = 0; i < columns; i++) {
     sum.remove(hashCellOf(a, b, rules.columnSeeds[i] as number, values[i] as Value, origin));

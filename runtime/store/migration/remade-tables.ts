@@ -156,7 +156,8 @@ function changesOf(
     const { name } = object;
     const to = wanted.get(idIn(object));
     if (to === undefined) return mayDrop(idIn(object)) ? [{ name, next: null }] : [];
-    return object.sql !== to.sql && isRemade(object, to, forced.has(to.name))
+    const isForced = forced.has(to.name);
+    return (isForced || object.sql !== to.sql) && isRemade(object, to, isForced)
       ? [{ name, next: to.name }]
       : [];
   });

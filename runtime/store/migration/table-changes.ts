@@ -123,7 +123,12 @@ export class TableChanges {
 
   /** As `apply`; a table that SQLite does not change in place is made anew, where that is allowed. */
   change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
-    const remake = new Set<string>();
+    const gone = goneIn(this.#cluster.rows()).columns;
+    // The first dropped column changes how rows are hashed, also where this node never had that column.
+    const rehashed = [...this.#engine.plans.values()].filter(
+      ({ id, rules }) => rules.hashesSentinels && gone.has(id),
+    );
+    const remake = new Set(rehashed.map(({ schema }) => schema.name));
     for (;;) {
       try {
         return this.apply(sources, { ...options, remake });

@@ -305,6 +305,27 @@ describe("what two do at once, and cannot be had together", () => {
   const apply = (store: SqliteStore, ...schema: string[]): readonly Chunk[] =>
     applyAt(t0, store, ...schema);
 
+  test("SC07: hashes are equal in whatever order the columns of a row are dropped", () => {
+    const table = (columns: string): string => `CREATE TABLE t (id INTEGER PRIMARY KEY${columns})`;
+    const [a, b, c] = [open("a", []), open("b", []), open("c", [])];
+    const change = (store: SqliteStore, columns: string): readonly Chunk[] => {
+      const outcome = store.changeSchema(t0, [table(columns)], { mayDrop: () => true });
+      return outcome.type === "committed" ? outcome.chunks : [];
+    };
+    const first = [...change(a, ""), ...sql(a, "INSERT INTO t VALUES (1), (2)")];
+    c.receive(t0, first, []);
+    const more = [...change(a, ", x, y"), ...sql(a, "UPDATE t SET x = 1 WHERE id = 1")];
+    more.push(...sql(a, "UPDATE t SET y = 1 WHERE id = 1"));
+    b.receive(t0, [...first, ...more], []);
+    more.push(...change(a, ", x"), ...change(b, ", y"));
+    // The third never has either column.
+    for (const store of [a, b, c]) store.receive(t0, more, []);
+    for (const store of [a, b, c]) {
+      expect([...store.rows("t")]).toEqual([[1], [2]]);
+      expect([store.summary(), store.check()]).toEqual([a.summary(), []]);
+    }
+  });
+
   test("SC07: a table that one side drops is dropped, though another makes one of its name at the same time", () => {
     const [a, b, c] = [open("a", [kv]), open("b", [kv]), open("c", [kv])];
     const item = "CREATE TABLE item (id INTEGER PRIMARY KEY, v TEXT)";
