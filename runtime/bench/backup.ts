@@ -1,6 +1,6 @@
 /**
  * `npm run bench backup`: how long writes take at a steady rate, alone and while the database is backed up: to a file, to
- * a folder that holds none yet, and again when little has changed. Latency counts from when a write was due.
+ * a folder that holds none yet, and again when little has changed.
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { BackupAnswer, BackupCommand } from "../backup/messages.ts";
-import { percentile } from "../cli/format.ts";
 import { writeCluster } from "../cluster/cluster-files.ts";
 import { NodeProcess } from "../cluster/node-process.ts";
 import { Child } from "../process/child.ts";
+import { writeDuring } from "./steady-writes.ts";
 
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
 const rowBytes = 1000;
@@ -51,20 +51,8 @@ export async function run(args: readonly string[]): Promise<void> {
       const id = Math.floor(Math.random() * rows);
       await node.transact([["UPDATE item SET n = n + 1 WHERE id = ?", [id]]]);
     };
-    const during = async (what: string, work: () => Promise<unknown>): Promise<void> => {
-      const beganMs = performance.now();
-      let isOver = false;
-      const done = work().then(() => (isOver = true));
-      const latencies = await writesWhile(() => !isOver, rate, write);
-      await done;
-      const tookSec = ((performance.now() - beganMs) / 1000).toFixed(1);
-      const [half, most, all] = [0.5, 0.99, 1].map((part) =>
-        percentile(latencies, part).toFixed(1),
-      );
-      print(
-        `${what.padEnd(28)} ${tookSec} s, writes: median ${half} ms, p99 ${most} ms, max ${all} ms`,
-      );
-    };
+    const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
+      writeDuring(what, work, rate, write);
     const kept = join(dir, "kept");
     mkdirSync(kept);
     const parts: Readonly<Record<string, () => Promise<unknown>>> = {
@@ -108,25 +96,6 @@ function keep(path: string, target: string): Promise<void> {
     const about = { version: "0", node, cluster: { id: 0, name: null }, keepDays: 30 };
     child.send({ path, target, credentialsFile: null, about, minAgeMs: 0 });
   });
-}
-
-/** Begins one whenever it is due, whatever became of those before. */
-async function writesWhile(
-  goesOn: () => boolean,
-  rate: number,
-  write: () => Promise<void>,
-): Promise<number[]> {
-  const latencies: number[] = [];
-  const open: Promise<void>[] = [];
-  const beganMs = performance.now();
-  for (let i = 0; goesOn(); i++) {
-    const dueMs = beganMs + (i * 1000) / rate;
-    const waitMs = dueMs - performance.now();
-    if (waitMs > 0) await sleep(waitMs);
-    open.push(write().then(() => void latencies.push(performance.now() - dueMs)));
-  }
-  await Promise.all(open);
-  return latencies;
 }
 
 function print(text: string): void {

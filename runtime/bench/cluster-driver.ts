@@ -58,7 +58,9 @@ export async function measureThroughput(
   const load = inserts();
   const atFirst = cpuSeconds?.() ?? 0;
   const writes = await takeLoad(url, load, connections, seconds);
+  const afterWrites = cpuSeconds?.() ?? 0;
   const asked = { path: "/v1/queries", body: query, firstId: load.firstId, ids: writes.requests };
+  await takeLoad(url, asked, connections, warmUpSeconds);
   const before = cpuSeconds?.() ?? 0;
   const reads = await takeLoad(url, asked, connections, seconds);
   const used = cpuSeconds === undefined ? null : cpuSeconds() - before;
@@ -66,7 +68,7 @@ export async function measureThroughput(
     used === null
       ? []
       : [
-          cpuFigure("one-row transactions", before - atFirst, writes),
+          cpuFigure("one-row transactions", afterWrites - atFirst, writes),
           cpuFigure("small queries", used, reads),
         ];
   return [

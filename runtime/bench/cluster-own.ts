@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type NodePlan, writeCluster } from "../cluster/cluster-files.ts";
 import { NodeProcess } from "../cluster/node-process.ts";
 import type { TransportKind, TransportTls } from "../transport/transport.ts";
+import { removeDatabase } from "../writer/next-database.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 
@@ -105,6 +106,12 @@ export class OwnCluster {
     this.nodes[i] = null;
   }
 
+  /** Stops the node and removes its database. */
+  async wipe(i: number): Promise<void> {
+    await this.stop(i);
+    removeDatabase((this.#plans[i] as NodePlan).dbPath);
+  }
+
   /** Seconds of CPU that all nodes have taken so far. */
   cpu(): number {
     return this.nodes.reduce((sum, node) => sum + (node === null ? 0 : cpuOfTree(node.pid)), 0);
@@ -171,13 +178,17 @@ export async function measureCatchUp(cluster: OwnCluster, versions: number): Pro
 /** A node that has nothing joins a cluster that holds so many rows. */
 export async function measureJoin(cluster: OwnCluster, rows: number): Promise<Caught> {
   await cluster.startAll(0, 2);
+  await fill(cluster.node(0), 0, rows);
+  return await startAndCount(cluster, 2, rows);
+}
+
+/** Inserts the rows with ids above `after`, up to `last`. */
+export async function fill(writer: NodeProcess, after: number, last: number): Promise<void> {
   const perTransaction = 1000;
-  const writer = cluster.node(0);
-  for (let from = 0; from < rows; from += perTransaction) {
+  for (let from = after; from < last; from += perTransaction) {
     const insert =
       "INSERT INTO bench (id, v) WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ?) SELECT ? + x, 'some text of a row' FROM c";
     const { results } = await writer.transact([[insert, [perTransaction, from]]]);
     if (results[0]?.error !== undefined) throw new Error(results[0].error);
   }
-  return await startAndCount(cluster, 2, rows);
 }

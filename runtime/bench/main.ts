@@ -9,6 +9,7 @@ interface Bench {
 
 const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   backup: () => import("./backup.ts"),
+  join: () => import("./join.ts"),
   live: () => import("./live.ts"),
   month: () => import("./month.ts"),
   net: () => import("./net.ts"),

@@ -13,10 +13,11 @@ import type { Chunk } from "../../core/node/store.ts";
 import { formatBytes } from "../cli/format.ts";
 import { NodeStore } from "../writer/node-store.ts";
 
-const usage = `npm run bench month -- [--rows N] [--living N] [--days N]
+const usage = `npm run bench month -- [--rows N] [--living N] [--days N] [--nodes N]
   --rows    inserted a day, and deleted (default 30,000)
   --living  rows that there are at any time (default 1,000)
   --days    default 30
+  --nodes   1 to 3 (default 3)
 `;
 
 const table =
@@ -33,6 +34,7 @@ export async function run(args: readonly string[]): Promise<void> {
       rows: { type: "string", default: "30000" },
       living: { type: "string", default: "1000" },
       days: { type: "string", default: "30" },
+      nodes: { type: "string", default: "3" },
       help: { type: "boolean", default: false },
     },
   });
@@ -40,7 +42,8 @@ export async function run(args: readonly string[]): Promise<void> {
     process.stdout.write(usage);
     return;
   }
-  const month = new Month(Number(values.living));
+  const month = new Month(Number(values.living), Number(values.nodes));
+  const fresh = new Month(Number(values.living), Number(values.nodes));
   try {
     const sizes: number[] = [];
     for (let day = 1; day <= Number(values.days); day++) {
@@ -55,7 +58,12 @@ export async function run(args: readonly string[]): Promise<void> {
     process.stdout.write(
       `the last day to the second: ${(last / second).toFixed(2)}; the largest: ${(Math.max(...sizes) / second).toFixed(2)}; ${month.rounds} rounds of collection; ${month.check()}\n`,
     );
+    fresh.live(1, Number(values.living));
+    process.stdout.write(
+      `the last day to a file that only ever held as many living rows: ${(last / fresh.bytes()).toFixed(2)}\n`,
+    );
   } finally {
+    fresh.end();
     month.end();
   }
   await Promise.resolve();
@@ -71,9 +79,9 @@ class Month {
   #next = 0;
   #nowMs = startMs;
 
-  constructor(living: number) {
+  constructor(living: number, nodes: number) {
     this.#living = living;
-    this.#nodes = ["a", "b", "c"].map((letter) => {
+    this.#nodes = ["a", "b", "c"].slice(0, nodes).map((letter) => {
       const path = this.#pathOf(letter);
       return new NodeStore(
         { path, actor: actorId(letter.repeat(32)), schema: [table], synchronous: "normal" },

@@ -1,0 +1,73 @@
+/**
+ * `npm run bench join`: how long an empty node takes to hold all rows, from the start of its process, and how long writes
+ * take on a giver meanwhile. First by versions; then, when deleted rows are forgotten, by an image.
+ */
+import { tmpdir } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import type { NodeProcess } from "../cluster/node-process.ts";
+import { fill, OwnCluster } from "./cluster-own.ts";
+import { writeDuring } from "./steady-writes.ts";
+
+const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
+  --rows     default 1,000,000
+  --rate     writes a second on the giver (default 200)
+  --no-sign  nodes that do not sign their versions, and so believe an image
+`;
+const aloneMs = 8000;
+const patienceMs = 600_000;
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      rows: { type: "string", default: "1000000" },
+      rate: { type: "string", default: "200" },
+      "no-sign": { type: "boolean", default: false },
+      help: { type: "boolean", default: false },
+    },
+  });
+  if (values.help) {
+    process.stdout.write(usage);
+    return;
+  }
+  const rows = Number(values.rows);
+  const cluster = await OwnCluster.make(tmpdir(), 2, !values["no-sign"]);
+  try {
+    const giver = await cluster.start(0);
+    const write = (): Promise<unknown> =>
+      giver.transact([["UPDATE bench SET v = random() WHERE id = ?", [1]]]);
+    const join = async (): Promise<void> => {
+      await until(await cluster.start(1), ({ db }) => db.rows >= rows);
+    };
+    const measure = async (what: string): Promise<void> => {
+      await writeDuring("alone", () => sleep(aloneMs), Number(values.rate), write);
+      await writeDuring(what, join, Number(values.rate), write);
+    };
+    await fill(giver, 0, rows);
+    await measure("a node joins by versions");
+
+    await fill(giver, rows, rows + Math.max(1000, rows / 10));
+    await giver.transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
+    await until(giver, ({ counters }) => counters.db_tombstones > 0);
+    await until(giver, ({ counters }) => counters.db_tombstones === 0);
+    await cluster.wipe(1);
+    await measure("a node joins by an image");
+  } finally {
+    await cluster.dispose();
+  }
+}
+
+interface Status {
+  readonly db: { readonly rows: number };
+  readonly counters: { readonly db_tombstones: number };
+}
+
+async function until(node: NodeProcess, holds: (status: Status) => boolean): Promise<void> {
+  for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
+    // A node that begins anew is away for a moment.
+    const status = await node.get<Status>("/v1/status").catch(() => null);
+    if (status?.db !== undefined && holds(status)) return;
+  }
+  throw new Error(`${node.name} did not get there within ${patienceMs / 1000} s`);
+}
