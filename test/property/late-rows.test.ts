@@ -108,7 +108,7 @@ test("SC11: what others write to a table until they hear that it began anew coun
       fc.array(write, { maxLength: 6 }),
       fc.array(write, { minLength: 1, maxLength: 8 }),
       fc.boolean(),
-      fc.constantFrom([0], [0, 1], [2, 1, 0]),
+      fc.constantFrom<number[]>([0], [0, 1], [2, 1, 0]),
       (after, first, late, isReversed, makers) => {
         const [inTime, tooLate] = [new Cluster(), new Cluster()];
         try {
@@ -129,6 +129,18 @@ test("SC11: what others write to a table until they hear that it began anew coun
         }
       },
     ),
-    { numRuns: deep(15) },
+    {
+      numRuns: deep(15),
+      // A late row reaches one of two makers, and the other copies an older state after it.
+      examples: [
+        [
+          afters[0] as string,
+          [],
+          [0, 2].map((node) => ({ node, row: 1, what: "insert" as const, value: 0 })),
+          false,
+          [0, 1],
+        ],
+      ],
+    },
   );
 });

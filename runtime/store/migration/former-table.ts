@@ -125,15 +125,25 @@ export class FormerTable {
   }
 
   /** @param states rows as another node has written them. */
-  merged(states: readonly RowState[], { columns }: Target): MergedRow[] {
+  merged(
+    states: readonly RowState[],
+    { columns }: Target,
+    steps: readonly SchemaStep[],
+  ): MergedRow[] {
+    const rivals = this.#rivalsIn(steps);
     const valuesIn = (row: Row) =>
       row.alive ? renamed(valuesOf(this.#rules, row), columns) : null;
     return states.map((state) => {
       const row = this.#read(state.key);
       const [before, life] = [valuesIn(row), row.causalLength];
-      this.#merge(row, state);
+      const isNews = this.#merge(row, state);
       const isReborn = row.causalLength !== life;
-      return { before, after: valuesIn(row), isReborn, keep: () => this.#write(row) };
+      return {
+        before,
+        after: valuesIn(row),
+        isReborn,
+        keep: () => this.#write(row, isNews ? rivals : []),
+      };
     });
   }
 
@@ -225,7 +235,7 @@ export class FormerTable {
     return row;
   }
 
-  #merge(row: Row, state: RowState): void {
+  #merge(row: Row, state: RowState): boolean {
     const rules = this.#rules;
     // Its author may have had columns more, by his own files.
     const { cells } = decodeRowCells(state.cells);
@@ -234,15 +244,30 @@ export class FormerTable {
     );
     const originOf = ({ actor, hlc }: { actor: Origin["actor"]; hlc: Origin["hlc"] }): Origin =>
       new Origin(actor, hlc, 0);
-    mergeRowState(rules, state, () => row, originOf, new StateSum());
+    return mergeRowState(rules, state, () => row, originOf, new StateSum());
   }
 
-  #write(row: Row): void {
+  /** @param rivals whose makers get it too: else what they copy later could be older */
+  #write(row: Row, rivals: readonly SchemaStep[]): void {
     const { key, causalLength, cells } = exportRow(this.#rules, row);
     this.#engine.db
       .prepare(`INSERT OR REPLACE INTO patina_former_${this.#n} VALUES (?, ?, ?, NULL)`)
       .run(key, causalLength, cells);
+    for (const { id } of rivals) queueLate(this.#engine, id, this.#rules, row);
   }
+}
+
+/** The row is to be sent to the maker of that change. */
+export function queueLate(
+  { statements }: Engine,
+  change: string,
+  rules: TableRules,
+  row: Row,
+): void {
+  const { table, key, causalLength, cells } = exportRow(rules, row);
+  statements
+    .get("INSERT INTO patina_late (change, id, key, life, cells) VALUES (?, ?, ?, ?, ?)")
+    .run(change, table, key, causalLength, cells);
 }
 
 function numberOf(db: Db, change: string, id: string): number | null {

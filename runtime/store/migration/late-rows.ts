@@ -7,14 +7,13 @@
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Row } from "../../../core/crdt/row.ts";
-import { exportRow } from "../../../core/crdt/row-exchange.ts";
 import { type SchemaStep, stepsIn } from "../../../core/crdt/schema-history.ts";
 import { lateKind, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
 import { realValue } from "../../../core/crdt/value.ts";
 import type { Chunk, CommitOutcome, Op, RowState } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
-import { FormerTable, versionsOf } from "./former-table.ts";
+import { FormerTable, queueLate, versionsOf } from "./former-table.ts";
 import { LateWriter } from "./late-writer.ts";
 import { quarantinedVersions } from "../merge/quarantine.ts";
 import { undoKeptMs } from "./schema-undo.ts";
@@ -83,14 +82,10 @@ export class LateRows {
         FormerTable.keep(this.#engine, step, plan, rows);
         continue;
       }
-      const insert = db.prepare(
-        "INSERT INTO patina_late (change, id, key, life, cells) VALUES (?, ?, ?, ?, ?)",
-      );
       for (const row of rows) {
         const written = versionsOf(rules, row, only)[identity.actor] ?? 0;
-        if (written <= (step.held[identity.actor] ?? 0)) continue;
-        const { table, key, causalLength, cells } = exportRow(rules, row);
-        insert.run(step.id, table, key, causalLength, cells);
+        if (written > (step.held[identity.actor] ?? 0))
+          queueLate(this.#engine, step.id, rules, row);
       }
     }
   }
@@ -189,7 +184,7 @@ export class LateRows {
         yield this.#store.commit(wallMs, [done], () => {});
         continue;
       }
-      const merged = former.merged(states, target);
+      const merged = former.merged(states, target, steps);
       const late = new LateWriter(this.#engine, target);
       const left = new Set(late.writeAll(merged));
       const copies = new CopyWriter(this.#engine, wallMs);
