@@ -41,6 +41,7 @@ export class ContinuousBackup {
     backup_failing: 0,
     backup_failures_total: 0,
     backups_total: 0,
+    backup_damaged_packs_total: 0,
     backup_stored_bytes_total: 0,
   };
 
@@ -118,12 +119,16 @@ export class ContinuousBackup {
     counts.backup_failing = 0;
     counts.backup_timestamp_seconds = Math.floor(answer.madeMs / 1000);
     if (answer.type === "made") {
-      const { name, bytes, readBytes, storedBytes, notCollected } = answer;
+      const { name, bytes, readBytes, storedBytes, notCollected, damagedPacks: packs } = answer;
       const seconds = Math.round(performance.now() - this.#beganMs) / 1000;
       counts.backup_duration_seconds = seconds;
       counts.backup_stored_bytes_total += storedBytes;
       counts.backups_total++;
       log.info({ name, bytes, readBytes, storedBytes, seconds }, "a backup was made");
+      counts.backup_damaged_packs_total += packs.length;
+      if (packs.length > 0) {
+        log.warn({ packs }, "earlier backups have damaged packs; the new backup does not use them");
+      }
       if (notCollected !== null) {
         log.warn({ why: notCollected }, "old backups could not be removed");
       }

@@ -129,9 +129,13 @@ async function fetchRange(
     const bytes = await target.read("packs", pack, from, to - from);
     const wrong: Wanted[] = [];
     for (const one of left) {
-      const { at, bytes: length, digest } = one.block;
-      const content = contentOf(bytes.subarray(at - from, at - from + length), blockBytes);
-      if (content === null || digestOf(content) !== digest) {
+      const { at, bytes: length } = one.block;
+      const content = contentOf(
+        bytes.subarray(at - from, at - from + length),
+        one.block,
+        blockBytes,
+      );
+      if (content === null) {
         wrong.push(one);
         continue;
       }
@@ -141,15 +145,15 @@ async function fetchRange(
     if (wrong.length === 0) return;
     left = wrong;
   }
-  const what = `${target.place}/packs/${pack} is not what was written there; take another backup`;
+  const what = `${target.place}/packs/${pack} is damaged (a checksum does not match); restore an earlier backup, or run patina backup --full on a node for a new one`;
   throw new BackupError("damaged", what);
 }
 
-/** Null: it is no block. */
-function contentOf(piece: Buffer, blockBytes: number): Buffer | null {
+/** Decompresses a stored block. Null: it is damaged. */
+export function contentOf(piece: Buffer, { digest }: Block, blockBytes: number): Buffer | null {
   try {
     const content = zstdDecompressSync(piece, { maxOutputLength: blockBytes });
-    return content.length === blockBytes ? content : null;
+    return content.length === blockBytes && digestOf(content) === digest ? content : null;
   } catch {
     return null;
   }

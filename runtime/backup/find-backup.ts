@@ -65,3 +65,9 @@ export async function findBackup(target: Target, { byMs, name }: Wish): Promise<
 export function clusterText({ id, name }: Head["cluster"]): string {
   return name === null ? `cluster ${id}` : `cluster ${id} (${name})`;
 }
+
+/** As `clusterText`, and distinguishes backups from before and after a reseed. */
+export function clusterAndReseedText(cluster: Head["cluster"]): string {
+  const { reseedId } = cluster;
+  return clusterText(cluster) + (reseedId === undefined ? "" : `, reseed ${reseedId}`);
+}

@@ -1,16 +1,19 @@
 /** Backups in a folder, which may be of another machine. */
-import { randomBytes } from "node:crypto";
-import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
+import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { writeGently } from "../store/file/gentle-sync.ts";
 import { syncFolder } from "../store/file/sync.ts";
 import { BackupError, isNameOf, type Shelf, type Stored, type Target } from "./target.ts";
+import { copyAccess, copyOwner } from "../store/engine/backup-access.ts";
 
 export class FolderTarget implements Target {
   readonly place: string;
+  /** New files get the permissions of this one. */
+  readonly #database: string | null;
 
   /** @param path of a folder that is there: else it may be on a disk that is not. */
-  constructor(path: string) {
+  constructor(path: string, database: string | null = null) {
+    this.#database = database;
     this.place = path;
   }
 
@@ -50,26 +53,25 @@ export class FolderTarget implements Target {
 
   async write(shelf: Shelf, name: string, bytes: Buffer): Promise<void> {
     await this.#explained("write to", async () => {
-      await readdir(this.place);
-      const folder = join(this.place, shelf);
-      await mkdir(folder, { recursive: true });
-      const partial = join(folder, `.${name}.${randomBytes(4).toString("hex")}`);
+      const folder = await this.#folderOf(shelf);
+      // Private until the file has its permissions.
+      const staging = await mkdtemp(join(folder, `.${name}.`));
+      const partial = join(staging, name);
       try {
         writeGently(partial, bytes);
+        if (this.#database !== null) copyAccess(this.#database, partial);
         await rename(partial, join(folder, name));
         syncFolder(folder);
-      } catch (error) {
-        await rm(partial, { force: true }).catch(() => {});
-        throw error;
+      } finally {
+        await rm(staging, { recursive: true, force: true }).catch(() => {});
       }
     });
   }
 
   async adopt(shelf: Shelf, name: string, file: string): Promise<void> {
     const isMoved = await this.#explained("write to", async () => {
-      await readdir(this.place);
-      const folder = join(this.place, shelf);
-      await mkdir(folder, { recursive: true });
+      const folder = await this.#folderOf(shelf);
+      if (this.#database !== null) copyAccess(this.#database, file);
       try {
         await rename(file, join(folder, name));
       } catch (error) {
@@ -85,6 +87,14 @@ export class FolderTarget implements Target {
 
   async remove(shelf: Shelf, name: string): Promise<void> {
     await this.#explained("remove from", () => rm(join(this.place, shelf, name), { force: true }));
+  }
+
+  async #folderOf(shelf: Shelf): Promise<string> {
+    await readdir(this.place);
+    const folder = join(this.place, shelf);
+    const created = await mkdir(folder, { recursive: true });
+    if (created !== undefined && this.#database !== null) copyOwner(this.#database, folder);
+    return folder;
   }
 
   async #explained<T>(what: string, act: () => Promise<T>): Promise<T> {

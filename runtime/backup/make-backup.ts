@@ -33,6 +33,7 @@ import {
   type Target,
   timeOf,
 } from "./target.ts";
+import { type Pack, verifyPacks } from "./verify-packs.ts";
 
 export interface MakeOptions {
   /** The database. */
@@ -44,6 +45,10 @@ export interface MakeOptions {
   readonly nowMs: () => number;
   /** Names this run: 8 hex digits, drawn at random. */
   readonly run: string;
+  /** Reuse nothing from earlier backups. */
+  readonly full?: boolean;
+  /** Bytes of reused packs to read back, instead of the default. */
+  readonly verifyBytes?: number;
 }
 
 export interface Made {
@@ -57,6 +62,8 @@ export interface Made {
   readonly storedBytes: number;
   /** The one that it builds on; null: none. */
   readonly base: string | null;
+  /** Packs of earlier backups that are damaged or missing. This one does not use them. */
+  readonly damagedPacks: readonly string[];
 }
 
 /** Sent at once, and held in memory meanwhile. */
@@ -75,7 +82,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
   const { target, path, spool, nowMs, run, about } = options;
   rmSync(spool, { recursive: true, force: true });
   const beganMs = nowMs();
-  const base = await findBase(options, beganMs);
+  const base = options.full === true ? null : await findBase(options, beganMs);
   const snapshot = new PageSnapshot(path);
   const madeMs = nowMs();
   const stem = nameStem(madeMs, run);
@@ -125,6 +132,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
       readBytes,
       storedBytes: storedBytes + manifest.length,
       base: base?.manifest.name ?? null,
+      damagedPacks: base?.damaged ?? [],
     };
   } finally {
     snapshot.close();
@@ -141,10 +149,11 @@ interface Base {
   readonly manifest: Manifest;
   /** By digest: where blocks are that this backup may name too. */
   readonly places: ReadonlyMap<string, PlaceOf>;
+  readonly damaged: readonly string[];
 }
 
 interface PlaceOf extends Omit<Place, "pack"> {
-  readonly pack: { readonly name: string; readonly bytes: number };
+  readonly pack: Pack;
 }
 
 /** The newest backup of this node that can be read; null: there is none. @throws BackupError */
@@ -174,23 +183,33 @@ async function unlessDamaged<T>(reading: Promise<T>): Promise<T | null> {
 }
 
 /** The newest backup of this node that is whole, and will be there for longer than this run takes. */
-async function findBase({ target, about }: MakeOptions, nowMs: number): Promise<Base | null> {
+async function findBase(
+  { target, about, verifyBytes }: MakeOptions,
+  nowMs: number,
+): Promise<Base | null> {
   for (const { name, bytes } of (await ownBackups(target, about.node.name)).slice(0, maxBases)) {
     const manifest = await unlessDamaged(readManifest(target, name, bytes));
     if (manifest === null || manifest.head.node.id !== about.node.id) continue;
     const keepDays = Math.min(manifest.head.keepDays, about.keepDays);
     if (nowMs - timeOf(name) > maxBaseAgeMs(keepDays)) return null;
     const stored = new Map((await target.list("packs")).map((pack) => [pack.name, pack.bytes]));
-    return { manifest, places: placesOf(manifest, stored) };
+    const lost = manifest.head.packs.filter((pack) => stored.get(pack.name) !== pack.bytes);
+    const worthy = worthReusing(manifest, stored);
+    const { usable, damaged } = await verifyPacks(target, manifest, worthy, nowMs, verifyBytes);
+    return {
+      manifest,
+      places: placesOf(manifest, usable),
+      damaged: [...lost.map((pack) => pack.name), ...damaged],
+    };
   }
   return null;
 }
 
-/** Places in packs that are there and worth keeping. @param stored packs with their lengths. */
-function placesOf(
+/** Packs that exist and are worth keeping. @param stored packs with their lengths. */
+function worthReusing(
   { head, blocks }: Manifest,
   stored: ReadonlyMap<string, number>,
-): ReadonlyMap<string, PlaceOf> {
+): readonly Pack[] {
   const used = new Map<number, number>();
   const unique = new Map(blocks.map((block) => [block.digest, block]));
   for (const { pack, bytes } of unique.values()) used.set(pack, (used.get(pack) ?? 0) + bytes);
@@ -200,11 +219,18 @@ function placesOf(
       return stored.get(name) === bytes && (used.get(pack) as number) >= bytes * leastUsed;
     })
     .sort((a, b) => (used.get(b) as number) - (used.get(a) as number));
-  const worthy = new Set(kept.length > maxPacks ? kept.slice(0, maxPacks / 2) : kept);
+  const worthy = kept.length > maxPacks ? kept.slice(0, maxPacks / 2) : kept;
+  return worthy.map((pack) => head.packs[pack] as Pack);
+}
+
+function placesOf(
+  { head, blocks }: Manifest,
+  usable: ReadonlyMap<string, Pack>,
+): ReadonlyMap<string, PlaceOf> {
   const places = new Map<string, PlaceOf>();
-  for (const { digest, pack, at, bytes } of unique.values()) {
-    if (!worthy.has(pack)) continue;
-    places.set(digest, { pack: head.packs[pack] as Head["packs"][number], at, bytes });
+  for (const { digest, pack: index, at, bytes } of blocks) {
+    const pack = usable.get((head.packs[index] as Pack).name);
+    if (pack !== undefined) places.set(digest, { pack, at, bytes });
   }
   return places;
 }
@@ -229,7 +255,7 @@ function changedBlocks(
 
 /** The packs that a backup names: those of the one before, and its own. */
 class Packs {
-  readonly list: { readonly name: string; bytes: number }[] = [];
+  readonly list: Pack[] = [];
   readonly #stem: string;
   readonly #spool: string;
   readonly #numbers = new Map<string, number>();
@@ -245,10 +271,11 @@ class Packs {
     this.#spool = spool;
   }
 
-  take(digest: string, { pack: { name, bytes: size }, at, bytes }: PlaceOf): Block {
+  take(digest: string, { pack: reused, at, bytes }: PlaceOf): Block {
+    const { name } = reused;
     let pack = this.#numbers.get(name);
     if (pack === undefined) {
-      pack = this.list.push({ name, bytes: size }) - 1;
+      pack = this.list.push(reused) - 1;
       this.#numbers.set(name, pack);
     }
     return { digest, pack, at, bytes };
@@ -272,7 +299,7 @@ class Packs {
   }
 
   #putAside(name: string, bytes: number): void {
-    mkdirSync(this.#spool, { recursive: true });
+    mkdirSync(this.#spool, { recursive: true, mode: 0o700 });
     const { bavail, blocks, bsize } = statfsSync(this.#spool);
     if (bavail * bsize - bytes < Math.min(blocks * bsize * leastFree, leastFreeBytes)) {
       const why = `${this.#spool}: the disk is nearly full; make room, the backup is made again then`;

@@ -28,14 +28,15 @@ const headForm = v.object({
   /** Of Patina. */
   version: v.string(),
   node: v.object({ name: v.string(), id: v.string(), region: v.string() }),
-  cluster: v.object({ id: whole, name: v.nullable(v.string()) }),
+  cluster: v.object({ id: whole, name: v.nullable(v.string()), reseedId: v.optional(whole) }),
   keepDays: whole,
   pageBytes: v.pipe(whole, v.minValue(512), v.maxValue(65_536)),
   blockBytes: v.pipe(whole, v.minValue(512), v.maxValue(2 ** 24)),
   bytes: v.pipe(whole, v.minValue(1)),
   /** Of `PageSnapshot`. */
   mark: v.string(),
-  packs: v.array(v.object({ name: v.string(), bytes: whole })),
+  /** `verifiedMs`: when a backup last read the pack back; absent: never. */
+  packs: v.array(v.object({ name: v.string(), bytes: whole, verifiedMs: v.optional(whole) })),
   /** SHA-256 of what follows the head. */
   blocks: v.string(),
 });
@@ -138,6 +139,6 @@ function headIn(target: Target, name: string, all: Buffer): Head {
 }
 
 function damaged(target: Target, name: string): BackupError {
-  const what = `${target.place}/backups/${name} is damaged or no backup; take another one`;
+  const what = `${target.place}/backups/${name} is damaged or is not a backup; use another one`;
   return new BackupError("damaged", what);
 }

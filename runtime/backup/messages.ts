@@ -20,6 +20,7 @@ export type BackupAnswer =
       readonly bytes: number;
       readonly readBytes: number;
       readonly storedBytes: number;
+      readonly damagedPacks: readonly string[];
       /** Why older ones could not be removed; null: they were, or there was nothing to do. */
       readonly notCollected: string | null;
     }

@@ -29,7 +29,8 @@ export interface KeptBackup {
 export function dueAt(backups: readonly KeptBackup[], atMs: number): readonly KeptBackup[] {
   const newestOf = new Map<string, string>();
   const lastOf = new Map<string, string>();
-  const clusterOf = ({ head }: KeptBackup): string => JSON.stringify(head.cluster);
+  const clusterOf = ({ head }: KeptBackup): string =>
+    JSON.stringify([head.cluster.id, head.cluster.name]);
   const dayOf = ({ name, head }: KeptBackup): string =>
     `${name.slice(0, "20261224".length)} ${head.node.id}`;
   const there = backups

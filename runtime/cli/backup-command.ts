@@ -2,8 +2,8 @@
  * `patina backup FILE`, through the API of the running node. A node that is a service may write beside its database
  * alone, and has a `/tmp` of its own: who may write to FILE takes the copy there from the database's folder.
  */
-import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { dirname, join, resolve, sep } from "node:path";
 import { isS3 } from "../config/backup-place.ts";
 import { runningPid } from "../node/pid-file.ts";
 import type { PatinaClient } from "../client/client.ts";
@@ -16,6 +16,7 @@ import { isAddressGiven, type NodeFlags, withNode } from "./node/find-node.ts";
 import type { Terminal } from "./terminal.ts";
 
 export interface BackupFlags extends NodeFlags {
+  readonly full?: true;
   readonly json?: true;
 }
 
@@ -30,6 +31,10 @@ export async function backupCommand(
     return await keepOne(file, flags, terminal);
   }
   const path = resolve(file);
+  if (entriesOf(path) !== null) {
+    const why = `${path} is a folder with other files; name a new file in it, or write ${file}/ to keep incremental backups there`;
+    throw new CliError(exitCodes.failure, why);
+  }
   const node = nodeHere(flags);
   await withNode(flags, (client) => backUp(client, path, node), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ path }));
@@ -37,10 +42,20 @@ export async function backupCommand(
   return exitCodes.ok;
 }
 
-/** Whether backups are kept there, or will be. Any other folder is a slip. */
+/** Whether the argument names a bucket or a backup folder rather than a file. */
 function isPlace(file: string, flags: BackupFlags): boolean {
   if (isS3(file) || existsSync(join(file, "backups"))) return true;
+  if (file.endsWith("/") || file.endsWith(sep) || entriesOf(file)?.length === 0) return true;
   return !isAddressGiven(flags) && runningConfigOf(flags).config.backup.target === resolve(file);
+}
+
+/** Null: it is not a readable folder. */
+function entriesOf(path: string): readonly string[] | null {
+  try {
+    return readdirSync(path);
+  } catch {
+    return null;
+  }
 }
 
 interface NodeHere {

@@ -295,7 +295,7 @@ export class LocalNode implements NodeService {
       made: new Date().toISOString(),
       version: this.#options.version,
       node: { name, id: this.#started?.nodeId ?? "", region: this.#region },
-      cluster: { id: gossip.clusterId, name: cluster },
+      cluster: { id: gossip.clusterId, name: cluster, reseedId: gossip.reseedId ?? undefined },
     };
   }
 

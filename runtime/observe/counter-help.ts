@@ -22,6 +22,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   backup_duration_seconds: "Duration of the last backup.",
   backup_failing: "1 if the last attempt at a backup failed.",
   backup_failures_total: "Attempts at a backup that failed.",
+  backup_damaged_packs_total: "Packs of earlier backups found damaged, unreadable or missing.",
   backups_total: "Backups made since the start.",
   backup_stored_bytes_total: "Bytes sent to the place where backups are kept.",
   memory_bytes: "Memory that all processes of the node use.",

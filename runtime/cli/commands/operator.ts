@@ -1,6 +1,7 @@
 /** `patina backup` and `patina reload`: what an operator asks of a running node. */
 import type { BackupFlags } from "../backup-command.ts";
 import type { BackupListFlags } from "../node/backup-list-command.ts";
+import type { BackupVerifyFlags } from "../node/backup-verify-command.ts";
 import type { ReloadFlags } from "../node/operator-commands.ts";
 import { nodeOptions } from "./node-options.ts";
 import { common, configOptions, terminal, withExamples } from "./shared.ts";
@@ -13,8 +14,9 @@ export const backup: AddCommand = (program, done) => {
       .description("Writes a consistent copy of a running node's database to a new file.")
       .argument(
         "<file>",
-        "on the node's machine; must not be there yet. Or the folder or s3:// address that it keeps backups in",
-      ),
+        "a new file on the node's machine; or a folder (NAME/) or s3:// address for incremental backups",
+      )
+      .option("--full", "in a folder or bucket: reuse nothing from earlier backups"),
   ).action(async (file: string, options: BackupFlags & CommonFlags) => {
     const { backupCommand } = await import("../backup-command.ts");
     done(await backupCommand(file, options, await terminal(options)));
@@ -35,6 +37,22 @@ export const backup: AddCommand = (program, done) => {
   common(
     withExamples(list, ["patina backup list", "patina backup list s3://backups/payments"]),
     "print one JSON array",
+  );
+  const verify = configOptions(
+    command
+      .command("verify")
+      .description("Restores a backup into a temporary folder and checks every row.")
+      .argument("[source]", "as for patina restore; default: backup.target"),
+  )
+    .option("--at <TIME>", "the newest backup made by then; UTC unless a zone is given")
+    .option("--name <NAME>", "this one, as patina backup list shows it")
+    .action(async (source: string | undefined, options: BackupVerifyFlags & CommonFlags) => {
+      const { backupVerifyCommand } = await import("../node/backup-verify-command.ts");
+      done(await backupVerifyCommand(source, options, await terminal(options)));
+    });
+  common(
+    withExamples(verify, ["patina backup verify s3://backups/payments"]),
+    "print one JSON object",
   );
 };
 

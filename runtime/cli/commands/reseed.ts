@@ -14,6 +14,7 @@ export const add: AddCommand = (program, done) => {
   )
     .option("--at <TIME>", "the newest backup that was made by then; UTC, unless it says otherwise")
     .option("--name <NAME>", "this one, as patina backup list shows it")
+    .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .option(
       "--join <ID>",
       "on each other node: what the first one printed",

@@ -15,7 +15,7 @@ export const add: AddCommand = (program, done) => {
   )
     .option("--at <TIME>", "the newest backup that was made by then; UTC, unless it says otherwise")
     .option("--name <NAME>", "this one, as patina backup list shows it")
-    .option("--other-cluster", "also where the configuration has another gossip.cluster_id")
+    .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .action(async (source: string, options: RestoreFlags & CommonFlags) => {
       const { restoreCommand } = await import("../node/restore-command.ts");
       done(await restoreCommand(source, options, await terminal(options)));

@@ -1,5 +1,5 @@
 /** `patina backup list`: what nodes keep in a place. */
-import { clusterText, type FoundBackup, listBackups } from "../../backup/find-backup.ts";
+import { clusterAndReseedText, type FoundBackup, listBackups } from "../../backup/find-backup.ts";
 import { openTarget } from "../../backup/open-target.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
@@ -36,7 +36,15 @@ export async function backupListCommand(
 function jsonOf({ name, head, why }: FoundBackup): Record<string, unknown> {
   if (head === null) return { name, why };
   const { made, node, cluster, bytes, version } = head;
-  return { name, made, node: node.name, cluster_id: cluster.id, bytes, version };
+  return {
+    name,
+    made,
+    node: node.name,
+    cluster_id: cluster.id,
+    reseed_id: cluster.reseedId ?? null,
+    bytes,
+    version,
+  };
 }
 
 const aligns: readonly Align[] = ["left", "left", "left", "right", "left"];
@@ -45,7 +53,13 @@ function table(found: readonly FoundBackup[]): string[] {
   const rows = found.map(({ name, head, why }) => {
     if (head === null) return [why ?? "", "", "", "", name];
     const made = head.made.replace("T", " ").replace(/(\.\d+)?Z$/, "");
-    return [made, head.node.name, clusterText(head.cluster), formatBytes(head.bytes), name];
+    return [
+      made,
+      head.node.name,
+      clusterAndReseedText(head.cluster),
+      formatBytes(head.bytes),
+      name,
+    ];
   });
   return formatTable([["made (UTC)", "node", "of", "size", "name"], ...rows], aligns);
 }

@@ -2,13 +2,14 @@
 import { rmSync, statSync } from "node:fs";
 import { download, isWebAddress, shownAddress } from "../../backup/download.ts";
 import { fetchBackup } from "../../backup/fetch-backup.ts";
-import { clusterText, findBackup } from "../../backup/find-backup.ts";
+import { clusterAndReseedText, findBackup } from "../../backup/find-backup.ts";
 import { readManifest } from "../../backup/manifest.ts";
 import { openTarget } from "../../backup/open-target.ts";
 import { isS3 } from "../../config/backup-place.ts";
 import { BackupError } from "../../backup/target.ts";
 import type { BackupContents, BackupOrigin } from "../../store/engine/backup-origin.ts";
 import {
+  type Candidate,
   type Copied,
   partialOf,
   placeBackup,
@@ -19,6 +20,7 @@ import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
 import { formatBytes, formatCount, formatTable } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
+import { checkRows } from "./backup-rows.ts";
 
 export interface SourceFlags {
   readonly at?: string;
@@ -29,7 +31,12 @@ export interface Source extends SourceFlags {
   /** A file that `patina backup` wrote, or a place as `backup.target` names it. */
   readonly from: string;
   readonly credentialsFile: string | null;
+  /** Check every row even if the checksums match. */
+  readonly deep?: true;
 }
+
+/** Throws to refuse a backup. It is given the origin, or the path of a copy if the backup records none. */
+export type Accept = (backup: BackupOrigin | string) => void;
 
 export interface Brought extends Copied {
   readonly contents: BackupContents;
@@ -42,7 +49,7 @@ export interface Brought extends Copied {
 export async function bringBackup(
   source: Source,
   to: string,
-  accept: (origin: BackupOrigin) => void,
+  accept: Accept,
   terminal: Terminal,
 ): Promise<Brought> {
   const { from, at, name, credentialsFile } = source;
@@ -54,13 +61,14 @@ export async function bringBackup(
   };
   return withCliErrors(async () => {
     const shown = isWebAddress(from) ? shownAddress(from) : from;
-    const lookAtOne = (found: BackupContents): void => {
+    const lookAtOne = (found: Candidate): void => {
       refuseLater(shown, found.origin, atMs);
       look(found);
-      if (found.origin !== null) accept(found.origin);
+      accept(found.origin ?? found.path);
+      if (source.deep === true || !found.hasChecksum) checkRows(found.path, shown);
     };
     if (name !== undefined && !isPlace(from)) {
-      throw usageError(`--name: ${shown} is one backup, and no place of many`);
+      throw usageError(`--name: ${shown} is a single backup, not a backup folder or bucket`);
     }
     if (isWebAddress(from)) {
       refusePlace(to);
@@ -89,9 +97,10 @@ export async function bringBackup(
       terminal.progress(`${formatBytes(done)} of ${formatBytes(all)}`);
     await fetchBackup({ target, manifest, file: partial, progress });
     terminal.clearProgress();
-    const { bytes } = placeBackup(partial, to, found.name, ({ tables }) =>
-      look({ origin: head, tables }),
-    );
+    const { bytes } = placeBackup(partial, to, found.name, ({ tables }) => {
+      look({ origin: head, tables });
+      if (source.deep === true) checkRows(partial, found.name);
+    });
     return { bytes, contents };
   });
 }
@@ -115,8 +124,11 @@ const timeForm =
 function momentOf(text: string): number {
   const [, day, time = "00:00", zone = "Z"] = timeForm.exec(text.trim()) ?? [];
   const ms = Date.parse(`${day}T${time}${zone.toUpperCase()}`);
-  if (!Number.isNaN(ms)) return ms;
-  throw usageError(`--at is a time such as "2026-12-24 03:00" (UTC) or 2026-12-24T03:00+01:00`);
+  // Date.parse turns 30 February into a day in March.
+  if (!Number.isNaN(ms) && new Date(`${day}`).toISOString().startsWith(`${day}`)) return ms;
+  throw usageError(
+    `--at must be a valid time such as "2026-12-24 03:00" (UTC) or 2026-12-24T03:00+01:00`,
+  );
 }
 
 /** Says what will be there. */
@@ -125,7 +137,7 @@ function tellContents({ origin, tables }: BackupContents, terminal: Terminal): v
     const { made, node, cluster } = origin;
     const where = node.region === "" ? "" : ` in ${node.region}`;
     const time = made.replace("T", " ").replace(/(\.\d+)?Z$/, " UTC");
-    terminal.talk(`made ${time} by ${node.name}${where}, of ${clusterText(cluster)}`);
+    terminal.talk(`made ${time} by ${node.name}${where}, of ${clusterAndReseedText(cluster)}`);
   }
   const lines = tables.map(({ name, rows }) => [name, formatCount(rows), "rows"]);
   for (const line of formatTable(lines, ["left", "right", "left"])) terminal.talk(`  ${line}`);

@@ -23,9 +23,10 @@ export async function checkBackups({ backup, gossip, name }: NodeConfig): Promis
       ({ head }) => head?.node.name === name && head.cluster.id === gossip.clusterId,
     );
     const made = own?.head?.made;
-    if (made === undefined) return finding("warning", `${target.place} has none of this node yet`);
+    if (made === undefined)
+      return finding("warning", `${target.place} has no backup of this node yet`);
     const ageMs = Date.now() - Date.parse(made);
-    const what = `${target.place}: the last one of this node is ${formatDuration(ageMs)} old`;
+    const what = `${target.place}: the last backup of this node is ${formatDuration(ageMs)} old`;
     if (ageMs < latePast * intervalMinutes * 60_000) return finding("ok", what);
     return finding(
       "warning",

@@ -1,18 +1,23 @@
 /** `patina backup PLACE`: one more of the backups that a node keeps there, now. It is made from the node's files. */
 import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync } from "node:fs";
+import { resolve } from "node:path";
 import { makeBackup } from "../../backup/make-backup.ts";
 import { openTarget } from "../../backup/open-target.ts";
 import { readTls } from "../../config/tls-files.ts";
 import { readCertificate } from "../../security/certificate-info.ts";
 import { openReader } from "../../store/local/reader.ts";
 import type { BackupFlags } from "../backup-command.ts";
-import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
+import { CliError, type ExitCode, exitCodes, systemReason } from "../exit-codes.ts";
 import { formatBytes } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 import { programVersion } from "../version.ts";
 import { withCliErrors } from "./backup-source.ts";
 import { runningConfigOf } from "./config-source.ts";
 import { isAddressGiven } from "./find-node.ts";
+import { isS3 } from "../../config/backup-place.ts";
+import { copyOwner } from "../../store/engine/backup-access.ts";
+import { reseedIdOf } from "../../store/engine/reseed-id.ts";
 
 /** @throws CliError */
 export async function keepOne(
@@ -22,12 +27,15 @@ export async function keepOne(
 ): Promise<ExitCode> {
   if (isAddressGiven(flags)) {
     const why =
-      "to such a place a backup goes from the node's own machine: name its configuration with -c";
+      "a backup to a folder or bucket is made on the node's machine: name its configuration with -c";
     throw new CliError(exitCodes.usage, why);
   }
   const { db, gossip, name, backup } = runningConfigOf(flags).config;
   return await withCliErrors(async () => {
-    const target = await openTarget(place, process.env, backup.credentialsFile);
+    const node = nodeIn(db.path);
+    // A missing backup.target may be a disk that is not mounted.
+    if (!isS3(place) && resolve(place) !== backup.target) createFolder(place, db.path);
+    const target = await openTarget(place, process.env, backup.credentialsFile, db.path);
     const { tls, region, clusterId: id } = gossip;
     const cluster = tls === null ? null : readCertificate(readTls(tls).cert).cluster;
     const made = await makeBackup({
@@ -36,13 +44,19 @@ export async function keepOne(
       target,
       about: {
         version: programVersion(),
-        node: { name, id: nodeIn(db.path), region },
-        cluster: { id, name: cluster },
+        node: { name, id: node, region },
+        cluster: { id, name: cluster, reseedId: reseedIdOf(db.path) ?? undefined },
         keepDays: backup.keepDays,
       },
       nowMs: Date.now,
+      full: flags.full === true,
       run: randomBytes(4).toString("hex"),
     });
+    for (const pack of made.damagedPacks) {
+      terminal.complain(
+        `${target.place}/packs/${pack} is damaged: earlier backups may need it, the new one does not`,
+      );
+    }
     const { bytes, storedBytes } = made;
     const stored = `${formatBytes(bytes)}, ${formatBytes(storedBytes)} of it new`;
     if (flags.json === true) terminal.print(JSON.stringify({ place: target.place, ...made }));
@@ -52,6 +66,16 @@ export async function keepOne(
       );
     return exitCodes.ok;
   });
+}
+
+function createFolder(path: string, database: string): void {
+  if (existsSync(path)) return;
+  try {
+    mkdirSync(path);
+    copyOwner(database, path);
+  } catch (error) {
+    throw new CliError(exitCodes.failure, `cannot create ${path}: ${systemReason(error)}`);
+  }
 }
 
 function nodeIn(path: string): string {

@@ -15,10 +15,10 @@ import { type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
 import { formatBytes } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 import { bringBackup, type SourceFlags, withCliErrors } from "./backup-source.ts";
-import { runningConfigOf } from "./config-source.ts";
-import { giveToNode, placeFor, told } from "./restore-command.ts";
+import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
+import { giveToNode, placeFor, stoppedConfigOf, told } from "./restore-command.ts";
 
-export interface ReseedFlags extends ConfigFlags, SourceFlags {
+export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   /** What the first node printed. */
   readonly join?: number;
   readonly json?: true;
@@ -40,7 +40,7 @@ export async function reseedCommand(
       "on the first node name a backup; on all others say --join with the id that it printed",
     );
   }
-  const loaded = runningConfigOf(flags);
+  const loaded = stoppedConfigOf(flags);
   const path = placeFor(loaded);
   const print = (text: string, json: Record<string, unknown>): void =>
     terminal.print(flags.json === true ? JSON.stringify({ path, ...json }) : text);
@@ -48,14 +48,18 @@ export async function reseedCommand(
     if (from === null) {
       const id = joined as number;
       if (holdsDatabase(path) && reseedIdOf(path) === id) {
-        print(`${path} is of ${id} already; nothing was changed`, { reseed_id: id, former: null });
+        print(`${path} already has reseed id ${id}; nothing was changed`, {
+          reseed_id: id,
+          former: null,
+        });
         return exitCodes.ok;
       }
       const former = moveAside(path);
       await makeEmpty(path, id);
       giveToNode(path);
       const where = former === null ? "" : `; the former database is in ${former}`;
-      const what = "start this node when the first one runs: it is filled by the others";
+      const what =
+        "start this node once the first one is running: it fetches the data from its peers";
       print(`${path}: empty${where}\n${what}`, { reseed_id: id, former });
       return exitCodes.ok;
     }
@@ -64,7 +68,8 @@ export async function reseedCommand(
     const source = { ...flags, from, credentialsFile: loaded.config.backup.credentialsFile };
     // Left by one that was cut off before it came to its place.
     if (existsSync(fresh)) renameSync(fresh, partialOf(fresh));
-    const { bytes, contents } = await bringBackup(source, fresh, () => {}, terminal);
+    const accept = acceptOwnCluster(loaded, flags, terminal);
+    const { bytes, contents } = await bringBackup(source, fresh, accept, terminal);
     writeReseedId(fresh, id);
     syncFile(fresh);
     const former = moveAside(path);
@@ -80,10 +85,10 @@ export async function reseedCommand(
 function steps(path: string, bytes: number, former: string | null, id: number): string {
   const where = former === null ? "" : `; the former database is in ${former}`;
   return `${path}: ${formatBytes(bytes)}${where}
-The cluster goes on as ${id}. Now, in this order:
+The cluster's reseed id is ${id}. Now, in this order:
   1. start this node
   2. on each other node: stop it, run patina reseed --join ${id}, and start it
-Nodes that are forgotten are turned away. For those to come, set gossip.reseed_id = ${id}.`;
+A node that skips step 2 cannot connect. On new or emptied nodes, set gossip.reseed_id = ${id}.`;
 }
 
 /** Everything of the database, into a folder beside it. @returns the folder; null: there was nothing. */

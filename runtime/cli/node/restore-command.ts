@@ -3,18 +3,17 @@ import { chownSync, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
-import { clusterText } from "../../backup/find-backup.ts";
-import type { BackupContents, BackupOrigin } from "../../store/engine/backup-origin.ts";
+import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
+import type { BackupContents } from "../../store/engine/backup-origin.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { bringBackup, type SourceFlags } from "./backup-source.ts";
-import { runningConfigOf } from "./config-source.ts";
+import { configOf, runningConfigOf } from "./config-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
 import { formerSignatures } from "../tls/former-signatures.ts";
 import { formatBytes } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 
-export interface RestoreFlags extends ConfigFlags, SourceFlags {
-  readonly otherCluster?: true;
+export interface RestoreFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   readonly json?: true;
 }
 
@@ -24,13 +23,11 @@ export async function restoreCommand(
   flags: RestoreFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const loaded = runningConfigOf(flags);
+  const loaded = stoppedConfigOf(flags);
   const { config } = loaded;
   const path = placeFor(loaded);
   const source = { ...flags, from, credentialsFile: config.backup.credentialsFile };
-  const accept = (origin: BackupOrigin): void => {
-    if (flags.otherCluster !== true) refuseStranger(origin, loaded);
-  };
+  const accept = acceptOwnCluster(loaded, flags, terminal);
   const { bytes, contents } = await bringBackup(source, path, accept, terminal);
   giveToNode(path);
   if (flags.json === true) terminal.print(JSON.stringify({ path, bytes, ...told(contents) }));
@@ -51,7 +48,7 @@ export function placeFor(loaded: LoadedConfig): string {
   const { path } = loaded.config.db;
   const pid = runningPid(path);
   if (pid !== null) {
-    const why = `the node of ${path} runs (process ${pid}); stop it and move its database away first`;
+    const why = `the node of ${path} is running (process ${pid}); stop it first, or name another database with --set db.path=FILE`;
     throw new CliError(exitCodes.failure, why);
   }
   const file = unsaidPlace(loaded);
@@ -60,12 +57,19 @@ export function placeFor(loaded: LoadedConfig): string {
   throw new CliError(exitCodes.configuration, why);
 }
 
-/** Its rows would go to every node of a cluster that has never had them. */
-function refuseStranger({ cluster }: BackupOrigin, { settings }: LoadedConfig): void {
-  const own = settings.find(({ key }) => key === "gossip.cluster_id");
-  if (own === undefined || own.origin === "default" || own.value === cluster.id) return;
-  const why = `this is a backup of ${clusterText(cluster)}, and this node belongs to cluster ${String(own.value)} (${own.origin}): its rows would go to all nodes there. If that is meant, say --other-cluster`;
-  throw new CliError(exitCodes.failure, why);
+/**
+ * The configuration of the stopped node. A running node that shares the file may be a different one, so its settings
+ * are used only if the database cannot be located otherwise. @throws CliError
+ */
+export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
+  try {
+    const own = configOf(flags);
+    if (unsaidPlace(own) === null) return own;
+  } catch (error) {
+    // The file may be incomplete without the environment of its service.
+    if (!(error instanceof CliError)) throw error;
+  }
+  return runningConfigOf(flags);
 }
 
 /**

@@ -33,7 +33,7 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   return `${who} signed under an authority that ${tls.caFile} does not have: their rows stay, and nodes that join take them from members`;
 }
 
-function signaturesIn(path: string): {
+export function signaturesIn(path: string): {
   readonly credentials: readonly Uint8Array[];
   readonly written: boolean;
 } {

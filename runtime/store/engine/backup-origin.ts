@@ -10,8 +10,12 @@ export interface BackupOrigin {
   /** Of Patina. */
   readonly version: string;
   readonly node: { readonly name: string; readonly id: string; readonly region: string };
-  /** `name`: as certificates say it. */
-  readonly cluster: { readonly id: number; readonly name: string | null };
+  /** `name`: as in its certificates. `reseedId`: absent unless it was reseeded. */
+  readonly cluster: {
+    readonly id: number;
+    readonly name: string | null;
+    readonly reseedId?: number | undefined;
+  };
 }
 
 export interface BackupContents {

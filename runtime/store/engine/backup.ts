@@ -11,6 +11,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
@@ -31,6 +32,9 @@ import {
   dropOrigin,
   writeOrigin,
 } from "./backup-origin.ts";
+import { copyMode } from "./backup-access.ts";
+import { dropChecksum, verifyChecksum, writeChecksum } from "./backup-checksum.ts";
+import { afterDamage } from "../file/store-error.ts";
 
 export interface Copied {
   readonly bytes: number;
@@ -77,8 +81,10 @@ function copyFrom(source: Db, to: string, origin: BackupOrigin | null): Copied {
   const partial = partialOf(to);
   rmSync(partial, { force: true });
   try {
+    createPrivate(partial);
     source.prepare("VACUUM INTO ?").run(partial);
     mark(partial, origin);
+    if (!source.memory) copyMode(source.name, partial);
     return place(partial, to);
   } catch (error) {
     rmSync(partial, { force: true });
@@ -86,8 +92,26 @@ function copyFrom(source: Db, to: string, origin: BackupOrigin | null): Copied {
   }
 }
 
-/** Looks at what a backup holds before it is put in its place; what it throws keeps it from there. */
-export type Look = (contents: BackupContents) => void;
+function createPrivate(path: string): void {
+  try {
+    writeFileSync(path, "", { flag: "wx", mode: 0o600 });
+  } catch {
+    // SQLite runs into the same problem next, and callers know its error codes.
+  }
+}
+
+/** A private copy of a backup, not yet in place. */
+export interface Candidate extends BackupContents {
+  readonly path: string;
+  /** The file has a checksum, and matches it. */
+  readonly hasChecksum: boolean;
+}
+
+/** Inspects a backup before it is put in place, and throws to refuse it. */
+export type Look = (candidate: Candidate) => void;
+
+/** Advice for a damaged backup. */
+export const useAnother = "use another backup";
 
 /**
  * Puts a copy of the backup `from` at `to`, where no file is yet, whole and checked. Copies made by
@@ -115,11 +139,14 @@ export function restoreBackup(from: string, to: string, look: Look = () => {}): 
 export function placeBackup(partial: string, to: string, name: string, look: Look): Copied {
   try {
     refusePlace(to);
-    look(check(partial, name));
+    const candidate = check(partial, name);
     mark(partial, null);
+    look(candidate);
     return place(partial, to);
   } catch (error) {
-    throw explained(name, error);
+    const failure = explained(name, error);
+    if (!(failure instanceof StoreOpenError)) throw copyFailure(to, failure);
+    throw new StoreOpenError(failure.message.replace(afterDamage, useAnother), failure.sqlite);
   } finally {
     removeDatabase(partial);
   }
@@ -127,6 +154,9 @@ export function placeBackup(partial: string, to: string, name: string, look: Loo
 
 /** A database can be put there, and nothing is lost by it. @throws StoreOpenError */
 export function refusePlace(to: string): void {
+  if (existsSync(to)) {
+    throw new StoreOpenError(`${to} exists already; move ${to}* to another folder first`);
+  }
   refuseTarget(to);
   for (const suffix of ["-wal", "-shm"]) {
     if (!existsSync(to + suffix)) continue;
@@ -155,6 +185,7 @@ export function moveBackup(from: string, to: string): Copied {
     copyFileSync(from, partial);
     // Of whoever takes it, not of the node's user.
     if (process.getuid !== undefined) chownSync(partial, process.getuid(), process.getgid?.() ?? 0);
+    copyMode(from, partial);
     return place(partial, to);
   } finally {
     rmSync(partial, { force: true });
@@ -163,8 +194,7 @@ export function moveBackup(from: string, to: string): Copied {
 }
 
 function refuseTarget(path: string): void {
-  if (existsSync(path))
-    throw new StoreOpenError(`${path} exists already; name a file that does not`);
+  if (existsSync(path)) throw new StoreOpenError(`${path} exists already; choose a new file name`);
   try {
     accessSync(dirname(path), constants.X_OK);
   } catch (error) {
@@ -185,13 +215,14 @@ function connect(path: string, options: { readonly readonly: boolean }): Db {
 }
 
 /** @param name for messages. @throws StoreOpenError, and what SQLite has against it */
-function check(path: string, name: string): BackupContents {
+function check(path: string, name: string): Candidate {
   const db = connect(path, { readonly: false });
   try {
     checkLayout(db, name);
-    const found = quickCheck(db, 1);
-    if (found.length === 0) return contentsOf(db);
-    throw new StoreOpenError(`${name} is damaged (${found.join("; ")}); take another backup`);
+    const checksum = verifyChecksum(db);
+    const found = checksum === "invalid" ? ["its checksum does not match"] : quickCheck(db, 1);
+    if (found.length === 0) return { ...contentsOf(db), path, hasChecksum: checksum === "valid" };
+    throw new StoreOpenError(`${name} is damaged (${found.join("; ")}); ${useAnother}`);
   } finally {
     db.close();
   }
@@ -203,8 +234,13 @@ function mark(path: string, origin: BackupOrigin | null): void {
   try {
     db.pragma("journal_mode = DELETE");
     db.prepare("UPDATE patina_state SET backup = 1").run();
-    if (origin === null) dropOrigin(db);
-    else writeOrigin(db, origin);
+    if (origin === null) {
+      dropOrigin(db);
+      dropChecksum(db);
+    } else {
+      writeOrigin(db, origin);
+      writeChecksum(db);
+    }
   } finally {
     db.close();
   }

@@ -12,7 +12,12 @@ import { describe, expect, test } from "vitest";
 import { fetchBackup } from "../../../../runtime/backup/fetch-backup.ts";
 import { findBackup, listBackups } from "../../../../runtime/backup/find-backup.ts";
 import { FolderTarget } from "../../../../runtime/backup/folder-target.ts";
-import { lastOf, type Made, makeBackup } from "../../../../runtime/backup/make-backup.ts";
+import {
+  lastOf,
+  type Made,
+  type MakeOptions,
+  makeBackup,
+} from "../../../../runtime/backup/make-backup.ts";
 import { readManifest } from "../../../../runtime/backup/manifest.ts";
 import { dueAt } from "../../../../runtime/backup/retention.ts";
 import type { Target } from "../../../../runtime/backup/target.ts";
@@ -45,12 +50,16 @@ describe("backups in a folder", () => {
     mkdirSync(files.path("kept"), { recursive: true });
     return new FolderTarget(files.path("kept"));
   };
-  const make = (target: Target = place(), about = { node, cluster }): Promise<Made> => {
+  const make = (
+    target: Target = place(),
+    about = { node, cluster },
+    more: Partial<MakeOptions> = {},
+  ): Promise<Made> => {
     nowMs += minuteMs;
     const run = (nowMs / minuteMs).toString(16).padStart(8, "0").slice(-8);
     const said = { version: "1", keepDays: 30, ...about };
     const [path, spool] = [files.path("state.db"), files.path("spool")];
-    return makeBackup({ path, spool, target, about: said, nowMs: () => nowMs, run });
+    return makeBackup({ path, spool, target, about: said, nowMs: () => nowMs, run, ...more });
   };
   const restore = async (target: Target, name: string, to: string): Promise<SqliteStore> => {
     const { bytes } = await findBackup(target, { byMs: null, name });
@@ -129,9 +138,7 @@ describe("backups in a folder", () => {
     const good = readFileSync(packFile);
     const half = Math.floor(good.length / 2);
     writeFileSync(packFile, Buffer.from(good).fill(7, half, half + 100));
-    await expect(restore(target, first.name, "new.db")).rejects.toThrow(
-      `${pack} is not what was written there; take another backup`,
-    );
+    await expect(restore(target, first.name, "new.db")).rejects.toThrow(`${pack} is damaged`);
     expect(statSync(files.path("new.db"), { throwIfNoEntry: false })).toBeUndefined();
     // Its packs are gone by the hand of somebody: the next one stores everything again.
     truncateSync(packFile, 10);
@@ -144,6 +151,25 @@ describe("backups in a folder", () => {
     const [listed] = await listBackups(target);
     expect(listed).toMatchObject({ head: null, why: expect.stringContaining("is damaged") });
   });
+
+  test.each([0, 1, 2])(
+    "backups verify packs in rotation, and replace damaged pack %i",
+    async (n) => {
+      const store = files.open("a", quick);
+      const target = place();
+      const onePack = (): Promise<Made> => make(target, undefined, { verifyBytes: 1 });
+      for (const k of [0, 1, 2]) {
+        sql(store, ["INSERT INTO kv VALUES (?, hex(randomblob(150000)))", k]);
+        await onePack();
+      }
+      const pack = readdirSync(files.path("kept/packs")).sort()[n];
+      const file = files.path(`kept/packs/${pack}`);
+      writeFileSync(file, readFileSync(file).fill(7));
+      const made = [await onePack(), await onePack(), await onePack()] as const;
+      expect(made.flatMap(({ damagedPacks }) => damagedPacks)).toEqual([pack]);
+      expect(fullState(await restore(target, made[2].name, "new.db"))).toEqual(fullState(store));
+    },
+  );
 
   test("of several clusters none is taken by chance, and a time picks the newest by then", async () => {
     files.open("a", quick);

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { orOfRunningNode } from "../../../../runtime/cli/node/running-settings.ts";
+import { stoppedConfigOf } from "../../../../runtime/cli/node/restore-command.ts";
 
 const isLinux = process.platform === "linux";
 const isolates =
@@ -40,10 +41,13 @@ function place(): Place {
 }
 
 test.skipIf(!isLinux)("are those of its environment, unless two nodes have the file", async () => {
-  const { run, found } = place();
+  const { file, run, found } = place();
   expect(found()).toBeUndefined();
   run("/one.db");
   await vi.waitFor(() => expect(found()).toBe("/one.db"), 10_000);
+  // Restore and reseed are meant for a stopped node, not for this one.
+  writeFileSync(file, '[db]\npath = "stopped.db"');
+  expect(stoppedConfigOf({ config: file }).config.db.path).toMatch(/stopped\.db$/);
   run("/two.db");
   await vi.waitFor(() => expect(found()).toBeUndefined(), 10_000);
 });

@@ -98,7 +98,7 @@ describe("a backup", () => {
     fill(store, 1, 20, 500);
     const [copy, there] = [files.path("copy.db"), files.path("there.db")];
     writeFileSync(there, "something");
-    expect(() => store.file.backupTo(there)).toThrow(/exists already; name a file that does not/);
+    expect(() => store.file.backupTo(there)).toThrow(/exists already; choose a new file name/);
     expect(() => store.file.backupTo(files.path("none/copy.db"))).toThrow(
       /its folder is not there/,
     );

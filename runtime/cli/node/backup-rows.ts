@@ -1,0 +1,41 @@
+/** The row-by-row check of `patina doctor --deep`, for a backup. */
+import { constants, copyFileSync, rmSync } from "node:fs";
+import type { ActorId } from "../../../core/base/ids.ts";
+import { randomHexId } from "../../process/random.ts";
+import { useAnother } from "../../store/engine/backup.ts";
+import { StoreOpenError } from "../../store/engine/open-database.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+
+/**
+ * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.
+ * @param name for messages. @throws StoreOpenError
+ */
+export function checkRows(backup: string, name: string): void {
+  const path = `${backup}-check`;
+  const remove = (): void => {
+    for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
+  };
+  let store: SqliteStore | null = null;
+  remove();
+  try {
+    copyFileSync(backup, path, constants.COPYFILE_FICLONE);
+    const actor = randomHexId() as ActorId;
+    store = new SqliteStore({ path, actor, schema: null, lock: false, synchronous: "off" });
+    const [problem] = store.check();
+    if (problem === undefined) return;
+    throw new StoreOpenError(
+      `${name} is damaged (${problem.where}: ${problem.what}); ${useAnother}`,
+    );
+  } catch (error) {
+    // The store's advice is meant for a node's own database.
+    const message = (error as Error).message.replace(
+      /(stop the node and )?restore a backup, or move.*/,
+      useAnother,
+    );
+    if (error instanceof StoreOpenError) throw new StoreOpenError(message.replace(path, name));
+    throw error;
+  } finally {
+    store?.abandon();
+    remove();
+  }
+}

@@ -1,0 +1,43 @@
+/** `patina backup verify`: a trial restore into a temporary folder, with a check of every row. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { ConfigFlags } from "../commands/shared.ts";
+import { type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
+import { formatBytes } from "../format.ts";
+import type { Terminal } from "../terminal.ts";
+import { bringBackup, type SourceFlags } from "./backup-source.ts";
+import { runningConfigOf } from "./config-source.ts";
+import { told } from "./restore-command.ts";
+
+export interface BackupVerifyFlags extends ConfigFlags, SourceFlags {
+  readonly json?: true;
+}
+
+/** @throws CliError */
+export async function backupVerifyCommand(
+  given: string | undefined,
+  flags: BackupVerifyFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const { target, credentialsFile } = runningConfigOf(flags).config.backup;
+  const from = given ?? target;
+  if (from === null) {
+    throw usageError("the configuration has no backup.target; name the backup to verify");
+  }
+  const folder = mkdtempSync(join(tmpdir(), "patina-verify-"));
+  try {
+    const source = { ...flags, from, credentialsFile, deep: true } as const;
+    const { bytes, contents } = await bringBackup(
+      source,
+      join(folder, "state.db"),
+      () => {},
+      terminal,
+    );
+    if (flags.json === true) terminal.print(JSON.stringify({ bytes, ...told(contents) }));
+    else terminal.print(`the backup is intact: ${formatBytes(bytes)}`);
+    return exitCodes.ok;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
