@@ -33,6 +33,8 @@ import { Reports } from "./reports.ts";
 import { ofPeers, StoreFailures } from "./store-failures.ts";
 import { StoreUpkeep } from "./store-upkeep.ts";
 import { Unreached } from "./unreached.ts";
+import { explainRefusal } from "./other-cluster.ts";
+import { isRefusal } from "./readiness.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -302,6 +304,9 @@ export class NetNode {
         this.#joining?.unreached(to, why);
         if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
       },
+      refused: (to, why) => {
+        if (isRefusal(why)) this.#unreached.note(performance.now(), to, why, false);
+      },
       rtt: (peer, rttMs) => {
         this.#rtts.set(peer, rttMs);
         this.#freshRtts.set(peer, rttMs);
@@ -315,7 +320,10 @@ export class NetNode {
       behind: () => parts.sealing?.behind ?? false,
       rejected: (from, why) => {
         this.#requests.rejectedDoors++;
-        this.#reports.rareLog("warn", "a stranger was turned away", { from, why });
+        this.#reports.rareLog("warn", "a stranger was turned away", {
+          from,
+          why: explainRefusal(why),
+        });
       },
       fault: (from, error) => {
         const why = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -46,7 +46,10 @@ export function logNotice(notice: Notice, reports: Reports): void {
     case "member": {
       const { about, state, incarnation } = notice;
       const level = state === "down" ? "warn" : state === "suspect" ? "debug" : "info";
-      reports.log(level, `a member is ${state}`, { addr: about, incarnation });
+      reports.log(level, state === "left" ? "a member has left" : `a member is ${state}`, {
+        addr: about,
+        incarnation,
+      });
       break;
     }
     case "schema":

@@ -4,6 +4,7 @@
  * that wait too: who is alone, and was turned away by nobody, begins after a while by itself.
  */
 import type { Address } from "../../core/base/ids.ts";
+import { explainRefusal } from "./other-cluster.ts";
 
 /** What is so at a moment. */
 export interface Surroundings {
@@ -86,7 +87,7 @@ export class Readiness {
       return isRefusal(why) && !(isReseeded && !beganEmpty && isOfOtherCluster(why));
     });
     if (refusal !== undefined) {
-      const why = this.#unreached.get(refusal);
+      const why = explainRefusal(this.#unreached.get(refusal) ?? "");
       return `no node lets it join: ${refusal}: ${why}`;
     }
     const waitedMs = nowMs - this.#beganMs;

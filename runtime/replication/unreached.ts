@@ -3,6 +3,7 @@
  * why. Each address is told again only after a while, or when the reason is another.
  */
 import type { Address } from "../../core/base/ids.ts";
+import { explainRefusal } from "./other-cluster.ts";
 
 const againMs = 300_000;
 /** Remembered; past it all are forgotten, and told anew. */
@@ -16,7 +17,7 @@ export class Unreached {
     this.#tell = tell;
   }
 
-  /** A message was not delivered. @param alone nobody else is known to be alive. */
+  /** A message was not delivered, or a connection was refused. @param alone nobody else is known to be alive. */
   note(nowMs: number, to: Address, why: string, alone: boolean): void {
     if (!alone && !why.startsWith("it turned this node away")) return;
     const told = this.#told.get(to);
@@ -26,6 +27,6 @@ export class Unreached {
     const message = alone
       ? "a node to join through is not reached"
       : "a peer does not let this node in";
-    this.#tell(message, { to, why });
+    this.#tell(message, { to, why: explainRefusal(why) });
   }
 }

@@ -341,7 +341,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   dialRefused(session: Session, why: string): void {
-    this.#dials.get(session)?.refused(why);
+    const dial = this.#dials.get(session);
+    if (dial === undefined) return;
+    dial.refused(why);
+    this.#events.refused?.(dial.to, why);
   }
 
   dialFailed(dial: Dial, why: string): void {

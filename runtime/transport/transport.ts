@@ -21,6 +21,8 @@ export interface Peer {
 }
 
 export interface TransportEvents {
+  /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
+  refused?(to: Address, why: string): void;
   /** `bytes` belong to the receiver. */
   message(from: Peer, channel: Channel, bytes: Uint8Array): void;
   /** A reliable message to `to` was not delivered: refused, broken or timed out. Told once a connection and channel. */

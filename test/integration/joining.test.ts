@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
 import { plannedCluster } from "./node-process.ts";
+import { runningConfigOf } from "../../runtime/cli/node/config-source.ts";
+import { checkReady } from "../../runtime/cli/node/doctor-ready.ts";
 
 async function readyz(node: NodeProcess): Promise<{ status: number; why: string | undefined }> {
   const answer = await fetch(`${node.api}/readyz`);
@@ -42,6 +44,11 @@ test("a node that every seed turns away is not ready, and says why", async () =>
   const stranger = await cluster.start(1, ["--set", "gossip.cluster_id=99"]);
   const why = async (): Promise<string | undefined> => (await readyz(stranger)).why;
   await expect.poll(why, { timeout: 30_000 }).toMatch(/no node lets it join: .* cluster with id/);
+  const { config } = runningConfigOf({
+    config: cluster.plans[1]?.configFile ?? "",
+    set: [`api.addr=${new URL(stranger.api).host}`],
+  });
+  expect(await checkReady(config)).toMatchObject([{ verdict: "problem" }]);
   const { ready } = await stranger.get<{ ready: boolean }>("/v1/status");
   expect(ready).toBe(false);
   expect(await (await fetch(`${stranger.api}/metrics`)).text()).toMatch(/^patina_ready.* 0$/m);

@@ -49,6 +49,8 @@ test("a cluster goes back to a backup, and what was left out comes back from nob
   await expect.poll(() => keysAt(0)).toEqual(["kept", "new"]);
   expect(await keysAt(2)).toEqual(["kept", "left out", "left out too"]);
 
+  await expect.poll(() => cluster.log(2), { timeout: 60_000 }).toContain(`reseed --join ${id}`);
+
   // It is told of the others by a configuration for all, and still cannot bring its rows along.
   await cluster.node(2).end("SIGTERM");
   const told = ["--set", `gossip.reseed_id=${id}`];

@@ -273,14 +273,19 @@ interface Liveness {
   readonly schema_differing_peers?: number;
 }
 
-async function livenessOf(api: NodeConfig["api"]): Promise<Liveness> {
+function livenessOf(api: NodeConfig["api"]): Promise<Liveness> {
+  return askNode<Liveness>(api, "/livez");
+}
+
+/** Empty if the node does not answer. */
+export async function askNode<T>(api: NodeConfig["api"], path: string): Promise<Partial<T>> {
   const [addr] = api.addrs;
   const scheme = api.tls === null ? "http" : "https";
   try {
-    const answer = await fetch(`${scheme}://${addr}/livez`, {
+    const answer = await fetch(`${scheme}://${addr}${path}`, {
       signal: AbortSignal.timeout(clockWaitMs),
     });
-    return (await answer.json()) as Liveness;
+    return (await answer.json()) as Partial<T>;
   } catch {
     // No node runs that could tell.
     return {};

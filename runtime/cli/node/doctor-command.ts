@@ -14,6 +14,7 @@ import {
   checkSources,
 } from "./doctor-checks.ts";
 import { checkBackups } from "./doctor-backup.ts";
+import { checkReady } from "./doctor-ready.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { shownLine } from "../../observe/shown-text.ts";
@@ -57,6 +58,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* checkDatabase(config, deep);
   yield* await checkPorts(config);
   yield* await checkPeers(config);
+  yield* await checkReady(config);
   yield* checkCertificates(config);
   yield* await checkBackups(config);
   yield* await checkClock(config);

@@ -17,16 +17,13 @@ import type { Terminal } from "../terminal.ts";
 import { bringBackup, type SourceFlags, withCliErrors } from "./backup-source.ts";
 import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
 import { giveToNode, placeFor, stoppedConfigOf, told } from "./restore-command.ts";
+import { leastReseedId, mostReseedId } from "../../config/reseed-ids.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   /** What the first node printed. */
   readonly join?: number;
   readonly json?: true;
 }
-
-/** Above what people call their clusters by. */
-const leastId = 2 ** 31;
-const mostId = 2 ** 32 - 1;
 
 /** @param from null: with `--join`. @throws CliError */
 export async function reseedCommand(
@@ -63,7 +60,7 @@ export async function reseedCommand(
       print(`${path}: empty${where}\n${what}`, { reseed_id: id, former });
       return exitCodes.ok;
     }
-    const id = randomInt(leastId, mostId);
+    const id = randomInt(leastReseedId, mostReseedId);
     const fresh = `${path}-reseed`;
     const source = { ...flags, from, credentialsFile: loaded.config.backup.credentialsFile };
     // Left by one that was cut off before it came to its place.

@@ -58,7 +58,9 @@ describe("alone", () => {
     expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: why })).toBeNull();
     const readiness = new Readiness(0);
     readiness.unreached(b, why);
-    expect(readiness.look(60_000, alone, 0)).toBe(`no node lets it join: ${b}: ${why}`);
+    expect(readiness.look(60_000, alone, 0)).toBe(
+      `no node lets it join: ${b}: the peer is in the cluster with id 1, but this node has id 2; check gossip.cluster_id and gossip.bootstrap`,
+    );
     readiness.unreached(b, "nobody listens there");
     expect(readiness.look(60_000, alone, 0)).toBeNull();
   });

@@ -31,3 +31,9 @@ test("in company only those are told that do not let it in", () => {
   const lines = told([0, a, "the connection broke", false], [0, b, turnedAway, false]);
   expect(lines).toEqual([expect.stringContaining("a peer does not let this node in")]);
 });
+
+test("a node that missed a reseed is told how to rejoin", () => {
+  const why =
+    'it turned this node away, saying "it belongs to the cluster with id 0, this node to 3141592653"';
+  expect(told([0, a, why, false])[0]).toMatch(/this node has id 0; .*reseed --join 3141592653/);
+});
