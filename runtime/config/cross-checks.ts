@@ -5,6 +5,7 @@ import { isUnspecified } from "../transport/address.ts";
 import type { Complaints } from "./config-error.ts";
 import type { SettingInForce } from "./load-config.ts";
 import type { TokenConfig } from "./node-config.ts";
+import { memoryOf, whyTooManyWorkers } from "./memory.ts";
 
 const tlsKeys = ["gossip.tls.ca_file", "gossip.tls.cert_file", "gossip.tls.key_file"];
 
@@ -28,6 +29,11 @@ export function crossCheck(all: readonly SettingInForce[], complaints: Complaint
     complaints.tell(
       `${origin("gossip.plaintext")}gossip.plaintext and [gossip.tls] exclude each other; take one of them out`,
     );
+  }
+  const workers = value("api.workers");
+  if (known("api.workers", "limits.memory") && typeof workers === "number") {
+    const tooMany = whyTooManyWorkers(workers, memoryOf(value("limits.memory") as number | "auto"));
+    if (tooMany !== null) complaints.tell(origin("api.workers") + tooMany);
   }
   const place = value("backup.target") as string | null;
   const why = place !== null && isS3(place) ? whyNotS3(place) : null;

@@ -29,6 +29,17 @@ const mostOpen = 32;
 const leastOpen = 4;
 const workerBytes = 128 * mib;
 
+/** An API worker under load, with one reader process. */
+const leastWorkerBytes = 64 * mib;
+
+/** Why a fixed number of API workers does not fit into the limit; null: it fits. */
+export function whyTooManyWorkers(workers: number, memoryBytes: number): string | null {
+  const needed = leastMemoryBytes + workers * leastWorkerBytes;
+  if (memoryBytes >= needed) return null;
+  const formula = `${leastMemoryBytes / mib} MB and ${leastWorkerBytes / mib} MB per worker`;
+  return `api.workers = ${workers} needs limits.memory of at least ${needed / mib} MB (${formula}), but the limit is ${Math.floor(memoryBytes / mib)} MB; raise it or use fewer workers`;
+}
+
 /** @param wanted as configured. @param machineBytes what the machine has, or the container. */
 export function memoryOf(wanted: number | "auto", machineBytes = ofMachine()): number {
   if (wanted !== "auto") return wanted;

@@ -47,7 +47,7 @@ export class BodyReader {
   readonly #patience: ClientTimeouts;
   #heldBytes = 0;
   #watching: NodeJS.Timeout | null = null;
-  /** The node takes nearly all the memory that it may: nothing more is let in. */
+  /** The node is close to its memory limit: new bodies are refused. */
   isShort = false;
   /** With other processes of the node. */
   elsewhere = { bodies: 0, bytes: 0 };
@@ -202,7 +202,7 @@ export class BodyReader {
     const megabytes = Math.round(this.#maxBytes / 1024 / 1024);
     const why =
       held === Infinity
-        ? "the node takes all the memory that it may"
+        ? "the node is close to its memory limit (limits.memory)"
         : `requests under way hold ${megabytes} MiB already`;
     return new ServiceError("overloaded", why, {
       hint: "try again in a moment, send and ask for less at once, or raise limits.memory",

@@ -69,7 +69,7 @@ export class MemoryGuard {
   /** For the metrics. */
   get counts(): Readonly<Record<string, number>> {
     return {
-      memory_bytes: this.#bytes,
+      memory_bytes: this.#options.look()?.bytes ?? this.#bytes,
       memory_limit_bytes: this.#options.limitBytes,
       memory_ends_total: this.#ends,
     };

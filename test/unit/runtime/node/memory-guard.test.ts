@@ -11,6 +11,7 @@ import { MemoryGuard } from "../../../../runtime/node/memory-guard.ts";
 import type { NodeMemory } from "../../../../runtime/process/memory-use.ts";
 import { createRng } from "../../../../sim/rng.ts";
 import { defaultConfig } from "../../../integration/http/served.ts";
+import { loadConfig } from "../../../../runtime/config/load-config.ts";
 
 const mib = 2 ** 20;
 const program = 70 * mib;
@@ -143,4 +144,23 @@ test("sizes follow the memory, and are those of the documentation where there is
   expect(small.bodyLimitBytes).toBeGreaterThan(6 * mib);
   expect(small.heldBytes).toBeLessThan(16 * mib);
   expect(fitReaders(leastMemoryBytes, 8)).toEqual({ maxReaders: 1, maxOpen: 4 });
+});
+
+test("the metric is measured when it is read", () => {
+  const node = new GuardedNode(1024 * mib);
+  node.guard.look(0);
+  node.own.set(3, { part: "readers", bytes: 50 * mib });
+  expect(node.guard.counts["memory_bytes"]).toBe(node.memory().bytes);
+});
+
+test("workers that do not fit into the limit are refused with the size needed", () => {
+  const load = (limit: string) => () =>
+    loadConfig({
+      file: null,
+      set: ["inherit=false", "api.workers=4", `limits.memory=${limit}`],
+      env: {},
+      cwd: ".",
+    });
+  expect(load("511MB")).toThrow(/at least 512 MB/);
+  expect(load("512MB")).not.toThrow();
 });
