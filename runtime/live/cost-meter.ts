@@ -11,11 +11,12 @@ export class CostMeter {
     this.#ms += ms;
   }
 
-  part(): number {
+  /** @param runningMs of work that has not finished yet. */
+  part(runningMs = 0): number {
     this.#roll();
     const pastMs = performance.now() - this.#beganMs;
     // Of the span before, as much as is still within a minute.
-    return Math.min(1, (this.#ms + this.#msBefore * (1 - pastMs / spanMs)) / spanMs);
+    return Math.min(1, (runningMs + this.#ms + this.#msBefore * (1 - pastMs / spanMs)) / spanMs);
   }
 
   #roll(): void {

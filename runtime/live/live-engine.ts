@@ -4,7 +4,6 @@
  * in pages, at its own pace, and joins the others when it has all.
  */
 import { randomUUID } from "node:crypto";
-import { ReaderPool } from "../readers/reader-pool.ts";
 import type { LiveChange, LiveInfo, LiveRequest, LiveRow, LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { plainError } from "../service/result.ts";
@@ -44,8 +43,7 @@ export class LiveEngine {
     this.#options = options;
     this.#send = send;
     const { path, logPath } = options;
-    const pool = { path, maxReaders: readers, idleMs: 60_000, lastIdleMs: 300_000 };
-    this.#runner = new QueryRunner(path, readers === 0 ? null : new ReaderPool(pool));
+    this.#runner = new QueryRunner(path, readers);
     this.#log = new LiveLog(logPath);
     this.#listeners = new Listeners(this.#log, send);
     this.#turns = new Turns({
@@ -109,6 +107,8 @@ export class LiveEngine {
         this.#send({ type: "listed", call: command.call, list: this.#list() });
         break;
       case "ping":
+        // The node creates tables of its own, and statistics, without announcing a new schema.
+        if (!this.#closed && this.#followsSchema()) this.#turns.lookAtSchema();
         this.#send({ type: "done", call: command.call });
         break;
       case "close":
@@ -270,6 +270,7 @@ export class LiveEngine {
     const sinceMs = live.staleMs;
     live.staleMs = null;
     live.busy = true;
+    live.running = { beganMs: performance.now(), staleMs: sinceMs };
     const versions = this.#versions;
     try {
       const replace = await live.query.runLater();
@@ -281,6 +282,7 @@ export class LiveEngine {
     } catch (error) {
       if (!this.#closed) this.#failed(live, error, sinceMs);
     } finally {
+      live.running = null;
       live.busy = false;
       this.#turns.soon();
     }
@@ -355,6 +357,13 @@ export class LiveEngine {
   }
 
   // The schema
+
+  #followsSchema(): boolean {
+    for (const { query } of this.#subscriptions) {
+      if (query.request.reads?.includes("sqlite_schema") === true) return true;
+    }
+    return false;
+  }
 
   /** Every query is prepared anew, and may read other tables by now. */
   #adoptSchema(): void {

@@ -20,6 +20,7 @@ import type { Asking, Written } from "./relevance.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
 import { isSmall } from "./small-query.ts";
 import { type Instruction, whyUnsteady } from "./unsteady.ts";
+import { recursiveTimeoutMs } from "./recursive-runs.ts";
 
 /** The first run is ended when it has taken so long… */
 const firstMs = 15_000;
@@ -54,6 +55,7 @@ export class LiveQuery implements Asking {
   /** What the last one took that did. */
   #allMs = 0;
   #isQuick = true;
+  #isRecursive = false;
   /** It once kept everybody waiting. */
   isSlow = false;
   #ready: Ready | null = null;
@@ -97,6 +99,7 @@ export class LiveQuery implements Asking {
       const untold = reads?.find((name) => schema.isUntold(name));
       if (untold !== undefined) throw notTold(untold);
       this.sources = schema.sources(reads);
+      this.#isRecursive = this.#runner.isRecursive(statement, prompt);
       this.keyed = prompt ? this.#keyedBy(program, schema) : null;
       const isShort = (): boolean =>
         prompt && isSmall(program, texts, (rows) => schema.haveFewer(reads, rows));
@@ -144,6 +147,7 @@ export class LiveQuery implements Asking {
     this.request = { ...this.request, reads };
     this.sources = schema.sources(reads);
     const { statement, prompt } = this.request;
+    this.#isRecursive = this.#runner.isRecursive(statement, prompt);
     const program = prompt ? this.#runner.programOf(statement) : null;
     this.keyed = program === null ? null : this.#keyedBy(program, schema);
   }
@@ -181,6 +185,7 @@ export class LiveQuery implements Asking {
   /** The next run may take place where others wait. */
   get isQuick(): boolean {
     if (!this.#runner.hasReaders) return true;
+    if (this.#isRecursive) return false;
     return this.request.prompt && !this.isSlow && (this.#isQuick || !this.asksAll);
   }
 
@@ -241,15 +246,22 @@ export class LiveQuery implements Asking {
     return fresh.length === 0 && !byKey.hasAny(keys) ? [] : null;
   }
 
+  get #timeoutMs(): number {
+    if (!this.#isRecursive) return againMs;
+    // After a restart there is no last run to go by.
+    return this.#allMs === 0 ? firstMs : recursiveTimeoutMs(this.#allMs);
+  }
+
   /** In a process of its own. @returns what takes over its rows, and tells the changes. @throws ServiceError */
-  async runLater(timeoutMs = againMs): Promise<() => readonly RowChange[]> {
+  async runLater(timeoutMs = this.#timeoutMs): Promise<() => readonly RowChange[]> {
     const { statement } = this.request;
     const { keyed } = this;
     this.#written = new Map();
     const asked = keyed === null ? statement : { ...statement, sql: keyed.full };
-    const { columns, rows, tookMs } = await this.#runner.later(asked, timeoutMs, (row) =>
-      freshRow(keyed, row as readonly Value[]),
-    );
+    const take = (row: readonly unknown[]): FreshRow => freshRow(keyed, row as readonly Value[]);
+    const { columns, rows, tookMs } = this.#isRecursive
+      ? await this.#runner.laterRecursive(asked, timeoutMs, take)
+      : await this.#runner.later(asked, timeoutMs, take);
     // The schema has changed meanwhile, and it is run again.
     if (keyed !== this.keyed) return () => [];
     this.tookMs = this.#allMs = tookMs;
@@ -326,9 +338,13 @@ function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow 
 /** What no table tells of. */
 function refuseOwn(reads: readonly string[] | null): void {
   if (reads?.length === 0) {
-    throw new ServiceError("refused", "the query reads no table, so its answer never changes", {
-      hint: "ask it once, by /v1/queries",
-    });
+    throw new ServiceError(
+      "refused",
+      "the query reads no table, so there are no writes to follow",
+      {
+        hint: "ask it once, by /v1/queries",
+      },
+    );
   }
   const own = reads?.find((table) => table.startsWith(ownPrefix));
   if (own !== undefined) throw notTold(own === ownPrefix ? "a table of the node's own" : own);

@@ -5,7 +5,7 @@
 import type { ProgramLength } from "../readers/bounded-query.ts";
 import { lengthOf } from "../readers/bounded-query.ts";
 import { ReadConnection } from "../readers/read-connection.ts";
-import type { ReaderPool } from "../readers/reader-pool.ts";
+import { ReaderPool } from "../readers/reader-pool.ts";
 import { type Parameters, ServiceError, type Statement } from "../service/node-service.ts";
 import { bound, refuseWrites } from "../service/query-rules.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
@@ -16,6 +16,7 @@ import { fromSqlExact, type SqlValue, toSqlExact } from "../store/file/sql-value
 import type { Value } from "../../core/crdt/value.ts";
 import { LiveSchema } from "./live-schema.ts";
 import type { Instruction } from "./unsteady.ts";
+import { maxRecursiveRows, RunSlots, runaway } from "./recursive-runs.ts";
 
 const cacheKiB = 8192;
 const fewRows = 1000;
@@ -38,16 +39,27 @@ const lastCommit = `SELECT max(
 
 export type NamedValues = Readonly<Record<string, SqlValue>>;
 
+interface ReadRows<T> {
+  readonly columns: readonly string[];
+  readonly rows: T[];
+  readonly tookMs: number;
+}
+
 export class QueryRunner {
   readonly #connection: ReadConnection;
   readonly #readers: ReaderPool | null;
+  readonly #recursiveReaders: ReaderPool | null;
+  readonly #recursiveSlots: RunSlots;
   #schema: LiveSchema | null = null;
   #depth = 0;
 
-  /** @param readers null: all runs at once, however long it takes. */
-  constructor(path: string, readers: ReaderPool | null) {
+  /** @param maxReaders for recursive queries, and as many for others; 0: all runs at once, however long it takes. */
+  constructor(path: string, maxReaders: number) {
     this.#connection = new ReadConnection(path, cacheKiB);
-    this.#readers = readers;
+    const pool = { path, maxReaders, idleMs: 60_000, lastIdleMs: 300_000 };
+    this.#readers = maxReaders === 0 ? null : new ReaderPool(pool);
+    this.#recursiveReaders = maxReaders === 0 ? null : new ReaderPool(pool);
+    this.#recursiveSlots = new RunSlots(maxReaders);
   }
 
   /** Everything until `end` is read from the state of this moment; within another, from the state of that. */
@@ -67,6 +79,7 @@ export class QueryRunner {
   close(): void {
     this.#connection.close();
     this.#readers?.close();
+    this.#recursiveReaders?.close();
   }
 
   get schemaVersion(): number {
@@ -174,17 +187,57 @@ export class QueryRunner {
     }
   }
 
+  /** Within a snapshot. @param isPrompt false: preparing it may take long, so its text decides. */
+  isRecursive({ sql, parameters }: Statement, isPrompt: boolean): boolean {
+    if (!isPrompt) return this.schema.textsOf(sql).some((text) => /\brecursive\b/i.test(text));
+    try {
+      const plan = this.#connection.prepare(`EXPLAIN QUERY PLAN ${sql}`).all(bound(parameters)) as {
+        readonly detail: string;
+      }[];
+      return plan.some(({ detail }) => detail === "RECURSIVE STEP");
+    } catch {
+      // The run reports why it cannot be prepared.
+      return false;
+    }
+  }
+
   /** In a reader process. @throws ServiceError */
   async later<T>(
     statement: Statement,
     timeoutMs: number | null,
     take: (row: readonly unknown[]) => T,
-  ): Promise<{
-    readonly columns: readonly string[];
-    readonly rows: T[];
-    readonly tookMs: number;
-  }> {
-    const readers = this.#readers;
+  ): Promise<ReadRows<T>> {
+    return await this.#read(this.#readers, statement, timeoutMs, take);
+  }
+
+  /** As `later`, within the limits of `recursive-runs.ts`. @throws ServiceError */
+  async laterRecursive<T>(
+    statement: Statement,
+    timeoutMs: number,
+    take: (row: readonly unknown[]) => T,
+  ): Promise<ReadRows<T>> {
+    let count = 0;
+    const counted = (row: readonly unknown[]): T => {
+      if (++count > maxRecursiveRows)
+        throw runaway("refused", `returns more than ${maxRecursiveRows} rows`);
+      return take(row);
+    };
+    try {
+      return await this.#recursiveSlots.run(() =>
+        this.#read(this.#recursiveReaders, statement, timeoutMs, counted),
+      );
+    } catch (error) {
+      if (!(error instanceof ServiceError) || error.code !== "timeout") throw error;
+      throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
+    }
+  }
+
+  async #read<T>(
+    readers: ReaderPool | null,
+    statement: Statement,
+    timeoutMs: number | null,
+    take: (row: readonly unknown[]) => T,
+  ): Promise<ReadRows<T>> {
     if (readers === null) throw new ServiceError("internal", "there are no readers here");
     // What the start of a process takes is not the query's.
     if (readers.size === 0)

@@ -30,6 +30,8 @@ export interface Subscription {
   wantVersions: boolean;
   /** It is with a reader. */
   busy: boolean;
+  /** The run in progress in a reader, and since when the writes that it covers have waited. */
+  running: { readonly beganMs: number; readonly staleMs: number | null } | null;
   /** Settled when it has run for the first time. */
   opening: Promise<void> | null;
   /** Told when it is level with the tables again, or why it is over. */
@@ -60,6 +62,7 @@ export function subscriptionOf(
     versions: {},
     wantVersions: false,
     busy: false,
+    running: null,
     opening: null,
     waiting: [],
   };
@@ -67,10 +70,11 @@ export function subscriptionOf(
 
 /** For the list of all. @param nowMs as `performance.now` has it. */
 export function infoOf(
-  { id, hash, query, listeners, lastChange, staleMs, cost }: Subscription,
+  { id, hash, query, listeners, lastChange, staleMs, running, cost }: Subscription,
   nowMs: number,
 ): LiveInfo {
-  const isBehind = staleMs !== null && listeners.size > 0;
+  const sinceMs = running?.staleMs ?? staleMs;
+  const isBehind = sinceMs !== null && listeners.size > 0;
   return {
     id,
     hash,
@@ -79,8 +83,8 @@ export function infoOf(
     listeners: listeners.size,
     rows: query.rows.length,
     change: lastChange,
-    lagSeconds: isBehind ? Math.max(0.001, (nowMs - staleMs) / 1000) : 0,
-    cost: cost.part(),
+    lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
+    cost: cost.part(running === null ? 0 : nowMs - running.beganMs),
     asks: query.keyed === null ? "all" : "keys",
   };
 }

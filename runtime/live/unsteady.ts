@@ -4,6 +4,7 @@
  */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
+import { computedConstants } from "./computed-constants.ts";
 
 /** A line of `EXPLAIN`. */
 export interface Instruction {
@@ -69,13 +70,16 @@ function registersOfNow(
   const found = new Set<number>();
   const isNow = (value: Value | undefined): boolean => typeof value === "string" && now.test(value);
   for (const { opcode, p1, p2, p4 } of program) {
-    if (opcode === "String8" && now.test(p4 ?? "")) found.add(p2);
+    if ((opcode === "String8" || opcode === "Blob") && now.test(p4 ?? "")) found.add(p2);
     if (opcode !== "Variable") continue;
     // The program does not say what a variable is called.
     const values = Array.isArray(parameters)
       ? [(parameters as readonly Value[])[p1 - 1]]
       : Object.values(parameters);
     if (values.some(isNow)) found.add(p2);
+  }
+  for (const [register, value] of computedConstants(program, Object.values(parameters))) {
+    if (isNow(value)) found.add(register);
   }
   for (let before = -1; found.size > 0 && before < found.size; ) {
     before = found.size;

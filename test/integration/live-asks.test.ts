@@ -207,6 +207,17 @@ test("what nobody could keep up to date is refused with the reason", async () =>
   );
   expect(await refusal("SELECT date(?) FROM users", ["now"])).toMatch(/date\('now'\)/);
   expect(await refusal("SELECT strftime('%Y') FROM users")).toMatch(/strftime/);
+  for (const now of [
+    "'n'||'ow'",
+    "lower('N'||'O')||'w'",
+    "substr('snow', 2)",
+    "char(110, 111, 119)",
+    "CAST(x'6e6f77' AS TEXT)",
+  ]) {
+    expect(await refusal(`SELECT id FROM users WHERE name < date(${now})`), now).toMatch(/'now'/);
+  }
+  expect(await refusal("SELECT date(? || 'ow') FROM users", ["n"])).toMatch(/'now'/);
+  expect(await refusal("SELECT date(? || '-01') FROM users", ["2026-12"])).toBe("followed");
   expect(await refusal("SELECT unixepoch() FROM users")).toMatch(/unixepoch/);
   expect(await refusal("SELECT date(name) FROM users WHERE nick = 'now'")).toBe("followed");
 });

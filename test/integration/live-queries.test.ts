@@ -157,6 +157,8 @@ test("a query that takes for ever ends, and holds up no other", async () => {
   await write(node, "UPDATE kv SET v = '2' WHERE k = 'other'");
   expect(await other.next()).toMatchObject({ change: ["update", 1, ["2"], 2] });
   expect(performance.now() - beganMs).toBeLessThan(10_000);
+  // The process that all subscriptions share was never stuck.
+  expect(cluster.log(0)).not.toContain("a live query takes too long");
   await write(node, "UPDATE kv SET v = '30' WHERE k = 'most'");
   endless.leave();
   other.leave();

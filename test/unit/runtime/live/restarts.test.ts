@@ -1,5 +1,5 @@
 /** The process that keeps live queries ends while somebody follows one. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../runtime/live/in-thread.ts";
 import { Follower } from "../../../../runtime/live/followers.ts";
 import { type LiveHost, LiveProcess } from "../../../../runtime/live/live-process.ts";
@@ -91,4 +91,28 @@ test("a follower asks once for what it missed, however long it took over what it
   expect(asked).toEqual([]);
   follower.rejoin(1);
   expect(asked).toEqual([1]);
+});
+
+test("a query on sqlite_schema sees tables that the node creates for itself", async () => {
+  const { node, live, hosts } = started();
+  const events: LiveEvent["type"][] = [];
+  const sink = { take: ({ type }: LiveEvent): void => void events.push(type), end: () => {} };
+  const names = { sql: "SELECT name FROM sqlite_schema", parameters: [] };
+  await live.subscribe({ ...request, statement: names, reads: ["sqlite_schema"] }, start, sink);
+  await expect.poll(() => events).toContain("ready");
+  node.store.engine.db.exec("CREATE TABLE patina_extra (a)");
+  hosts[0]?.send({ type: "ping", call: 0 });
+  await expect.poll(() => events).toContain("changes");
+});
+
+test("a process that one query keeps busy is killed", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { live, hosts } = started();
+  await live.subscribe(request, start, { take: () => {}, end: () => {} });
+  const host = hosts[0] as LiveHost;
+  vi.spyOn(host, "workedMs").mockReturnValueOnce(0).mockReturnValue(3000);
+  const kill = vi.spyOn(host, "kill");
+  vi.advanceTimersByTime(2000);
+  expect(kill).toHaveBeenCalledOnce();
 });

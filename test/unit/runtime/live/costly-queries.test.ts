@@ -1,0 +1,58 @@
+/** Where recursive live queries run, and what the list of subscriptions shows meanwhile. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import { LiveQuery } from "../../../../runtime/live/live-query.ts";
+import { QueryRunner } from "../../../../runtime/live/query-runner.ts";
+import { RunSlots } from "../../../../runtime/live/recursive-runs.ts";
+import { infoOf, subscriptionOf } from "../../../../runtime/live/subscription.ts";
+import { storeFiles } from "../store/files.ts";
+
+const walk = "WITH c (x) AS (SELECT 1 UNION ALL SELECT p FROM e, c WHERE id = x) SELECT x FROM c";
+
+describe("a live query", () => {
+  const files = storeFiles([
+    "CREATE TABLE e (id INTEGER PRIMARY KEY, p INT)",
+    `CREATE VIEW v AS ${walk}`,
+  ]);
+  const queryOf = (sql: string): LiveQuery => {
+    files.open("a", { synchronous: "off" });
+    const runner = new QueryRunner(files.path("state.db"), 1);
+    onTestFinished(() => runner.close());
+    const request = {
+      statement: { sql, parameters: [] },
+      reads: ["e"],
+      schemaVersion: 0,
+      prompt: true,
+      ordered: false,
+    };
+    const query = new LiveQuery(runner, request, () => {});
+    runner.begin();
+    query.adopt(runner.schema, request.reads);
+    runner.end();
+    return query;
+  };
+
+  test.each([
+    [walk, false],
+    ["SELECT count(*) FROM v", false],
+    ["WITH c AS (SELECT p FROM e) SELECT * FROM c", true],
+  ])("%s may run in the shared process: %s", (sql, isQuick) => {
+    expect(queryOf(sql).isQuick).toBe(isQuick);
+  });
+
+  test("shows the lag and cost of a run that has not finished", () => {
+    const live = subscriptionOf(queryOf(walk), 1, "a", 0);
+    live.listeners.add(1);
+    live.running = { staleMs: 0, beganMs: 1000 };
+    expect(infoOf(live, 7000)).toMatchObject({ lagSeconds: 7, cost: 0.1 });
+  });
+});
+
+test("a run waits for a slot, and gets that of a run that failed", async () => {
+  const slots = new RunSlots(1);
+  let began = false;
+  const first = slots.run(() => Promise.reject(new Error("timeout")));
+  const second = slots.run(() => Promise.resolve((began = true)));
+  expect(began).toBe(false);
+  await expect(first).rejects.toThrow("timeout");
+  expect(await second).toBe(true);
+});
