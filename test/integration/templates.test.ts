@@ -147,6 +147,7 @@ test("--once writes each file once; a broken one keeps its old text, its rights 
     ["good", "is not SRC:DST or SRC:DST:COMMAND"],
     ["none:x", "none: no such file or folder"],
     ["good:none/x", "none: no such file or folder"],
+    ["real/file:out-good", "would be overwritten"],
     ["good:real", "real is a folder"],
   ] as const) {
     const refused = await once(spec);
@@ -200,7 +201,8 @@ describe("the templates of the manual", () => {
     async () => {
       const { cluster, at, text, write } = await oneNode();
       const [port = 0] = await freePorts(1);
-      await write("INSERT INTO backends (service, address, port) VALUES ('web', '127.0.0.1', 9)");
+      // web has no backend yet, and api only one of weight 0.
+      await write("INSERT INTO backends VALUES ('api', '127.0.0.1', 9, 0, 1)");
       const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
       writeFileSync(
         at("nginx.conf"),

@@ -151,3 +151,15 @@ export function objectText(columns: readonly string[], row: readonly Value[]): s
   const cells = row.map((value, i) => `${JSON.stringify(columns[i] ?? "")}:${valueText(value)}`);
   return `{${cells.join(",")}}`;
 }
+
+/** Keys for JSON objects. A repeated name gets a suffix, as in a SQLite subquery: `id`, `id:1`. */
+export function uniqueNames(columns: readonly string[]): readonly string[] {
+  const taken = new Set(columns);
+  return columns.map((name, i) => {
+    if (columns.indexOf(name) === i) return name;
+    let n = 1;
+    while (taken.has(`${name}:${n}`)) n++;
+    taken.add(`${name}:${n}`);
+    return `${name}:${n}`;
+  });
+}

@@ -11,7 +11,7 @@ import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { formatTable, plural } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
-import { objectText, tableCell } from "./row-format.ts";
+import { objectText, tableCell, uniqueNames } from "./row-format.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 export interface SubscribeFlags extends NodeFlags {
@@ -67,7 +67,8 @@ async function printChanges(
     exact: true,
     onConnection,
   })) {
-    for (const change of changes) terminal.print(changeText(columns, change));
+    const keys = uniqueNames(columns);
+    for (const change of changes) terminal.print(changeText(keys, change));
     if (!isReady) terminal.print('{"ready":true}');
     isReady = true;
   }

@@ -1,5 +1,5 @@
 /** `patina template`: files made of templates and rows, and made anew whenever one of these changes. */
-import { statSync, unwatchFile, watchFile } from "node:fs";
+import { realpathSync, statSync, unwatchFile, watchFile } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PatinaClient } from "../../client/client.ts";
@@ -45,9 +45,15 @@ export async function templateCommand(
   terminal: Terminal,
 ): Promise<ExitCode> {
   const jobs = specs.map(jobOf);
-  const targets = jobs.map(({ target }) => resolve(target));
-  const twice = jobs.find(({ target }, i) => targets.indexOf(resolve(target)) !== i);
+  const targets = jobs.map(({ target }) => realPath(target));
+  const twice = jobs.find(({ target }, i) => targets.indexOf(realPath(target)) !== i);
   if (twice !== undefined) throw usageError(`two templates write ${twice.target}`);
+  const overwritten = jobs.find(({ source }) => targets.includes(realPath(source)));
+  if (overwritten !== undefined) {
+    throw usageError(
+      `the template ${overwritten.source} would be overwritten; name another output file`,
+    );
+  }
   return await withNode(flags, async (client) => {
     const shared = { client, terminal, followUps: new FollowUps(), flags };
     if (flags.once === true) return await renderOnce(jobs, shared);
@@ -73,6 +79,22 @@ function jobOf(spec: string): Job {
   return { source, target, command: command === "" ? null : command };
 }
 
+/** With links resolved, if the file exists. */
+function realPath(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return resolve(path);
+  }
+}
+
+/** Partials are known only after rendering. @throws Error if the output file is one of them */
+async function rendered(template: TemplateFile, { target }: Job): Promise<string> {
+  const text = await template.render();
+  if (![...template.files].map(realPath).includes(realPath(target))) return text;
+  throw new Error("it is part of the template and would be overwritten");
+}
+
 async function renderOnce(jobs: readonly Job[], shared: Shared): Promise<ExitCode> {
   const { client } = shared;
   const codes = await Promise.all(
@@ -82,7 +104,7 @@ async function renderOnce(jobs: readonly Job[], shared: Shared): Promise<ExitCod
         return rows.map(shownRow);
       });
       try {
-        const outcome = await write(job, await template.render(), true, shared);
+        const outcome = await write(job, await rendered(template, job), true, shared);
         return outcome === null ? exitCodes.ok : exitCodes.failure;
       } catch (error) {
         complain(job, error, shared);
@@ -149,7 +171,7 @@ class LiveTemplate {
     this.#isDue = false;
     this.#answers.begin();
     try {
-      const text = await this.#template.render();
+      const text = await rendered(this.#template, this.#job);
       this.#answers.end();
       if (this.#signal.aborted) return;
       await write(this.#job, text, this.#isFirst, this.#shared);

@@ -70,10 +70,10 @@ export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<Exi
     "with --force it is replaced, and its cluster's nodes lose each other",
   );
   report(flags, terminal, { cert, key, info: readCertificate(made.cert) });
-  terminal.talk("Give ca.pem to every node. Keep ca.key away from them: it makes nodes.");
   terminal.talk(
-    "In place of another authority: first add it to every ca_file, then give each node a certificate of it, then take the other one out. Rows stay.",
+    "Give ca.pem to every node. Keep ca.key away from them: whoever has it can issue node certificates.",
   );
+
   return exitCodes.ok;
 }
 

@@ -9,6 +9,7 @@ import {
   plural,
 } from "../../../../runtime/cli/format.ts";
 import { shadeMissing, sparkline, timeScale } from "../../../../runtime/cli/demo/picture.ts";
+import { uniqueNames } from "../../../../runtime/cli/node/row-format.ts";
 
 test("counts are grouped in threes, fractions left alone", () => {
   expect([0, 999, 1000, 1234567, 1234.5678].map(formatCount)).toEqual([
@@ -100,4 +101,8 @@ test("a time scale leaves out labels that would run into each other", () => {
     { atMs: 30_000, label: "healed" },
   ]);
   expect(line).toBe("╵0        ╵cut                ╵healed");
+});
+
+test("repeated column names become distinct keys", () => {
+  expect(uniqueNames(["id", "id", "id:1", "id"])).toEqual(["id", "id:2", "id:1", "id:3"]);
 });
