@@ -40,7 +40,13 @@ test("rows outlive the authorities under which they were signed", async () => {
   writeFileSync(join(cluster.dir, "ca.pem"), last.cert);
   await certify(cluster, last);
   const [first] = cluster.plans;
-  const restored = await patina(["restore", backup, "-c", first?.configFile ?? ""]);
+  const restored = await patina([
+    "restore",
+    backup,
+    "--other-cluster",
+    "-c",
+    first?.configFile ?? "",
+  ]);
   expect(restored).toMatchObject({ status: 0, stderr: expect.stringContaining("authority") });
   await cluster.start(0);
   await cluster.start(1);

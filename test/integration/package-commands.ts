@@ -43,7 +43,7 @@ export function triedCommands(at: Place): Readonly<Record<string, Tried>> {
     backup: { args: [at("copy.db"), ...node], says: "written" },
     "backup list": { args: [at(""), "--json"], says: "[]" },
     restore: { args: [at("copy.db"), "--set", `db.path=${at("new.db")}`], says: "fresh ids" },
-    reseed: { args: [at("copy.db"), "--set", `db.path=${at("seeded.db")}`], says: "goes on as" },
+    reseed: { args: [at("copy.db"), "--set", `db.path=${at("seeded.db")}`], says: "reseed id is" },
     "tls init": { args: [...certs, "--cluster", "test"], says: "ca.pem" },
     "tls node": { args: [...certs, "--name", "n", "--address", "127.0.0.1"], says: "n.pem" },
     "tls rotate": { args: [...certs, "--name", "n"], says: "n.pem" },
