@@ -42,6 +42,7 @@ export function triedCommands(at: Place): Readonly<Record<string, Tried>> {
     "canary stop": { args: ["kv", ...node], says: "kv" },
     backup: { args: [at("copy.db"), ...node], says: "written" },
     "backup list": { args: [at(""), "--json"], says: "[]" },
+    "backup verify": { args: [at("copy.db")], says: "intact" },
     restore: { args: [at("copy.db"), "--set", `db.path=${at("new.db")}`], says: "fresh ids" },
     reseed: { args: [at("copy.db"), "--set", `db.path=${at("seeded.db")}`], says: "reseed id is" },
     "tls init": { args: [...certs, "--cluster", "test"], says: "ca.pem" },

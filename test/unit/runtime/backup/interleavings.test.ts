@@ -175,7 +175,11 @@ test("every backup that is listed is whole, whoever collects, stands still or is
           const spool = join(folder, `spool-${run}`);
           const target = store.target();
           const options = { path: node.path, spool, target, about, nowMs: () => nowMs, run };
-          begin(makeBackup(options).then(({ name }) => rows.set(name, [before, node.written])));
+          begin(
+            makeBackup({ ...options, verifyBytes: 1 }).then(({ name }) =>
+              rows.set(name, [before, node.written]),
+            ),
+          );
         } else if (what < 12) begin(collect(store.target(), nowMs));
         else if (what < 22) node.write(draw);
         else if (what < 25) {
