@@ -22,7 +22,6 @@ const maxDepth = 128;
 const longestInt64 = 20;
 
 const numberForm = /-?(?:0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?/y;
-const space = /[ \t\n\r]*/y;
 
 export class JsonText {
   readonly #text: string;
@@ -34,14 +33,11 @@ export class JsonText {
 
   /** The next character that is no space; "" at the end. */
   peek(): string {
-    let code = this.#text.charCodeAt(this.#at);
-    if (code === 32 || (code <= 13 && code >= 9)) {
-      space.lastIndex = this.#at;
-      space.test(this.#text);
-      this.#at = space.lastIndex;
-      code = this.#text.charCodeAt(this.#at);
+    for (; this.#at < this.#text.length; this.#at++) {
+      const next = this.#text[this.#at] as string;
+      if (next !== " " && next !== "\n" && next !== "\t" && next !== "\r") return next;
     }
-    return code === code ? (this.#text[this.#at] as string) : "";
+    return "";
   }
 
   /** Takes `mark` if it comes next. */

@@ -8,6 +8,7 @@ import type { ApiContext } from "./api-context.ts";
 import { type Asked, callerOf, type Exchange } from "./exchange.ts";
 import { wantsFullErrors } from "./error-answer.ts";
 import { LineStream, ndjson } from "./line-stream.ts";
+import { joinBatch } from "./query-batch.ts";
 import { minVersionOf, queryOf, timeoutMsOf } from "./request-options.ts";
 import { sizeOf } from "../service/query-rules.ts";
 import { realText, rowLine } from "../service/value-text.ts";
@@ -22,6 +23,7 @@ const pieceLength = 65_536;
 const aheadBytes = 512 * 1024;
 
 export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void> {
+  await joinBatch();
   const statement = await ctx.statements.one(exchange);
   const query = queryOf(exchange);
   const least = minVersionOf(exchange);

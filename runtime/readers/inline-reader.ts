@@ -3,9 +3,8 @@
  * main thread: no process is started for them, and none is waited for. Whatever else is asked, or goes
  * wrong here, is for a reader process.
  *
- * Those of one turn of the event loop read from one snapshot, so that its locks are taken once. Each
- * had begun to arrive before the turn took it, so none is answered with less than was there when it
- * was asked; what the node learns within the turn ends the snapshot (`refresh`).
+ * Those that run together (`http/query-batch.ts`) read from one snapshot, so that its locks are taken once. It ends
+ * before anything new is read from a socket, so no query is answered with less than was there when it was asked.
  */
 import type { SchemaInfo, Statement as Query, WholeResult } from "../service/node-service.ts";
 import type { Statement } from "../store/file/db.ts";
@@ -41,7 +40,7 @@ export class InlineReader {
   readonly #known = new Map<string, Known | null>();
   /** A snapshot is held. */
   #holding = false;
-  /** The end of this turn ends the snapshot. */
+  /** The end of the snapshot is scheduled. */
   #ending = false;
   #closed = false;
 
@@ -126,7 +125,7 @@ export class InlineReader {
     this.#holding = true;
     if (this.#ending) return;
     this.#ending = true;
-    setImmediate(() => {
+    process.nextTick(() => {
       this.#ending = false;
       this.refresh();
     });

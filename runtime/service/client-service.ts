@@ -269,18 +269,23 @@ export class ClientService {
         held = this.#held.hold(check);
         await this.#waitForVersion(version, held);
       }
+      // A short query ends without a pause, so that those of one batch do not count against the limit together.
+      const knownVersion = this.node.schema().version;
+      const permitted = check();
+      const isPrompt = typeof permitted === "boolean" ? permitted : await permitted;
+      const whole = isPrompt ? this.node.queryNow(statement, knownVersion) : null;
+      if (whole !== null) {
+        close();
+        return { type: "whole", columns: whole.columns, rows: whole.rows };
+      }
       let signal: AbortSignal | null = null;
-      const answer = await withCurrentSchema(this.node, check, async (prompt, schemaVersion) => {
-        const whole = prompt ? this.node.queryNow(statement, schemaVersion) : null;
-        if (whole !== null) return { type: "whole", ...whole } as const;
+      return await withCurrentSchema(this.node, check, async (_, schemaVersion) => {
         const right = (held ??= this.#held.hold(check));
         signal ??= AbortSignal.any([right.signal, request.abandoned()]);
         const asked = this.node.query({ ...statement, timeoutMs, signal, schemaVersion });
         const { columns, batches } = await whileHeld(right, asked);
         return { type: "open", columns, batches, right, close } as const;
       });
-      if (answer.type === "whole") close();
-      return answer;
     } catch (error) {
       close();
       throw error;
