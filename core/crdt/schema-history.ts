@@ -76,15 +76,20 @@ function restOf(text: string): Rest {
 export const whyCopiesLack =
   "the rows that were copied for a change of the schema have not all arrived";
 
-export function needsCopies({ table, key, cells }: RowChange): boolean {
-  if (table !== schemaTable || key[0] !== stepKind) return false;
+export function needsCopies(change: RowChange): boolean {
+  return restIn(change).copies;
+}
+
+/** Whether it tells of a change of the schema with which tables or columns begin anew. */
+export function beginsAnew(change: RowChange): boolean {
+  return restIn(change).anew.length > 0;
+}
+
+function restIn({ table, key, cells }: RowChange): Rest {
+  if (table !== schemaTable || key[0] !== stepKind) return plainStep;
   const cell = cells.find(({ column }) => column === "sql");
-  return (
-    cell !== undefined &&
-    "value" in cell &&
-    typeof cell.value === "string" &&
-    restOf(cell.value).copies
-  );
+  const text = cell !== undefined && "value" in cell ? cell.value : null;
+  return typeof text === "string" ? restOf(text) : plainStep;
 }
 
 /** In the order in which they were made. */

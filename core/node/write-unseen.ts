@@ -6,18 +6,23 @@
  *
  * - with their old stamps, so that they overwrite nothing that was written since;
  * - without changes of rows that the image does not have, unless this node itself inserted them;
- * - without increments of counters, as in `write-again.ts`.
+ * - without deletes of rows that were written whole afterwards: these may have been inserted again;
+ * - without increments of counters, as in `write-again.ts`;
+ * - without a new key or merge policy, and changes of the schema after that. Its copies would bring deleted rows back.
  */
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
+import { isCopyStamp } from "../crdt/copy-stamp.ts";
 import { encodeKey } from "../crdt/key.ts";
+import { beginsAnew } from "../crdt/schema-history.ts";
 import { schemaTable } from "../crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
+import { decodeRowCells } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
-import type { Chunk, Served, Store, StoreSummary, VersionRange } from "./store.ts";
+import type { Chunk, RowState, Served, Store, StoreSummary, VersionRange } from "./store.ts";
 
 /** Versions read at a time. */
 const windowVersions = 256;
@@ -29,31 +34,54 @@ interface Version {
   readonly chunks: Chunk[];
 }
 
+export interface CarriedOver {
+  /** New versions, as if they had been committed now. */
+  readonly versions: readonly {
+    readonly chunks: readonly Chunk[];
+    readonly summary: StoreSummary;
+  }[];
+  /** Changes of rows that are not in them, or not whole. */
+  readonly leftOut: number;
+}
+
 /**
  * @param from the store that was left behind
  * @param into an image of another's, under an author that has written nothing yet
  * @param seal signs a chunk, where versions are signed
- * @returns the new versions, as if they had been committed now
  */
 export function writeUnseen(
   from: Store,
   into: Store,
   wallMs: number,
   seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
-): { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] {
-  const again: { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] = [];
+): CarriedOver {
+  const again: CarriedOver["versions"][number][] = [];
+  let leftOut = 0;
   let last: Hlc | null = null;
   const missing = missingIn(into, from);
   const inserts = from.ownInserts(missing);
   const unrecorded = VersionSet.of(inserts.unrecorded);
-  for (const { hlc, chunks } of read(from, missing)) {
+  const unseen = read(from, missing);
+  const rebuildAt = unseen.findIndex(({ chunks }) => changesIn(chunks).some(beginsAnew));
+  for (const [at, { hlc, chunks }] of unseen.entries()) {
     const { actor: author, version } = chunks[0] as Chunk;
     const isOwnRow = (row: RowChange): boolean =>
       inserts.has(row.table, row.key, lifeMeantBy(row)) ||
       (unrecorded.has(author, version) && looksLikeInsert(from, row));
-    const rows = chunks
-      .flatMap(({ payload }) => decodeChanges(payload))
-      .flatMap((row) => keptOf(into, row, isOwnRow(row)) ?? []);
+    const isCopy = isCopyStamp(hlc, wallMs);
+    const isOfRebuild = rebuildAt >= 0 && (at >= rebuildAt || isCopy);
+    const rows = changesIn(chunks).flatMap((row) => {
+      // Rows of the cluster's schema are never deleted.
+      if (row.table === schemaTable) {
+        if (isOfRebuild) leftOut++;
+        return isOfRebuild ? [] : row;
+      }
+      const kept = keptOf(into, row, hlc, isOwnRow(row));
+      const known = kept === null ? null : knownPart(into, kept);
+      if (!isCopy && known?.cells.length !== row.cells.length) leftOut++;
+      // What is not known yet waits for its schema, unless that is left out.
+      return (isOfRebuild ? known : kept) ?? [];
+    });
     if (rows.length === 0) continue;
     last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
     const stamp = last;
@@ -72,7 +100,7 @@ export function writeUnseen(
     const { summary } = into.receive(wallMs, written, []);
     again.push({ chunks: written, summary });
   }
-  return again;
+  return { versions: again, leftOut };
 }
 
 /** Whether neither has forgotten a tombstone that the other may need, nor is about to. */
@@ -81,13 +109,13 @@ function isSameEra({ collection: a }: Store, { collection: b }: Store): boolean 
 }
 
 /** As `writeUnseen`, but copies the versions as they are if no tombstones were forgotten in between. */
-export function carryOver(...args: Parameters<typeof writeUnseen>): ReturnType<typeof writeUnseen> {
+export function carryOver(...args: Parameters<typeof writeUnseen>): CarriedOver {
   const [from, into, wallMs] = args;
   if (!isSameEra(from, into)) return writeUnseen(...args);
   for (const { chunks, overwritten } of serve(from, missingIn(into, from))) {
     into.receive(wallMs, chunks, overwritten);
   }
-  return [];
+  return { versions: [], leftOut: 0 };
 }
 
 function missingIn(into: Store, from: Store): VersionRange[] {
@@ -121,14 +149,35 @@ function read(from: Store, ranges: readonly VersionRange[]): Version[] {
 }
 
 /** What is to be written again of a change; null: nothing. @param isOwnRow only this node knows of the row's insert */
-function keptOf(into: Store, row: RowChange, isOwnRow: boolean): RowChange | null {
-  // Rows of the cluster's schema are never deleted.
-  if (row.table === schemaTable || tableOf(into, row) === undefined) return row;
+function keptOf(into: Store, row: RowChange, hlc: Hlc, isOwnRow: boolean): RowChange | null {
+  if (tableOf(into, row) === undefined) return row;
   const cells = row.cells.filter((cell) => !("add" in cell));
   if (cells.length === 0 && row.cells.length > 0) return null;
-  const life = lifeOf(into, row);
+  const state = stateOf(into, row);
+  const life = state?.causalLength ?? 0;
+  const deletes = life % 2 === 1 && row.causalLength % 2 === 0;
+  if (deletes && !isOwnRow && state !== null && isAllLater(state, hlc)) return null;
   const goesOn = life > 0 && (row.causalLength === life || row.causalLength === life + 1);
   return goesOn || (isOwnRow && row.causalLength > life) ? { ...row, cells } : null;
+}
+
+function changesIn(chunks: readonly Chunk[]): RowChange[] {
+  return chunks.flatMap(({ payload }) => decodeChanges(payload));
+}
+
+/** Without the columns that the store does not have; null: it has not even the table. */
+function knownPart(store: Store, row: RowChange): RowChange | null {
+  const columns = tableOf(store, row)?.columns.map(idOf);
+  if (columns === undefined) return null;
+  const cells = row.cells.filter(({ column }) => columns.includes(column));
+  return cells.length === 0 && row.cells.length > 0 ? null : { ...row, cells };
+}
+
+/** Whether all of the row was written after this stamp. */
+function isAllLater(state: RowState, hlc: Hlc): boolean {
+  const { sentinel, cells } = decodeRowCells(state.cells);
+  const stamps = [sentinel, ...cells.map(({ base }) => base?.stamp ?? null)];
+  return stamps.every((stamp) => stamp === null || compareHlc(stamp.hlc, hlc) > 0);
 }
 
 /** The causal length of the life that a change begins, changes or ends. */
@@ -146,14 +195,14 @@ function tableOf(store: Store, { table }: RowChange): TableSchema | undefined {
   return store.tables.find((one) => idOf(one) === table);
 }
 
-function lifeOf(store: Store, { table, key }: RowChange): number {
+function stateOf(store: Store, { table, key }: RowChange): RowState | null {
   try {
     const from = encodeKey(key);
     const to = new Uint8Array(from.length + 1);
     to.set(from);
-    return store.readRows(table, from, to, 1).rows[0]?.causalLength ?? 0;
+    return store.readRows(table, from, to, 1).rows[0] ?? null;
   } catch (error) {
-    if (error instanceof WireError) return 0;
+    if (error instanceof WireError) return null;
     throw error;
   }
 }

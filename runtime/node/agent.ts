@@ -213,6 +213,13 @@ class LastingAgent implements Agent {
     const signing = signingOf(gossip)?.signing ?? null;
     const begun = await anew<BegunAnew>({ type: "begin", path, image, signing });
     log.warn({ ...begun }, "the node begins anew with the image of a peer's database");
+    if (begun.leftOut > 0) {
+      const fields = { changes: begun.leftOut, file: begun.aside };
+      log.warn(
+        fields,
+        "some changes that only this node had were left out; they are in its former file",
+      );
+    }
     writePid(path);
     this.#life = await start({ ...this.#options, loaded }, ++this.#begunAnew);
   }

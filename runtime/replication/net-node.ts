@@ -2,7 +2,6 @@
  * What runs on the network thread: transport, replica and the way to the store process, put
  * together and driven by what the main thread asks for.
  */
-import { heldFor } from "../../core/crdt/canary.ts";
 import type { ActorId, Address, NodeId } from "../../core/base/ids.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { FreshAuthor, Notice } from "../../core/node/event.ts";
@@ -362,7 +361,7 @@ export class NetNode {
       needsImage: (need) => this.#images.needs(need),
       quarantined: (version, why) => {
         this.#requests.quarantined.add(version);
-        if (heldFor(why) !== null) return;
+        if (why === null) return;
         const told =
           "versions wait, and their rows are not shown: this node's schema lacks a table or column that they need";
         this.#reports.rareLog("warn", told, { why, author: version.actor });

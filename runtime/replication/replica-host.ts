@@ -7,6 +7,7 @@ import type { ActorId, Address } from "../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { heldFor } from "../../core/crdt/canary.ts";
 import { isCopyStamp } from "../../core/crdt/copy-stamp.ts";
+import { whyCopiesLack } from "../../core/crdt/schema-history.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { ReplicaConfig } from "../../core/node/config.ts";
 import type {
@@ -49,8 +50,8 @@ export interface ReplicaHostOptions {
   handedOver(upTo: number): void;
   /** It is to begin anew with an image of a peer's database; told again until it does. */
   needsImage(need: ImageNeed): void;
-  /** The store holds this version, but not its rows. Told before `moved`. */
-  quarantined(version: HeldVersion, why: string): void;
+  /** The store holds this version, but not its rows. Told before `moved`. @param why null: it is meant to wait */
+  quarantined(version: HeldVersion, why: string | null): void;
   /** Versions of this author were applied or committed here. */
   moved(actor: ActorId): void;
   trace(event: LiveEvent): void;
@@ -318,11 +319,16 @@ export class ReplicaHost {
             this.#options.trace({ k: "buffer", actor, version, have, of });
           }
           break;
-        case "quarantined":
-          if (heldFor(outcome.why) === null) counters.quarantinedVersions++;
-          this.#options.quarantined({ actor, version }, outcome.why);
+        case "quarantined": {
+          const stamp = stamps.get(`${actor}/${version}`);
+          const isCopy = stamp !== undefined && isCopyStamp(stamp, wallMs);
+          const isPlanned =
+            isCopy || outcome.why === whyCopiesLack || heldFor(outcome.why) !== null;
+          if (!isPlanned) counters.quarantinedVersions++;
+          this.#options.quarantined({ actor, version }, isPlanned ? null : outcome.why);
           moved.add(actor);
           break;
+        }
         case "rejected":
           counters.rejectedVersions++;
           break;

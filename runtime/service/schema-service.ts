@@ -30,7 +30,10 @@ export async function reportOf(
     nodes: [
       ...away.map(({ name, addr }) => `${name} (${addr}) is down, and follows when it is back`),
       ...schemaDifferences.map((line) => `another schema on ${line}`),
-      ...(elsewhere?.silent ?? []).map((name) => `${name} does not say what its live queries read`),
+      ...(elsewhere?.silent ?? []).map(
+        (name) =>
+          `${name} does not say what its live queries read; if it runs an older release it cannot follow this change: upgrade it first`,
+      ),
     ],
     subscriptions: [
       ...live.filter(({ sql }) => namesAny(sql, names)).map(({ id, sql }) => ({ id, sql })),

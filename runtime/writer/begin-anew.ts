@@ -4,16 +4,15 @@
  * stays beside the new one.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
-import Database from "better-sqlite3";
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import { carryRegion } from "../../core/node/carry-region.ts";
 import { carryOver } from "../../core/node/write-unseen.ts";
 import { randomHexId } from "../process/random.ts";
 import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
-import { quoteName } from "../store/sql/quoting.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { takeFreshActor } from "./author-key.ts";
+import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "./signing-key.ts";
 import { besides, finishAnew, nextOf, removeDatabase } from "./next-database.ts";
 import type { Proof } from "./prove-image.ts";
@@ -21,6 +20,8 @@ import type { Proof } from "./prove-image.ts";
 export interface BegunAnew {
   /** Versions that only this node had. */
   readonly written: number;
+  /** Changes of rows in them that could not be written again, or not whole. */
+  readonly leftOut: number;
   /** Where its former database is; null: it held nothing. */
   readonly aside: string | null;
 }
@@ -51,11 +52,11 @@ export function beginAnew(path: string, image: string, signing: SigningKey | nul
   const held = from.holdings().length > 0;
   if (signing !== null) takeFreshActor(into, signing);
   carryRegion(from, into, Date.now());
-  const written = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk)).length;
+  const { versions, leftOut } = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk));
   into.saveEpoch(from.epoch);
   from.close();
+  carryLocal(path, into.engine.db);
   into.close();
-  takeLocalTables(path, next);
   const aside = held
     ? `${path}.left-behind-${new Date().toISOString().replace(/[^0-9T]/g, "")}`
     : null;
@@ -64,57 +65,11 @@ export function beginAnew(path: string, image: string, signing: SigningKey | nul
     else if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
   }
   finishAnew(path);
-  return { written, aside };
+  return { written: versions.length, leftOut, aside };
 }
 
 /** @param schema null: that which the file has */
 function openWith(path: string, schema: readonly SchemaSource[] | null): SqliteStore {
   const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
   return new SqliteStore({ path, actor, node, schema, lock: false });
-}
-
-/** Local tables are each node's own: those of the image are another's. */
-function takeLocalTables(from: string, into: string): void {
-  const db = new Database(into);
-  try {
-    db.pragma("foreign_keys = OFF");
-    db.prepare("ATTACH ? AS former").run(from);
-    const tables = db
-      .prepare("SELECT name FROM main.patina_object WHERE local = 1 AND kind = 'table'")
-      .pluck()
-      .all() as string[];
-    const sqlOf = db
-      .prepare("SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = ?")
-      .pluck();
-    const commonColumns = db
-      .prepare(
-        `SELECT name FROM pragma_table_xinfo(:name, 'main') WHERE hidden = 0
-         INTERSECT SELECT name FROM pragma_table_xinfo(:name, 'former')`,
-      )
-      .pluck();
-    db.transaction(() => {
-      for (const name of tables) {
-        const own = sqlOf.get(name) as string | undefined;
-        if (own === undefined || /^CREATE VIRTUAL/i.test(own)) continue;
-        const triggers = db
-          .prepare(
-            "SELECT name, sql FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?",
-          )
-          .all(name) as { readonly name: string; readonly sql: string }[];
-        for (const trigger of triggers) db.exec(`DROP TRIGGER main.${quoteName(trigger.name)}`);
-        db.exec(`DELETE FROM main.${quoteName(name)}`);
-        // The table may have got or lost columns while this node was away.
-        const columns = commonColumns.all({ name }) as string[];
-        if (columns.length > 0) {
-          const [list, table] = [columns.map(quoteName).join(", "), quoteName(name)];
-          db.exec(
-            `INSERT OR IGNORE INTO main.${table} (${list}) SELECT ${list} FROM former.${table}`,
-          );
-        }
-        for (const { sql } of triggers) db.exec(sql);
-      }
-    })();
-  } finally {
-    db.close();
-  }
 }

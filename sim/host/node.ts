@@ -148,7 +148,7 @@ export class SimNode {
     this.nodeId = opened.nodeId;
     if (opened.aside !== null) {
       carryRegion(opened.aside, opened.store, wallMs);
-      for (const { chunks, summary } of carryOver(opened.aside, opened.store, wallMs)) {
+      for (const { chunks, summary } of carryOver(opened.aside, opened.store, wallMs).versions) {
         this.#world.writtenAgain(this, chunks, summary);
       }
       opened.aside.close();

@@ -49,7 +49,7 @@ function play(store: Store, fromMs: number, steps: Step[]): void {
   for (const [i, step] of steps.entries()) {
     if (step === "checkpoint") store.checkpoint();
     else if (step === "grow") store.migrate(fromMs, grown);
-    else if (step !== "crash") store.commit(fromMs + 2 * i, step);
+    else if (step !== "crash") store.commit(fromMs + i, step);
     // What a start after a crash does: all that was in memory is read back from the file.
     else if (store instanceof SqliteStore) store.engine.reload();
   }
@@ -73,8 +73,9 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
     behind.commit(1000, first);
     sync(behind, image);
     sync(behind, merged);
-    play(behind, 2000, own);
-    play(image, 2001, others);
+    // The others first: a delete is left out where the whole row is newer, which no merge does.
+    play(image, 2000, others);
+    play(behind, 2500, own);
     if ([...own, ...others].includes("grow")) {
       for (const store of [image, merged]) store.migrate(3000, grown);
     }

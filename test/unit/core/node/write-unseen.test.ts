@@ -47,7 +47,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
   /** As who was left behind does it. */
   function again(behind: Store, image: Store & { renew(actor: ActorId): void }): Store {
     image.renew(fresh);
-    const written = writeUnseen(behind, image, 9000);
+    const written = writeUnseen(behind, image, 9000).versions;
     if (image.collection.era === 0) {
       // Whoever has what the others had comes to hold the same by the new versions.
       const other = stores[kind](actorId("d".repeat(32)));
@@ -97,6 +97,17 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     }
   });
 
+  test("CT06: its delete spares a row that the others have inserted again since", () => {
+    const { behind, image } = parted();
+    for (const store of [behind, image]) write(store, 2000, ["delete", "kv", { k: "gone" }]);
+    const stable = image.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
+    image.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+    while (image.forgetDead(100));
+    write(image, 3000, ["insert", "kv", { k: "gone", v: "fresh", n: 1 }]);
+    image.renew(fresh);
+    expect(writeUnseen(behind, image, 9000)).toEqual({ versions: [], leftOut: 1 });
+  });
+
   test("CT06: increments stay away, what was written beside them comes", () => {
     const { behind, image } = parted();
     write(behind, 2000, ["update", "visits", { k: "a" }, { n: 7, v: "y" }]);
@@ -120,13 +131,13 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     const { behind, image } = parted();
     for (const n of [1, 2]) write(behind, 2000 + n, ["update", "kv", { k: "mine" }, { n }]);
     behind.checkpoint();
-    expect(carryOver(behind, image, 9000)).toEqual([]);
+    expect(carryOver(behind, image, 9000).versions).toEqual([]);
     expect(image.holdings()).toEqual(behind.holdings());
   });
 
   test("CT06: where nothing is unseen nothing is written", () => {
     const { behind, image } = parted();
     image.renew(fresh);
-    expect(writeUnseen(behind, image, 9000)).toEqual([]);
+    expect(writeUnseen(behind, image, 9000)).toEqual({ versions: [], leftOut: 0 });
   });
 });

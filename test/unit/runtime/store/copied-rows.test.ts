@@ -6,6 +6,7 @@ import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
+import { writeUnseen } from "../../../../core/node/write-unseen.ts";
 import { NodeStore } from "../../../../runtime/writer/node-store.ts";
 import { ask, fullState, sql, sync } from "./stores.ts";
 
@@ -194,6 +195,18 @@ test("SC13: a reader sees all rows at every moment, in whatever order the versio
   expect([...seen]).toEqual([5000]);
   expect(sqlite.summary()).toEqual(a.sqlite.summary());
   expect(sql(sqlite, "DELETE FROM t WHERE k = 'k1'")).toHaveLength(1);
+});
+
+test("CT06: a new key of a node that is left behind is left out, and takes back no write of the others", () => {
+  const other = "CREATE TABLE other (id INTEGER PRIMARY KEY);";
+  const { a, b } = pair(keyed("id") + other, ["INSERT INTO t VALUES (1, 'a', 'x'), (2, 'b', 'x')"]);
+  apply(b, keyed("k") + other);
+  sql(b.sqlite, "INSERT INTO t VALUES (3, 'c', 'x')", "INSERT INTO other VALUES (1)");
+  sql(a.sqlite, "DELETE FROM t WHERE id = 2", "UPDATE t SET v = 'new'");
+  a.sqlite.renew(actorId("c".repeat(32)));
+  expect(writeUnseen(b.sqlite, a.sqlite, Date.now()).leftOut).toBeGreaterThan(0);
+  expect(ask(a.sqlite, "SELECT * FROM t, other")).toEqual([[1, "a", "new", 1]]);
+  expect(a.quarantined()).toEqual([]);
 });
 
 test("CN01: the rows of a canary table are neither copied nor dropped", () => {

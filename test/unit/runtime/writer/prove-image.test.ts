@@ -66,10 +66,17 @@ function edit(image: string, sql: string): void {
 test("CT05: a node keeps the rows of its local tables, also of one that has got a column since", () => {
   const folder = tempFolder();
   const [path, image] = [join(folder, "own.db"), join(folder, "own.db.image")];
+  const searches = [
+    "CREATE VIRTUAL TABLE words /* patina: local */ USING fts5 (text, content = '')",
+    "CREATE VIRTUAL TABLE words_of_notes USING fts5 (text, content = 'note')",
+  ];
   const withNote = (file: string, { actor }: SigningNode, more: string): SqliteStore => {
     const note = `CREATE TABLE note /* patina: local */ (text TEXT${more})`;
-    const store = new SqliteStore({ path: file, actor, schema: [kv, note] });
-    store.commitSql(t0, [`INSERT INTO note (text) VALUES ('${actor}')`]);
+    const store = new SqliteStore({ path: file, actor, schema: [kv, note, ...searches] });
+    store.commitSql(t0, [
+      `INSERT INTO note (text) VALUES ('${actor}')`,
+      `INSERT INTO words VALUES ('${actor}')`,
+    ]);
     return store;
   };
   withNote(path, other, "").close();
@@ -79,6 +86,10 @@ test("CT05: a node keeps the rows of its local tables, also of one that has got 
   beginAnew(path, image, null);
   const db = new Database(path);
   expect(db.prepare("SELECT * FROM note").raw().all()).toEqual([[other.actor, 7]]);
+  for (const table of ["words", "words_of_notes"]) {
+    const count = db.prepare(`SELECT count(*) FROM ${table}(?)`).pluck();
+    expect([count.get(other.actor), count.get(giver.actor)]).toEqual([1, 0]);
+  }
   db.close();
 });
 
@@ -104,6 +115,9 @@ describe("an image whose giver may lie", () => {
       ["own", "", 5],
     ]);
     expect(store.collection.era).toBe(7);
+    expect(store.credentials().map((bytes) => Buffer.from(bytes))).toContainEqual(
+      Buffer.from(other.credential.bytes),
+    );
     expect(store.check()).toEqual([]);
     const want = { actor: store.actor, from: 1, to: 1 };
     expect(store.serve([want], 1e6).chunks[0]?.seal).toBeDefined();

@@ -1,0 +1,68 @@
+/** What a node that begins anew takes from its former file beside versions: its local tables, and the keys of authors. */
+import type { Db } from "../store/file/db.ts";
+import { storedSchema } from "../store/file/stored-statements.ts";
+import { quoteName } from "../store/sql/quoting.ts";
+import { SearchTables } from "../store/tables/search-tables.ts";
+
+/** @param db of the image, and about to be closed. The local tables that it has are those of another node. */
+export function carryLocal(formerPath: string, db: Db): void {
+  const objects = storedSchema(db);
+  db.pragma("foreign_keys = OFF");
+  // Else the tables behind a virtual one cannot be written.
+  db.unsafeMode(true);
+  db.prepare("ATTACH ? AS former").run(formerPath);
+  db.transaction(() => {
+    // Nobody else may have heard of an author whose versions come along.
+    db.exec("INSERT OR IGNORE INTO main.patina_credential SELECT * FROM former.patina_credential");
+    let hasTriggers = false;
+    for (const { kind, name, local } of objects) {
+      if (local && kind === "virtual") copyVirtual(db, name);
+      else if (local && kind === "table" && copyTable(db, name)) hasTriggers = true;
+    }
+    // Those triggers may keep a full-text index.
+    const searches = new SearchTables(db, objects);
+    for (const { name } of hasTriggers ? objects : []) searches.refill(name);
+  })();
+  db.exec("DETACH former");
+}
+
+/** Without firing its triggers. @returns whether it has some */
+function copyTable(db: Db, name: string): boolean {
+  const table = quoteName(name);
+  const triggers = db
+    .prepare("SELECT name, sql FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?")
+    .all(name) as { readonly name: string; readonly sql: string }[];
+  // The table may have got or lost columns while this node was away.
+  const columns = db
+    .prepare(
+      `SELECT name FROM pragma_table_xinfo(:name, 'main') WHERE hidden = 0
+       INTERSECT SELECT name FROM pragma_table_xinfo(:name, 'former')`,
+    )
+    .pluck()
+    .all({ name }) as string[];
+  const list = columns.map(quoteName).join(", ");
+  for (const trigger of triggers) db.exec(`DROP TRIGGER main.${quoteName(trigger.name)}`);
+  db.exec(`DELETE FROM main.${table}`);
+  if (list !== "")
+    db.exec(`INSERT OR IGNORE INTO main.${table} (${list}) SELECT ${list} FROM former.${table}`);
+  for (const { sql } of triggers) db.exec(sql);
+  return triggers.length > 0;
+}
+
+/** By its shadow tables, since not every virtual table gives back what was put into it. */
+function copyVirtual(db: Db, name: string): void {
+  const [now, before] = ["main", "former"].map((schema) =>
+    db.prepare(`SELECT sql FROM ${schema}.sqlite_schema WHERE name = ?`).pluck().get(name),
+  );
+  if (now !== before) {
+    db.exec(`DROP TABLE main.${quoteName(name)}; ${now as string}`);
+    return;
+  }
+  const shadows = db
+    .prepare("SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'shadow'")
+    .pluck()
+    .all() as string[];
+  for (const shadow of shadows) {
+    if (shadow.slice(0, shadow.lastIndexOf("_")) === name) copyTable(db, shadow);
+  }
+}
