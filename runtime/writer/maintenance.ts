@@ -12,6 +12,8 @@ const saveEveryMs = 15_000;
 const forgetEveryMs = 60_000;
 /** What canary tables hold back for a time is looked at so often. */
 const releaseEveryMs = 1000;
+/** A change of the schema that found no room is tried again so often. */
+const finishEveryMs = 10_000;
 /** A write-ahead log of this length is copied into the database… */
 const walWorthCopying = 4 * 1024 * 1024;
 /** …and one of this length begun anew, for which readers are waited for a moment. */
@@ -47,6 +49,7 @@ export class Maintenance {
   #savedMs = machineMs();
   #forgotMs = 0;
   #releasedMs = 0;
+  #finishedMs = -Infinity;
   /** When the log was last looked through, by the wall clock; 0: not since the start. */
   #scrubbedMs = 0;
   #scrubDamage = 0;
@@ -104,6 +107,11 @@ export class Maintenance {
       this.#releasedMs = nowMs;
       if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";
     }
+    const { schemaChanges } = this.#store;
+    if (schemaChanges.isUnfinished && nowMs - this.#finishedMs >= finishEveryMs) {
+      schemaChanges.finish(wallMs);
+      this.#finishedMs = machineMs();
+    }
     if (nowMs - this.#forgotMs >= forgetEveryMs) {
       if (this.#outcomes.forgetSome(wallMs)) return "now";
       this.#store.schemaChanges.forgetOldUndo(wallMs);
@@ -114,7 +122,7 @@ export class Maintenance {
     if (free >= freePagesWorth && this.#store.file.vacuumSome(vacuumPages) > 0) return "now";
     if (this.#lookForDamage(wallMs, nowMs)) return "later";
     const waits = this.#outcomes.answers > 0 || this.#store.engine.held.size > 0;
-    return this.#unsaved || waits ? "later" : "no";
+    return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
   }
 
   /** @returns whether there was something to do. A disk that has no room is no reason to stop for. */

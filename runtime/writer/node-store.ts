@@ -154,7 +154,16 @@ export class NodeStore {
       ...unlike.map(({ what }) => what),
       ...left.map((what) => `not here: ${what}`),
       ...this.sqlite.schemaChanges.late.waiting(),
+      ...this.#unfinished(),
     ];
+  }
+
+  #unfinished(): readonly string[] {
+    return this.sqlite.schemaChanges.isUnfinished
+      ? [
+          "the other nodes apply the change, but this node's disk has no room for it; make room, and it follows",
+        ]
+      : [];
   }
 
   /** What was written to tables before it was known that they begin anew goes where it belongs by now. */
@@ -279,7 +288,12 @@ export class NodeStore {
     const { objects: has, aside } = this.#schema;
     const known = new Set(deadReferences(had).map(({ why }) => why));
     const dead = deadReferences(has).flatMap(({ why }) => (known.has(why) ? [] : [why]));
-    const news = [...schemaNews(had, has), ...asideNews(stood, aside), ...dead];
+    const news = [
+      ...schemaNews(had, has),
+      ...asideNews(stood, aside),
+      ...dead,
+      ...this.#unfinished(),
+    ];
     const quarantined = quarantinedVersions(engine);
     return { schema: this.schema(), summary: this.sqlite.summary(), news, quarantined };
   }

@@ -78,10 +78,8 @@ export class LateRows {
       // Those columns began anew at an earlier time.
       if (only !== null && ids.every((id) => rules.position(id) === undefined)) continue;
       db.exec(lateTable);
-      if (step.id.startsWith(identity.actor)) {
-        FormerTable.keep(this.#engine, step, plan, rows);
-        continue;
-      }
+      if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
+      // The maker too has late rows, where its disk was too full to follow at once.
       for (const row of rows) {
         const written = versionsOf(rules, row, only)[identity.actor] ?? 0;
         if (written > (step.held[identity.actor] ?? 0))

@@ -98,6 +98,7 @@ export class SchemaChanges {
   followed = 0;
   /** Changes that wait for the rows which were copied for them; null: that has to be looked up. */
   #lacking: readonly HeldVersion[] | null = null;
+  #isUnfinished = false;
   /** Copies that the last `apply` has applied with their tables. */
   #filled: readonly VersionOutcome[] = [];
 
@@ -195,9 +196,25 @@ export class SchemaChanges {
 
   #followOwn(wallMs: number, outcome: CommitOutcome): CommitOutcome {
     if (outcome.type === "failed") return outcome;
-    this.#store.guard(() => this.apply(null, {}));
-    this.follow(wallMs);
+    this.#isUnfinished = true;
+    this.finish(wallMs);
     return { ...outcome, summary: this.#engine.summary() };
+  }
+
+  /** A change that this node has written is not in force here: the disk had no room for that. */
+  get isUnfinished(): boolean {
+    return this.#isUnfinished;
+  }
+
+  /** Applies what this node has written. It is committed, and goes to the others even if that fails. */
+  finish(wallMs: number): void {
+    try {
+      this.#store.guard(() => this.apply(null, {}));
+      this.follow(wallMs);
+      this.#isUnfinished = false;
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.damaged) throw error;
+    }
   }
 
   #nextStep(wallMs: number, undoes: string | null, anew: readonly Successor[] = []): SchemaStep {
@@ -427,7 +444,7 @@ export class SchemaChanges {
       schema === null
         ? this.#writeStep(wallMs, this.#nextStep(wallMs, record.id), [], regional)
         : this.change(wallMs, schema, { mayDrop: () => true, undoes: record.id });
-    if (outcome.type === "committed") this.#forget(record.id);
+    if (outcome.type === "committed" && !this.#isUnfinished) this.#forget(record.id);
     return outcome;
   }
 

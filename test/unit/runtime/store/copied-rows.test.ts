@@ -197,6 +197,33 @@ test("SC13: a reader sees all rows at every moment, in whatever order the versio
   expect(sql(sqlite, "DELETE FROM t WHERE k = 'k1'")).toHaveLength(1);
 });
 
+test("SC13: wherever the disk fills up amid a new key, no row is lost, and the change is whole or not at all", () => {
+  const fill = `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 300)
+    INSERT INTO t SELECT x, 'k' || x, hex(randomblob(100)) FROM c`;
+  const ends = new Set<string>();
+  for (let room = 0; !ends.has("done"); room += 30) {
+    const { a, meet } = pair(keyed("id"), [fill]);
+    const { db } = a.sqlite.engine;
+    const before = a.sqlite.holdings();
+    db.pragma(`max_page_count = ${(db.pragma("page_count", { simple: true }) as number) + room}`);
+    try {
+      ends.add(apply(a, keyed("k")).news.join().includes("no room") ? "unfinished" : "done");
+    } catch (error) {
+      expect([String(error), a.sqlite.holdings()]).toEqual([
+        expect.stringMatching(/full/i),
+        before,
+      ]);
+      ends.add("refused");
+    }
+    db.pragma("max_page_count = 100000");
+    sql(a.sqlite, "INSERT INTO t VALUES (0, 'meanwhile', '')");
+    a.maintenance.run(Date.now(), false);
+    expect(a.schemaTrouble()).toEqual([]);
+    expect(meet("SELECT count(*) FROM t")).toEqual([[301]]);
+  }
+  expect(ends).toEqual(new Set(["refused", "unfinished", "done"]));
+});
+
 test("CT06: a new key of a node that is left behind is left out, and takes back no write of the others", () => {
   const other = "CREATE TABLE other (id INTEGER PRIMARY KEY);";
   const { a, b } = pair(keyed("id") + other, ["INSERT INTO t VALUES (1, 'a', 'x'), (2, 'b', 'x')"]);
