@@ -25,8 +25,8 @@ const worthAsking = 40 * mib;
 const worthEnding = 16 * mib;
 const writerWorthEnding = 80 * mib;
 /** A process may take about so much in a millisecond: a look comes before that could matter. */
-const bytesPerMs = 400 * 1024;
-const soonestMs = 40;
+const bytesPerMs = mib;
+const soonestMs = 20;
 const latestMs = 10_000;
 /** Those work for clients as long as they are there; API workers are asked without this process. */
 const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers"]);
