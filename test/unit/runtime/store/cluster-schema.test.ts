@@ -782,11 +782,14 @@ describe("a full disk", () => {
       db.pragma("max_page_count = 1000000");
     const mayDrop = (): boolean => true;
     fill(a);
-    expect(() => a.changeSchema(t0, [after], { mayDrop })).toThrow(/full/);
+    // There is room for the rows that say so, which go to the others, but not for rewriting the table.
+    expect(a.changeSchema(t0, [after], { mayDrop }).type).toBe("committed");
+    expect(a.schemaChanges.isUnfinished).toBe(true);
     empty(a);
     expect(a.check()).toEqual([]);
     expect(a.tables[0]?.columns).toHaveLength(3);
-    a.changeSchema(t0, [after], { mayDrop });
+    a.schemaChanges.finish(t0);
+    expect(a.schemaChanges.isUnfinished).toBe(false);
     const chunks = a.serve([{ actor: a.actor, from: 3, to: 3 }], 1e9).chunks;
     fill(b);
     expect(() => b.receive(t0, chunks, [])).toThrow(/full/);
