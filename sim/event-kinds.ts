@@ -30,5 +30,5 @@ export const evLift = 13;
 export const evLeaveOver = 14;
 /** Tombstones are looked for that may be forgotten. */
 export const evCollect = 15;
-/** a: node, b: the node whose disk it takes an image of, c: boot. */
-export const evImage = 16;
+/** a: node, b: the node whose disk it takes a snapshot of, c: boot. */
+export const evSnapshot = 16;

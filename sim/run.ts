@@ -261,8 +261,8 @@ export class Run {
       case ev.evCollect:
         this.#drivers.collectDue();
         break;
-      case ev.evImage:
-        if (same) world.imageDue(node, world.nodes[b]);
+      case ev.evSnapshot:
+        if (same) world.snapshotDue(node, world.nodes[b]);
         break;
       case ev.evSample:
         for (const check of world.checks) check.sample?.();

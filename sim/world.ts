@@ -16,7 +16,7 @@ import { equalHashes } from "../core/wire/wire-hash.ts";
 import type { Check, CheckContext, CheckName } from "./check/check.ts";
 import { History } from "./check/history.ts";
 import { Agreement } from "./agreement.ts";
-import { evImage, evState } from "./event-kinds.ts";
+import { evSnapshot, evState } from "./event-kinds.ts";
 import { SimNode } from "./host/node.ts";
 import { alteredOps } from "./schema-edits.ts";
 import type { Task } from "./host/task.ts";
@@ -34,8 +34,8 @@ import { Traffic } from "./traffic.ts";
 
 /** A node's data state is written at most this often. */
 const stateEveryUs = 100_000;
-/** What an image of a small disk takes. */
-const imageTakesUs = 100_000;
+/** What a snapshot of a small disk takes. */
+const snapshotTakesUs = 100_000;
 /** Violations kept; a run that goes wrong in so many ways says no more by further ones. */
 const maxViolations = 1000;
 
@@ -403,25 +403,25 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   outdated(node: SimNode, peer: Address): void {
-    const atUs = this.kernel.nowUs + imageTakesUs;
-    this.kernel.schedule(atUs, evImage, node.n, this.numberOf(peer), node.boot, null);
+    const atUs = this.kernel.nowUs + snapshotTakesUs;
+    this.kernel.schedule(atUs, evSnapshot, node.n, this.numberOf(peer), node.boot, null);
   }
 
-  /** A node that was left behind begins anew with an image of a peer's disk, if it can have one. */
-  imageDue(node: SimNode, peer: SimNode | undefined): void {
+  /** A node that was left behind is rebuilt from a snapshot of a peer's disk, if it can have one. */
+  snapshotDue(node: SimNode, peer: SimNode | undefined): void {
     if (node.life !== "running" || node.leaving || node.blocked) return;
     if (peer === undefined || peer.life !== "running" || peer.blocked) return;
     if (this.apart(node.n, peer.n) || this.apart(peer.n, node.n)) return;
-    // An image may have columns that its own schema lacks. The newest has all.
+    // A snapshot may have columns that its own schema lacks. The newest has all.
     if (node.schema !== peer.schema && node.schema !== this.#schema) return;
-    if (peer.replica?.giveImage() !== true) return;
-    const image = this.#imageOf(peer.n, node.n);
+    if (peer.replica?.giveSnapshot() !== true) return;
+    const snapshot = this.#imageOf(peer.n, node.n);
     const heads = Object.fromEntries(
       peer.replica.ledger.holdings().map(({ actor, head }) => [actor, head]),
     );
     for (const check of this.checks) check.dying?.(node, "lost");
     this.#boots[node.n] = -1;
-    node.adopt(image);
+    node.adopt(snapshot);
     node.statePending = false;
     this.agreement.gone(node);
     const t = this.kernel.nowUs;

@@ -1,7 +1,7 @@
 /**
  * From which members a node takes data. Once tombstones are forgotten, a member that missed the round could bring deleted
  * rows back. So a node that has agreed to a round takes data only from members that have agreed to it, too, or that have
- * since begun with an image of such a member's database. It asks the others which round they have agreed to. Before the
+ * since begun with a snapshot of such a member's database. It asks the others which round they have agreed to. Before the
  * first round it takes data from everybody, and asks nobody.
  */
 import type { Address } from "../base/ids.ts";

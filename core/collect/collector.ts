@@ -1,7 +1,7 @@
 /**
  * Lets the cluster forget tombstones. All members agree on them in rounds (`round.ts`). A member that missed a round may
  * still have rows that were deleted, so the others take no data from it. They tell it that it was left behind, and it
- * begins anew with an image of another member's database.
+ * is rebuilt from a snapshot of another member's database.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -27,8 +27,8 @@ import { LeftBehind } from "./left-behind.ts";
 
 /** A node that others leave out of a round for this long was left behind by it. */
 const leftOutMs = 10_000;
-/** A node that was left behind asks its host for an image this often, until it has one. */
-const imageEveryMs = 1000;
+/** A node that was left behind asks its host for a snapshot this often, until it has one. */
+const snapshotEveryMs = 1000;
 /** Members of its own region have this long to say that they have one. */
 const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
@@ -46,7 +46,7 @@ export class Collector {
   readonly #kept: KeptCollection;
   readonly #leader: Leader;
   readonly #follower: Follower;
-  readonly #imageTimer: TimerSlot;
+  readonly #snapshotTimer: TimerSlot;
   #leftOutSinceMs = Infinity;
   /** When a member first said that this node was left behind, and was not believed. */
   #doubtSinceMs = Infinity;
@@ -71,7 +71,7 @@ export class Collector {
       },
       late: (from, out) => this.#tellStanding(from, false, out),
     });
-    this.#imageTimer = new TimerSlot(options.ids);
+    this.#snapshotTimer = new TimerSlot(options.ids);
     this.#leftBehind = new LeftBehind(options);
     this.#fresh = options.beganEmpty;
     this.#gate();
@@ -128,10 +128,10 @@ export class Collector {
   }
 
   /**
-   * Another node is about to begin with an image of this node's database. That node takes no part in a round that is
+   * Another node is about to start from a snapshot of this node's database. That node takes no part in a round that is
    * under way, so this node leaves the round, too. @returns false: its own database is outdated
    */
-  giveImage(): boolean {
+  giveSnapshot(): boolean {
     if (this.outdated) return false;
     if (this.#follower.round !== 0) this.#follower.end();
     return true;
@@ -161,7 +161,7 @@ export class Collector {
   timer(now: Now, token: number, out: Effect[]): void {
     this.#leader.timer(now, token, out);
     this.#follower.timer(token);
-    if (this.#imageTimer.take(token)) this.#askForImage(now, out);
+    if (this.#snapshotTimer.take(token)) this.#askForSnapshot(now, out);
   }
 
   /** To be called after each event while `waits`. */
@@ -255,7 +255,7 @@ export class Collector {
     if (told.agreed <= own) {
       this.#leftOutSinceMs = Infinity;
       this.#leftBehind.denies(from, !told.fresh && told.era === this.#kept.value.era);
-      if (this.outdated) this.#beginsAnew(now, out);
+      if (this.outdated) this.#needsRebuild(now, out);
     } else if (this.#leftOutSinceMs === Infinity) this.#leftOutSinceMs = now.monoMs;
     else if (now.monoMs - this.#leftOutSinceMs >= leftOutMs) {
       this.#isLeftBehind(now, from, told.era, out);
@@ -273,11 +273,11 @@ export class Collector {
     const wasSure = this.outdated;
     this.#leftBehind.says(from, era);
     if (wasSure) return;
-    if (this.outdated) this.#beginsAnew(now, out);
+    if (this.outdated) this.#needsRebuild(now, out);
     else this.#askOthers(now, from, out);
   }
 
-  #beginsAnew(now: Now, out: Effect[]): void {
+  #needsRebuild(now: Now, out: Effect[]): void {
     this.#leader.end();
     this.#follower.end();
     const { self, members } = this.#options;
@@ -289,21 +289,21 @@ export class Collector {
       )
       .map(({ address }) => address);
     if (near.length === 0 || near.some((address) => this.#leftBehind.isSaidBy(address))) {
-      this.#askForImage(now, out);
+      this.#askForSnapshot(now, out);
       return;
     }
-    // Only members of other regions have said so. An image should not cross the world if a neighbour has one.
+    // Only members of other regions have said so. A snapshot should not cross the world if a neighbour has one.
     for (const address of near.slice(0, maxAskedAtOnce)) this.#tellStanding(address, true, out);
-    this.#imageTimer.arm(now.monoMs, neighboursHaveMs, out);
+    this.#snapshotTimer.arm(now.monoMs, neighboursHaveMs, out);
   }
 
-  #askForImage(now: Now, out: Effect[]): void {
+  #askForSnapshot(now: Now, out: Effect[]): void {
     out.push({
       type: "outdated",
       peers: this.#leftBehind.givers(),
       era: this.#leftBehind.era,
     });
-    this.#imageTimer.arm(now.monoMs, imageEveryMs, out);
+    this.#snapshotTimer.arm(now.monoMs, snapshotEveryMs, out);
   }
 
   /** Where members may lie, one alone is not believed. */

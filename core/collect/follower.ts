@@ -138,7 +138,7 @@ export class Follower {
     }
     const agreed = { round, stable, members: part.members };
     this.#kept.keep({ ...this.#kept.value, agreed }, out, (later, ok, effects) => {
-      // Meanwhile the round was cancelled, or left because an image was taken of the database.
+      // Meanwhile the round was cancelled, or left because a snapshot was taken of the database.
       if (!ok || this.#part !== part) refuse(later, "it could not keep it", effects);
       else this.#told.answer(later, part.leader, { type: "agreed", round }, effects);
     });

@@ -24,7 +24,7 @@ export class LeftBehind {
   readonly #ahead = new Map<Address, number>();
   /** Members that cannot know: they began with an empty database a moment ago, or were left behind themselves. */
   readonly #unknowing = new Set<Address>();
-  /** Enough members have said it. That is final: the node has to begin anew. */
+  /** Enough members have said it. That is final: the node has to be rebuilt. */
   sure = false;
 
   constructor(options: LeftBehindOptions) {
@@ -57,7 +57,7 @@ export class LeftBehind {
     this.#unknowing.delete(member);
   }
 
-  /** Those that have an image for this node, beginning with a random one. */
+  /** Those that have a snapshot for this node, beginning with a random one. */
   givers(): Address[] {
     const all = [...this.#ahead.keys()];
     return [...all.splice(this.#options.rng.below(all.length)), ...all];

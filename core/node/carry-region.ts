@@ -1,7 +1,7 @@
 /**
- * When a node begins anew with an image of another node's database, it keeps its own regional rows: it copies all
- * versions of them into the image. That is safe, because tombstones of regional rows are never forgotten. The regional
- * rows that came with the image are dropped.
+ * When a node is rebuilt from a snapshot of another node's database, it keeps its own regional rows: it copies all
+ * versions of them into the snapshot. That is safe, because tombstones of regional rows are never forgotten. The regional
+ * rows that came with the snapshot are dropped.
  */
 import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf } from "./region.ts";
@@ -12,7 +12,7 @@ const windowBytes = 8 * 1024 * 1024;
 
 /**
  * @param from the node's former store
- * @param into the image, under an author that has written nothing yet
+ * @param into the snapshot, under an author that has written nothing yet
  */
 export function carryRegion(from: Store, into: Store, wallMs: number): void {
   const mark = markOf(from.region);

@@ -5,7 +5,7 @@ import { type SyncConfig, syncProfiles } from "../sync/config.ts";
 
 export interface CollectConfig {
   /**
-   * A member that is down for longer holds up no collection, and begins anew when it comes back. 0: this
+   * A member that is down for longer holds up no collection, and is rebuilt when it comes back. 0: this
    * node takes part in none.
    */
   readonly forgetAfterMs: number;

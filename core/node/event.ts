@@ -89,14 +89,14 @@ export type Effect =
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
    * The others have forgotten tombstones without this node, so its data may hold rows that are dead. It takes no
-   * part any more. The host stops acknowledging writes, takes an image of one peer's database, begins anew with
+   * part any more. The host stops acknowledging writes, takes a snapshot of one peer's database, is rebuilt from
    * it, and writes again what nobody else had (`write-unseen.ts`). Told again, with the peers in another order, until then.
-   * `era`: where enough members say that they are; an image of a later one is not to be trusted yet.
+   * `era`: where enough members say that they are; a snapshot of a later one is not to be trusted yet.
    */
   | { readonly type: "outdated"; readonly peers: readonly Address[]; readonly era: number }
   /**
    * This node's rows are not what its versions make: others agree with each other and not with it (`Outlier`). The host
-   * begins anew in the same way. Told again until then.
+   * is rebuilt in the same way. Told again until then.
    */
   | { readonly type: "outlier"; readonly peer: Address }
   /**

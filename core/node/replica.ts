@@ -154,7 +154,7 @@ export class Replica {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
   }
 
-  /** The others have forgotten tombstones without this node: it takes no part until it begins anew. */
+  /** The others have forgotten tombstones without this node: it takes no part until it is rebuilt. */
   get outdated(): boolean {
     return this.#collector.outdated;
   }
@@ -164,9 +164,9 @@ export class Replica {
     return this.#collector.era;
   }
 
-  /** Another node is about to begin with an image of this node's store. @returns false: this store is outdated itself */
-  giveImage(): boolean {
-    return this.#collector.giveImage();
+  /** Another node is about to start from a snapshot of this node's store. @returns false: this store is outdated itself */
+  giveSnapshot(): boolean {
+    return this.#collector.giveSnapshot();
   }
 
   /**

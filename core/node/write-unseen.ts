@@ -1,11 +1,11 @@
 /**
- * When a node begins anew with an image of another node's database, the image lacks versions that only this node has: its
+ * When a node is rebuilt from a snapshot of another node's database, the snapshot lacks versions that only this node has: its
  * own, and those of nodes that nobody else could reach. If no tombstones were forgotten in between, they are copied as they
  * are. Otherwise they might bring deleted rows back, so their changes are written again one by one, as versions of the
  * node's fresh author:
  *
  * - with their old stamps, so that they overwrite nothing that was written since;
- * - without changes of rows that the image does not have, unless this node itself inserted them;
+ * - without changes of rows that the snapshot does not have, unless this node itself inserted them;
  * - without deletes of rows that were written whole afterwards: these may have been inserted again;
  * - without increments of counters, as in `write-again.ts`;
  * - without a new key or merge policy, and changes of the schema after that. Its copies would bring deleted rows back.
@@ -46,7 +46,7 @@ export interface CarriedOver {
 
 /**
  * @param from the store that was left behind
- * @param into an image of another's, under an author that has written nothing yet
+ * @param into a snapshot of another's, under an author that has written nothing yet
  * @param seal signs a chunk, where versions are signed
  */
 export function writeUnseen(

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type NodePlan, writeCluster } from "../cluster/cluster-files.ts";
 import { NodeProcess } from "../cluster/node-process.ts";
 import type { TransportKind, TransportTls } from "../transport/transport.ts";
-import { removeDatabase } from "../writer/next-database.ts";
+import { removeDatabase } from "../writer/rebuild/database-files.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 

@@ -1,6 +1,6 @@
 /**
  * `npm run bench join`: how long an empty node takes to hold all rows, from the start of its process, and how long writes
- * take on a giver meanwhile. First by versions; then, when deleted rows are forgotten, by an image.
+ * take on a giver meanwhile. First by versions; then, when deleted rows are forgotten, by a snapshot.
  */
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ import { writeDuring } from "./steady-writes.ts";
 const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
   --rows     default 1,000,000
   --rate     writes a second on the giver (default 200)
-  --no-sign  nodes that do not sign their versions, and so believe an image
+  --no-sign  nodes that do not sign their versions, and so believe a snapshot
 `;
 const aloneMs = 8000;
 const patienceMs = 600_000;
@@ -52,7 +52,7 @@ export async function run(args: readonly string[]): Promise<void> {
     await until(giver, ({ counters }) => counters.db_tombstones > 0);
     await until(giver, ({ counters }) => counters.db_tombstones === 0);
     await cluster.wipe(1);
-    await measure("a node joins by an image");
+    await measure("a node joins by a snapshot");
   } finally {
     await cluster.dispose();
   }
@@ -65,7 +65,7 @@ interface Status {
 
 async function until(node: NodeProcess, holds: (status: Status) => boolean): Promise<void> {
   for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
-    // A node that begins anew is away for a moment.
+    // A node that is rebuilt is away for a moment.
     const status = await node.get<Status>("/v1/status").catch(() => null);
     if (status?.db !== undefined && holds(status)) return;
   }

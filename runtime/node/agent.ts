@@ -6,7 +6,6 @@ import { EventEmitter, on } from "node:events";
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Worker } from "node:worker_threads";
 import { type AdminSocket, startAdminSocket } from "../admin/admin-socket.ts";
 import { ContinuousBackup } from "../backup/continuous.ts";
 import { checkPorts } from "../http/free-ports.ts";
@@ -28,14 +27,11 @@ import { lookAtMemory } from "../process/memory-use.ts";
 import { isLocked } from "../store/engine/open-database.ts";
 import { ApiFront } from "../workers/api-front.ts";
 import { LocalNode, type Started } from "./local-node.ts";
-import type { NetFailure, PeerImage } from "../replication/net-messages.ts";
-import type { BegunAnew } from "../writer/begin-anew.ts";
-import type { AnewStep } from "../writer/begin-anew-worker.ts";
-import type { Proof, Trust } from "../writer/prove-image.ts";
-import { finishAnew, removeDatabase, removeImages } from "../writer/next-database.ts";
-import { signingKeyOf } from "../writer/signing-key.ts";
+import type { NetFailure, PeerSnapshot } from "../replication/net-messages.ts";
+import { finishInstall, removeSnapshots } from "../writer/rebuild/database-files.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { noteReload, removePid, runningPid, writePid } from "./pid-file.ts";
+import { RebuildingAgent, type StartedAgent } from "./rebuilding-agent.ts";
 import { reseedIdFor } from "./reseeded.ts";
 import { Reloading } from "./reloading.ts";
 
@@ -66,7 +62,7 @@ export interface Agent {
   /** Of the HTTP API, with the ports that it got. */
   readonly apiAddresses: readonly string[];
   reload(): Promise<readonly string[]>;
-  /** As of `LocalNode`; while the node begins anew there is nothing that could be stuck. */
+  /** As of `LocalNode`; while the node is rebuilt there is nothing that could be stuck. */
   pulse(): Promise<{ readonly storeBusyMs: number }>;
   /** Leaves, ends what is under way, closes the database. */
   stop(): Promise<void>;
@@ -80,8 +76,6 @@ const spanGraceMs = 1000;
 const mostReaders = 8;
 const expiryLookMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
-/** An image that did not fit the schema files is tried again, as they may be others by then. */
-const fitAgainMs = 10_000;
 
 /** @throws AgentError, ConfigError, ListenError of the API */
 export async function startAgent(options: AgentOptions): Promise<Agent> {
@@ -95,151 +89,19 @@ export async function startAgent(options: AgentOptions): Promise<Agent> {
       `db.path: a node runs on ${config.db.path} (process ${other}); ${mend}`,
     );
   }
-  finishAnew(config.db.path);
+  finishInstall(config.db.path);
   writePid(config.db.path);
   try {
-    removeImages(config.db.path);
-    return new LastingAgent(options, await start(options));
+    removeSnapshots(config.db.path);
+    return new RebuildingAgent(await start(options, 0), {
+      log: options.log.log,
+      restart: (loaded, rebuilds) => start({ ...options, loaded }, rebuilds),
+      failed: (why) => options.failed(new AgentError("open", why)),
+    });
   } catch (error) {
     removePid(config.db.path);
     throw error;
   }
-}
-
-/** One life of the node in this process. */
-interface Life extends Agent {
-  /** Images of peers' databases, with which the node is to begin anew: another one where one was refused. */
-  readonly images: AsyncIterable<[PeerImage]>;
-  /** The configuration in force, with the ports that the node has got. */
-  readonly loaded: () => LoadedConfig;
-}
-
-/** Outlives a node that was left behind by the others: it ends, and begins anew with an image of a peer's database. */
-class LastingAgent implements Agent {
-  readonly #options: AgentOptions;
-  #life: Life;
-  #renewing: Promise<void> | null = null;
-  #stopping = false;
-  #begunAnew = 0;
-
-  constructor(options: AgentOptions, life: Life) {
-    this.#options = options;
-    this.#life = life;
-    this.#watch();
-  }
-
-  get node(): LocalNode {
-    return this.#life.node;
-  }
-
-  get started(): Started {
-    return this.#life.started;
-  }
-
-  get apiAddresses(): readonly string[] {
-    return this.#life.apiAddresses;
-  }
-
-  reload(): Promise<readonly string[]> {
-    return this.#life.reload();
-  }
-
-  async pulse(): Promise<{ readonly storeBusyMs: number }> {
-    return this.#renewing === null ? await this.#life.pulse() : { storeBusyMs: 0 };
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await this.#renewing;
-    await this.#life.stop();
-  }
-
-  #watch(): void {
-    this.#takeImages().catch((error: unknown) => {
-      const why = error instanceof Error ? error.message : String(error);
-      const told = `the node cannot begin anew with the image of a peer's database: ${why}`;
-      this.#options.failed(new AgentError("open", told));
-    });
-  }
-
-  async #takeImages(): Promise<void> {
-    for await (const [image] of this.#life.images) {
-      const refused = await this.#untilItFits(image);
-      if (this.#stopping) return;
-      if (refused !== null) {
-        removeDatabase(image.path);
-        this.#life.node.refuseImage(refused);
-        continue;
-      }
-      this.#renewing = this.#renew(image.path);
-      await this.#renewing;
-      this.#renewing = null;
-      this.#watch();
-      return;
-    }
-  }
-
-  /**
-   * The others may have tables and columns that this node's schema files do not have yet.
-   * @returns why the image is no good; null: it is
-   */
-  async #untilItFits({ path: image, era, digest: told }: PeerImage): Promise<string | null> {
-    const { log } = this.#options.log;
-    let digest: string | null = told;
-    while (!this.#stopping) {
-      const { db, gossip } = this.#life.loaded().config;
-      const signing = signingOf(gossip);
-      const trust = signing === null ? null : { ...signing, era };
-      const schema = readSchemaFiles(db.schemaPaths);
-      const step = { type: "fit", path: db.path, image } as const;
-      const proof = await anew<Proof>({ ...step, digest, schema, trust });
-      // Making it fit changes it.
-      digest = null;
-      if (proof.type === "proven") return null;
-      if (proof.type === "refused") return proof.why;
-      const { why } = proof;
-      log.warn({ why }, "this node cannot begin with the image of a peer's database yet");
-      await sleep(fitAgainMs, null, { ref: false });
-    }
-    return null;
-  }
-
-  async #renew(image: string): Promise<void> {
-    const { log } = this.#options.log;
-    const loaded = this.#life.loaded();
-    const { db, gossip } = loaded.config;
-    const { path } = db;
-    await this.#life.stop();
-    const signing = signingOf(gossip)?.signing ?? null;
-    const begun = await anew<BegunAnew>({ type: "begin", path, image, signing });
-    log.warn({ ...begun }, "the node begins anew with the image of a peer's database");
-    if (begun.leftOut > 0) {
-      const fields = { changes: begun.leftOut, file: begun.aside };
-      log.warn(
-        fields,
-        "some changes that only this node had were left out; they are in its former file",
-      );
-    }
-    writePid(path);
-    this.#life = await start({ ...this.#options, loaded }, ++this.#begunAnew);
-  }
-}
-
-/** What `begin-anew-worker.ts` answers. */
-function anew<Answer>(step: AnewStep): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const script = new URL("../writer/begin-anew-worker.ts", import.meta.url);
-    const worker = new Worker(script, { workerData: step });
-    worker.on("message", resolve);
-    worker.on("error", reject);
-  });
-}
-
-/** What versions are signed with, and who proves the keys of others; null: they are not signed. */
-function signingOf(gossip: NodeConfig["gossip"]): Omit<Trust, "era"> | null {
-  const tls = gossip.tls === null ? null : checkedTls(gossip.tls);
-  const signing = signingKeyOf({ tls, sign: gossip.sign, gossip });
-  return signing === null || tls === null ? null : { signing, ca: tls.ca };
 }
 
 /** Where the system was to choose a port, the same one is taken again. */
@@ -253,7 +115,7 @@ function withPorts(
   return { ...loaded, config: { ...config, gossip, api: { ...config.api, addrs: apiAddresses } } };
 }
 
-async function start(options: AgentOptions, begunAnew = 0): Promise<Life> {
+async function start(options: AgentOptions, rebuilds: number): Promise<StartedAgent> {
   const { config } = options.loaded;
   const { log } = options.log;
   const schema = readSchemaFiles(config.db.schemaPaths);
@@ -271,10 +133,10 @@ async function start(options: AgentOptions, begunAnew = 0): Promise<Life> {
   const reloading = new Reloading(options.loadAgain, options.log);
   const reload = (): Promise<readonly string[]> => noted(reloading.run(), config.db.path);
   const arrivals = new EventEmitter();
-  const images = on(arrivals, "image") as AsyncIterable<[PeerImage]>;
+  const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
   const node = new LocalNode({
-    begunAnew,
-    leftBehind: (image) => arrivals.emit("image", image),
+    rebuilds,
+    leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),
     net: { ...netOptions(config, reseedId), schema, tls },
     subscriptions: config.subscriptions,
     log,
@@ -353,7 +215,7 @@ async function start(options: AgentOptions, begunAnew = 0): Promise<Life> {
     started,
     apiAddresses: api.addresses,
     reload,
-    images,
+    snapshots,
     loaded: () => withPorts(reloading.loaded, started, api.addresses),
     pulse: () => node.pulse(),
     stop: async () => {

@@ -27,7 +27,7 @@ import type {
   NetFailure,
   NetOptions,
   NetReport,
-  PeerImage,
+  PeerSnapshot,
 } from "../replication/net-messages.ts";
 import { NetThread } from "./net-thread.ts";
 import {
@@ -56,10 +56,10 @@ export interface LocalNodeOptions {
   readonly readers: ReaderRoom;
   /** What `reload` does; the service itself knows no files. */
   readonly reload: () => Promise<readonly string[]>;
-  /** How often it has begun anew in this process. */
-  readonly begunAnew: number;
-  /** An image of a peer's database is there, with which the node is to begin anew. */
-  readonly leftBehind: (image: PeerImage) => void;
+  /** How often it was rebuilt in this process. */
+  readonly rebuilds: number;
+  /** A snapshot of a peer's database is there, with which the node is to be rebuilt. */
+  readonly leftBehind: (snapshot: PeerSnapshot) => void;
   /** The node cannot go on. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }
@@ -73,7 +73,7 @@ export type Started = Extract<NetReport, { type: "started" }>;
 const readerIdleMs = 300_000;
 /** …and the last one after this, so that who asks every now and then waits for no start. */
 const lastReaderIdleMs = 3_600_000;
-const beginsAnew = "the node is to begin anew";
+const needsRebuild = "the node is to be rebuilt";
 /** What clients have asked before the node stops may take so long. */
 const drainGraceMs = 1000;
 
@@ -264,7 +264,7 @@ export class LocalNode implements NodeService {
       schema: { hash, tables },
       schemaDifferences: this.#schemas.differences.lines,
       schemaDifferingPeers: this.#schemas.differences.peers,
-      begunAnew: this.#options.begunAnew,
+      rebuilds: this.#options.rebuilds,
       transactions: this.#transactions.waiting,
       readers: [this.#readers, this.#workers.readers],
       live: this.live,
@@ -309,9 +309,9 @@ export class LocalNode implements NodeService {
     }
   }
 
-  /** The image of a peer's database that came last is no good: another one is taken. */
-  refuseImage(why: string): void {
-    this.#net.send({ type: "refuseImage", why });
+  /** The snapshot of a peer's database that came last is no good: another one is taken. */
+  refuseSnapshot(why: string): void {
+    this.#net.send({ type: "refuseSnapshot", why });
   }
 
   // What the operator asks
@@ -406,17 +406,18 @@ export class LocalNode implements NodeService {
           this.#schemas.differences.compareAll(performance.now());
         }
         break;
-      case "makeImage":
+      case "makeSnapshot":
         void this.#readers.backup(report.path).then(
-          () => this.#net.send({ type: "imageMade", path: report.path, why: null }),
+          () => this.#net.send({ type: "snapshotMade", path: report.path, why: null }),
           (error: Error) =>
-            this.#net.send({ type: "imageMade", path: report.path, why: error.message }),
+            this.#net.send({ type: "snapshotMade", path: report.path, why: error.message }),
         );
         break;
       case "leftBehind":
-        if (this.#unready.behind === null) this.#options.log.warn({ why: report.why }, beginsAnew);
+        if (this.#unready.behind === null)
+          this.#options.log.warn({ why: report.why }, needsRebuild);
         this.#unready.behind = report.why;
-        if (report.image !== null) this.#options.leftBehind(report.image);
+        if (report.snapshot !== null) this.#options.leftBehind(report.snapshot);
         break;
       case "otherSchema":
         this.#schemas.differences.heard(performance.now(), report.peer, report.hash);

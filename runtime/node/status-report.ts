@@ -28,7 +28,7 @@ type Known =
 /** What the main thread knows by itself. */
 export interface MainStatus extends Pick<NodeStatus, Known> {
   readonly schemaDifferingPeers: number;
-  readonly begunAnew: number;
+  readonly rebuilds: number;
   /** That wait for the store. */
   readonly transactions: number;
   /** Of each process that answers clients. */
@@ -42,7 +42,7 @@ export interface MainStatus extends Pick<NodeStatus, Known> {
 
 /** @param net what the network thread and the store have told */
 export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
-  const { schemaDifferingPeers, begunAnew, transactions, readers, live, ...known } = main;
+  const { schemaDifferingPeers, rebuilds, transactions, readers, live, ...known } = main;
   const { store, transport } = net;
   const all = (count: keyof ReaderCounts): number =>
     readers.reduce((sum, one) => sum + one[count], 0);
@@ -72,7 +72,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
     },
     counters: {
       ...net.counters,
-      begun_anew_total: begunAnew,
+      begun_anew_total: rebuilds,
       net_loop_delay_p99_seconds: net.loopDelay.p99 / 1000,
       net_loop_delay_max_seconds: net.loopDelay.max / 1000,
       schema_differing_peers: schemaDifferingPeers,

@@ -7,7 +7,7 @@ import { isFileTrouble } from "../store/file/error-class.ts";
 export class Unready {
   /** Why it has not come into its cluster; null: it has. */
   joining: string | null = "the node has not joined yet";
-  /** It missed that the others forgot deleted rows, and takes no writes before it has begun anew. */
+  /** It missed that the others forgot deleted rows, and takes no writes before it is rebuilt. */
   behind: string | null = null;
   readonly #ofPeers = new Storing();
   readonly #ofClients = new Storing();

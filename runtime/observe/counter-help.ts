@@ -13,7 +13,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   overflows_total: "Times that a queue was full and its changes were left to anti-entropy.",
   divergences_total: "Times that a peer held the same versions but other rows.",
   collections_total: "Rounds, led by this node, in which all members forgot deleted rows.",
-  begun_anew_total: "Times that this node began anew with an image of a peer's database.",
+  begun_anew_total: "Times that this node was rebuilt from a snapshot of a peer's database.",
   repaired_rows_total: "Rows that were repaired from a peer.",
   store_failures_total: "Requests to the store that failed.",
   store_restarts_total: "Restarts of the store process.",

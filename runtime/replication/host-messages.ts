@@ -36,16 +36,16 @@ export type HostMessage =
   /** Which of your live queries name one of these tables and views? */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
   | { readonly kind: "live"; readonly id: number; readonly queries: readonly LiveQuery[] }
-  /** Send me your database as it is now, from this byte on. `id` is the image's; 0: a new one. */
-  | { readonly kind: "askImage"; readonly id: number; readonly from: number }
+  /** Send me your database as it is now, from this byte on. `id` is the snapshot's; 0: a new one. */
+  | { readonly kind: "askSnapshot"; readonly id: number; readonly from: number }
   /** Id 0: there is none (`total` 0), or it is being made. */
   | {
-      readonly kind: "imagePart";
+      readonly kind: "snapshotPart";
       readonly id: number;
       readonly total: number;
       readonly from: number;
       readonly bytes: Uint8Array;
-      /** SHA-256 of the whole image. */
+      /** SHA-256 of the whole snapshot. */
       readonly digest: Uint8Array;
     };
 
@@ -55,13 +55,13 @@ const hostKinds = {
   applied: 2,
   askSchema: 5,
   schema: 6,
-  askImage: 7,
-  imagePart: 8,
+  askSnapshot: 7,
+  snapshotPart: 8,
   askLive: 12,
   live: 13,
 } as const;
 
-const maxImagePartBytes = 1024 * 1024;
+const maxSnapshotPartBytes = 1024 * 1024;
 const digestBytes = 32;
 
 export const maxLiveQueries = 256;
@@ -99,9 +99,9 @@ export function encodeHost(message: HostMessage): Uint8Array {
       w.string(id);
       w.string(sql);
     }
-  } else if (message.kind === "askImage") {
+  } else if (message.kind === "askSnapshot") {
     w.varint(message.from);
-  } else if (message.kind === "imagePart") {
+  } else if (message.kind === "snapshotPart") {
     w.varint(message.total);
     w.varint(message.from);
     w.bytes(message.bytes);
@@ -158,12 +158,12 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       });
       return { kind: "live", id, queries };
     }
-    case hostKinds.askImage:
-      return { kind: "askImage", id: r.varint(), from: r.varint() };
-    case hostKinds.imagePart: {
+    case hostKinds.askSnapshot:
+      return { kind: "askSnapshot", id: r.varint(), from: r.varint() };
+    case hostKinds.snapshotPart: {
       const [id, total, from] = [r.varint(), r.varint(), r.varint()];
-      const bytes = r.bytes(maxImagePartBytes);
-      return { kind: "imagePart", id, total, from, bytes, digest: r.bytes(digestBytes) };
+      const bytes = r.bytes(maxSnapshotPartBytes);
+      return { kind: "snapshotPart", id, total, from, bytes, digest: r.bytes(digestBytes) };
     }
     default:
       return null;

@@ -110,8 +110,8 @@ export type ClusterRequest = Extract<
 export type NetCommand =
   | { readonly type: "request"; readonly id: number; readonly request: NetRequest }
   | { readonly type: "trace"; readonly wanted: boolean }
-  /** The image that was asked for is made; or why it is not. */
-  | { readonly type: "imageMade"; readonly path: string; readonly why: string | null }
+  /** The snapshot that was asked for is made; or why it is not. */
+  | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
   /** Which live queries a peer has asked for. */
   | {
       readonly type: "liveTold";
@@ -119,8 +119,8 @@ export type NetCommand =
       readonly id: number;
       readonly queries: readonly LiveQuery[];
     }
-  /** The image that was taken is no good. */
-  | { readonly type: "refuseImage"; readonly why: string }
+  /** The snapshot that was taken is no good. */
+  | { readonly type: "refuseSnapshot"; readonly why: string }
   /** End the store process and start it again. */
   | { readonly type: "restartStore"; readonly why: string }
   | { readonly type: "stop"; readonly graceMs: number };
@@ -160,8 +160,8 @@ export type PlanReply =
 
 export type NetLogLevel = "debug" | "info" | "warn" | "error";
 
-/** An image of a peer's database, in a file here. */
-export interface PeerImage {
+/** A snapshot of a peer's database, in a file here. */
+export interface PeerSnapshot {
   readonly path: string;
   /** Where the others are in forgetting deleted rows, as enough of them say. */
   readonly era: number;
@@ -197,12 +197,12 @@ export type NetReport =
   /** Why it has not come into its cluster; null: it has. */
   | { readonly type: "joining"; readonly why: string | null }
   /** A copy of the database is wanted in this new file. */
-  | { readonly type: "makeImage"; readonly path: string }
+  | { readonly type: "makeSnapshot"; readonly path: string }
   /**
-   * The others have forgotten deleted rows without this node. `image`: with which it is to begin anew; null: it
+   * The others have forgotten deleted rows without this node. `snapshot`: with which it is to be rebuilt; null: it
    * is on its way.
    */
-  | { readonly type: "leftBehind"; readonly why: string; readonly image: PeerImage | null }
+  | { readonly type: "leftBehind"; readonly why: string; readonly snapshot: PeerSnapshot | null }
   /** Why the store could not take what peers send, this time; null: it can again. */
   | { readonly type: "storing"; readonly failing: string | null }
   /** By how much this machine's clock is ahead of most others', or behind with a minus; null: it is not far off. */

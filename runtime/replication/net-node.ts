@@ -18,7 +18,7 @@ import type { StoreAnswer } from "../writer/messages.ts";
 import { type Opened, StoreClient } from "../writer/store-client.ts";
 import type { MemberInfo } from "../service/node-service.ts";
 import { ClockReports } from "./clock-reports.ts";
-import { ImageExchange } from "./images/exchange.ts";
+import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { Joining } from "./joining.ts";
 import type { NetCommand, NetFailure, NetOptions, NetReport } from "./net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
@@ -85,8 +85,8 @@ export class NetNode {
       return members.find((member) => member.actor === actor)?.name ?? actor;
     });
     this.#requests = new NetRequests(this.#parts, (tls) => this.#rotate(tls));
-    this.#images = new ImageExchange(options.db.path, this.#parts, this.#rtts);
-    this.#requests.images = this.#images;
+    this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#rtts);
+    this.#requests.snapshots = this.#snapshots;
   }
 
   #signing: SigningKey | null = null;
@@ -104,7 +104,7 @@ export class NetNode {
   #moving = false;
   #collectedMs = -Infinity;
   #collectEveryMs = collectEveryMs;
-  readonly #images: ImageExchange;
+  readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
     look: () => this.#look(),
@@ -173,14 +173,14 @@ export class NetNode {
         this.#parts.host.tracing = command.wanted;
         if (command.wanted) this.#reports.trace(this.#parts.host.state());
         break;
-      case "imageMade":
-        this.#images.made(command.path, command.why);
+      case "snapshotMade":
+        this.#snapshots.made(command.path, command.why);
         break;
       case "liveTold":
         this.#requests.live.tell(command.peer as Address, command.id, command.queries);
         break;
-      case "refuseImage":
-        this.#images.refuse(command.why);
+      case "refuseSnapshot":
+        this.#snapshots.refuse(command.why);
         break;
       case "restartStore":
         this.#parts.store?.restart(command.why);
@@ -358,7 +358,7 @@ export class NetNode {
       notice: (notice) => this.#noticed(notice),
       author: (fresh) => this.#mayWrite(fresh),
       handedOver: (upTo) => this.#moveRegion(upTo),
-      needsImage: (need) => this.#images.needs(need),
+      needsSnapshot: (need) => this.#snapshots.needs(need),
       quarantined: (version, why) => {
         this.#requests.quarantined.add(version);
         if (why === null) return;
@@ -518,7 +518,7 @@ export class NetNode {
     const { host } = this.#parts;
     if (host !== null) this.#clocks.look(performance.now(), host.clocks);
     this.#requests.sweep(performance.now());
-    this.#images.tick();
+    this.#snapshots.tick();
     if (this.#freshRtts.size === 0) return;
     this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });
     this.#freshRtts.clear();
@@ -531,7 +531,7 @@ export class NetNode {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#upkeep.stop();
-    await this.#images.close();
+    await this.#snapshots.close();
     await this.#joining?.stop();
     await this.#leave(graceMs);
     const { store, host, transport } = this.#parts;

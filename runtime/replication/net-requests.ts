@@ -7,7 +7,7 @@ import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { CommittedVersion, SchemaNews, StoreAnswer, StoreInfo } from "../writer/messages.ts";
 import type { StoreClient } from "../writer/store-client.ts";
 import { decodeHost, encodeHost, type Past } from "./host-messages.ts";
-import type { ImageExchange } from "./images/exchange.ts";
+import type { SnapshotExchange } from "./snapshots/exchange.ts";
 import { LiveQuestions } from "./live-questions.ts";
 import { LoopDelay } from "./loop-delay.ts";
 import type {
@@ -59,7 +59,7 @@ export class NetRequests {
     (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
     (peer, id, names) => this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
   );
-  images: ImageExchange | null = null;
+  snapshots: SnapshotExchange | null = null;
   readonly #parts: NodeParts;
   readonly #rotate: (tls: TransportTls) => Promise<string | null>;
   readonly #peerWaits = new PeerWaits();
@@ -126,7 +126,7 @@ export class NetRequests {
     }
     if (message === null || this.schemas.heard(performance.now(), from, message)) return;
     if (this.live.heard(performance.now(), from, message)) return;
-    if (this.images?.heard(from, message) === true) return;
+    if (this.snapshots?.heard(from, message) === true) return;
     if (message.kind === "applied") {
       this.#peerApplied(from, message.id, message.past);
       return;

@@ -48,8 +48,8 @@ export interface ReplicaHostOptions {
   author(fresh: FreshAuthor | null): void;
   /** The node may move to another region, if it has written nothing to its present one behind this version. */
   handedOver(upTo: number): void;
-  /** It is to begin anew with an image of a peer's database; told again until it does. */
-  needsImage(need: ImageNeed): void;
+  /** It is to be rebuilt from a snapshot of a peer's database; told again until it does. */
+  needsSnapshot(need: SnapshotNeed): void;
   /** The store holds this version, but not its rows. Told before `moved`. @param why null: it is meant to wait */
   quarantined(version: HeldVersion, why: string | null): void;
   /** Versions of this author were applied or committed here. */
@@ -61,7 +61,7 @@ export interface ReplicaHostOptions {
   broke(error: unknown): void;
 }
 
-export interface ImageNeed {
+export interface SnapshotNeed {
   readonly why: string;
   /** Those that can give it. */
   readonly peers: readonly Address[];
@@ -251,11 +251,11 @@ export class ReplicaHost {
         break;
       case "outdated": {
         const { peers, era } = effect;
-        this.#options.needsImage({ peers, era, why: forgottenWithout });
+        this.#options.needsSnapshot({ peers, era, why: forgottenWithout });
         break;
       }
       case "outlier":
-        this.#options.needsImage({ peers: [effect.peer], era: this.replica.era, why: oddOne });
+        this.#options.needsSnapshot({ peers: [effect.peer], era: this.replica.era, why: oddOne });
         break;
       case "handedOver":
         this.#options.handedOver(effect.upTo);

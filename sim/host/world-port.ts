@@ -35,7 +35,7 @@ export interface World {
   writeFailed(node: SimNode): void;
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed(node: SimNode, notice: Notice): void;
-  /** A node was left behind by a collection; `peer` has an image for it. */
+  /** A node was left behind by a collection; `peer` has a snapshot for it. */
   outdated(node: SimNode, peer: Address): void;
   checkpointed(node: SimNode): void;
   /** A handler threw: the one thing that must never happen. */

@@ -121,19 +121,19 @@ export function regionContract(tested: StoreUnderTest): void {
       expect([heads(store), fullState(store)]).toEqual([{}, before]);
     });
 
-    test("RG04: with an image of another region's node a store keeps its own rows", () => {
-      const [old, image] = [open(alice, schema, "ams"), open(carol, schema, "iad")];
+    test("RG04: with a snapshot of another region's node a store keeps its own rows", () => {
+      const [old, snapshot] = [open(alice, schema, "ams"), open(carol, schema, "iad")];
       commit(old, t0, ["insert", "near", { k: "a", hits: 2 }]);
       commit(old, t0 + 1, ["update", "near", { k: "a" }, { hits: 5 }]);
       commit(old, t0 + 2, ["insert", "near", { k: "gone" }]);
       commit(old, t0 + 3, ["delete", "near", { k: "gone" }]);
       old.checkpoint();
-      commit(image, t0, ["insert", "near", { k: "of iad" }]);
-      commit(image, t0, ["insert", "kv", { k: "of all" }]);
-      carryRegion(old, image, t0 + 4);
-      expect([rows(image, "near"), rows(image).length]).toEqual([[["a", 5]], 1]);
-      expect(image.summary().regional).toEqual(old.summary().regional);
-      expect(heads(image)).toEqual({ [carol]: 1, [old.regionalActor]: 4 });
+      commit(snapshot, t0, ["insert", "near", { k: "of iad" }]);
+      commit(snapshot, t0, ["insert", "kv", { k: "of all" }]);
+      carryRegion(old, snapshot, t0 + 4);
+      expect([rows(snapshot, "near"), rows(snapshot).length]).toEqual([[["a", 5]], 1]);
+      expect(snapshot.summary().regional).toEqual(old.summary().regional);
+      expect(heads(snapshot)).toEqual({ [carol]: 1, [old.regionalActor]: 4 });
     });
   });
 }

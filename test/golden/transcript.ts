@@ -68,9 +68,9 @@ export class Transcript {
       case "handedOver":
         return null;
       case "outdated":
-        return `was left behind, and asks for an image of ${effect.peers[0]}`;
+        return `was left behind, and asks for a snapshot of ${effect.peers[0]}`;
       case "outlier":
-        return `is the odd one, and asks for an image of ${effect.peer}`;
+        return `is the odd one, and asks for a snapshot of ${effect.peer}`;
       default:
         return unreachable(effect);
     }

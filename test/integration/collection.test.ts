@@ -14,11 +14,11 @@ async function metric(node: NodeProcess, name: string): Promise<number> {
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
   INSERT INTO kv SELECT 'k' || i, 'row' FROM s`;
 
-/** With TLS versions are signed, and the image has to prove its rows. */
+/** With TLS versions are signed, and the snapshot has to prove its rows. */
 const ways = isThorough ? [false, true] : [false];
 
 test.each(ways)(
-  "CT01, CT05, CT10: rows deleted are forgotten everywhere, and who joins later begins with an image (plaintext: %s)",
+  "CT01, CT05, CT10: rows deleted are forgotten everywhere, and who joins later starts from a snapshot (plaintext: %s)",
   async (plaintext) => {
     const cluster = await plannedCluster({ plaintext });
     const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
@@ -47,7 +47,7 @@ test.each(ways)(
     await third.transact([["INSERT INTO kv VALUES ('k9', 'of the third')", []]]);
     await cluster.agree();
     expect(await first.rows("SELECT count(*) FROM kv")).toEqual([[3]]);
-    expect(cluster.log(2)).toMatch(/begins anew|anew/);
+    expect(cluster.log(2)).toMatch(/was rebuilt from/);
   },
   300_000,
 );

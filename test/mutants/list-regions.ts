@@ -57,7 +57,7 @@ export const regionMutants: readonly Mutant[] = [
     file: "core/node/carry-region.ts",
     find: "if (served.chunks.length > 0) into.receive(wallMs, served.chunks, []);",
     replace: "",
-    fault: "a node that begins anew loses what it held of its region",
+    fault: "a node that is rebuilt loses what it held of its region",
     sim: moves,
     tests: [...regionTests, ...storeTests],
   },

@@ -68,26 +68,32 @@ const contents = (store: Store) => tables.map((table) => [...store.rows(table)])
 describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", (kind) => {
   function check(own: Step[], others: Step[]): void {
     const open = (digit: string) => stores[kind](actorId(digit.repeat(32)));
-    const [behind, image, merged] = [open("a"), open("b"), open("c")];
+    const [behind, snapshot, merged] = [open("a"), open("b"), open("c")];
     const first = tables.flatMap((table) => shared.map((k): Op => ["insert", table, { k, v: -1 }]));
     behind.commit(1000, first);
-    sync(behind, image);
+    sync(behind, snapshot);
     sync(behind, merged);
     // The others first: a delete is left out where the whole row is newer, which no merge does.
-    play(image, 2000, others);
+    play(snapshot, 2000, others);
     play(behind, 2500, own);
     if ([...own, ...others].includes("grow")) {
-      for (const store of [image, merged]) store.migrate(3000, grown);
+      for (const store of [snapshot, merged]) store.migrate(3000, grown);
     }
     sync(behind, merged);
-    sync(image, merged);
+    sync(snapshot, merged);
 
-    image.keepCollection({ era: 1, stable: allOf(image), members: [], free: true, agreed: null });
-    while (image.forgetDead(100));
-    image.renew(actorId("d".repeat(32)));
-    writeUnseen(behind, image, 3000);
-    expect(contents(image)).toEqual(contents(merged));
-    for (const store of [behind, image, merged]) store.close();
+    snapshot.keepCollection({
+      era: 1,
+      stable: allOf(snapshot),
+      members: [],
+      free: true,
+      agreed: null,
+    });
+    while (snapshot.forgetDead(100));
+    snapshot.renew(actorId("d".repeat(32)));
+    writeUnseen(behind, snapshot, 3000);
+    expect(contents(snapshot)).toEqual(contents(merged));
+    for (const store of [behind, snapshot, merged]) store.close();
   }
 
   const insert: Op = ["insert", "named", { k: 2, v: 1 }];

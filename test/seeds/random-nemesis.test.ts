@@ -43,7 +43,7 @@ const stories: readonly Story[] = [
     nodes: 4,
     seed: "sweep/507",
     story:
-      "the node that goes first for a canary table begins anew with an image in which versions are held back",
+      "the node that goes first for a canary table is rebuilt from a snapshot in which versions are held back",
   },
 ];
 

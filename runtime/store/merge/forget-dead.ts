@@ -131,13 +131,13 @@ export class DeadRows {
     else this.#after = last;
   }
 
-  /** Every member holds what is stable, and whoever comes begins with an image: nobody asks for the contents. */
+  /** Every member holds what is stable, and whoever comes starts from a snapshot: nobody asks for the contents. */
   #lookAtLog(maxRows: number): void {
     const { log, packs, actors, region } = this.#engine;
     if (this.#stripped !== null) {
       // What the tombstones were the last of goes first.
       if (this.#stripped === 0) log.shrink();
-      // Signed ones prove whose the rows are, to whoever begins with an image of them.
+      // Signed ones prove whose the rows are, to whoever starts from a snapshot of them.
       const kept = [...actors.logs].filter(({ actor }) => region.has(actor)).map(({ n }) => n);
       const most = Math.min(maxRows, strippedAtOnce);
       this.#stripped =

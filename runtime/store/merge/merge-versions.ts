@@ -39,7 +39,7 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
   const { rules, gone, region, held, nowMs } = engine;
   const first = chunks[0] as Chunk;
   const isRegional = region.isKept && region.has(first.actor);
-  // A store that is made from an image applies what its giver has applied: later nobody knows which rows of it are dead.
+  // A store that is made from a snapshot applies what its giver has applied: later nobody knows which rows of it are dead.
   const mayBeHeld = held.size > 0 && engine.roots === null && !engine.isOwn(first);
   let bytes = 0;
   for (const { payload } of chunks) bytes += payload.length;

@@ -21,7 +21,7 @@ const early = json.workload.map((one) => ({ ...one, toMs: 5000 }));
 /** Two others have to be compared with for some time. */
 const patient = { convergeWithinMs: 180_000 };
 
-test("SI35: members forget deleted rows, and one that was away begins with an image of another", () => {
+test("SI35: members forget deleted rows, and one that was away starts from a snapshot of another", () => {
   const parsed = parseScenario(json, "collections");
   if (!parsed.ok) throw new Error(parsed.error);
   for (let seed = 1; seed <= deep(3); seed++) {
@@ -37,7 +37,7 @@ test("SI35: members forget deleted rows, and one that was away begins with an im
   }
 });
 
-test("CT10, SY25: who was given an image that lacks rows differs from the others, and takes another", () => {
+test("CT10, SY25: who was given a snapshot that lacks rows differs from the others, and takes another", () => {
   const hostile = { kind: "hostile", atMs: 3000, toMs: 14_000, node: 1, ratePerSec: 1 };
   const faults = [...json.faults, hostile];
   const parsed = parseScenario(
@@ -58,7 +58,7 @@ test("CT10, SY25: who was given an image that lacks rows differs from the others
   expect(again).toBeGreaterThan(0);
 });
 
-test("SY25: a node whose disk rots begins anew where rows are not exchanged", () => {
+test("SY25: a node whose disk rots is rebuilt where rows are not exchanged", () => {
   const faults = [{ kind: "bitrot", atMs: 8000, node: 2 }];
   const { collect: _, ...plain } = json;
   const parsed = parseScenario(

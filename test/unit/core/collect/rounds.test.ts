@@ -228,24 +228,24 @@ describe("who missed a round", () => {
     asked: () => string[];
   } {
     const cluster = withTombstone({ nodes: 3, absent: [2], ...options });
-    const images: string[] = [];
+    const snapshots: string[] = [];
     cluster.watch = (node, effect) => {
-      if (effect.type === "outdated") images.push(`n${node.n} of ${effect.peers[0]}`);
+      if (effect.type === "outdated") snapshots.push(`n${node.n} of ${effect.peers[0]}`);
     };
     cluster.handle(0, { type: "collect" });
     cluster.run(500);
-    return { cluster, asked: () => images };
+    return { cluster, asked: () => snapshots };
   }
 
-  test("CT05: learns that it was left behind, and asks for an image again and again", () => {
+  test("CT05: learns that it was left behind, and asks for a snapshot again and again", () => {
     const { cluster, asked } = late();
     cluster.join(2, 0);
     cluster.run(3500);
     expect(cluster.node(2).replica.outdated).toBe(true);
     expect(asked().length).toBeGreaterThan(2);
-    expect(asked().every((image) => /^n2 of n[01]$/.test(image))).toBe(true);
-    expect(cluster.node(2).replica.giveImage()).toBe(false);
-    expect(cluster.node(0).replica.giveImage()).toBe(true);
+    expect(asked().every((snapshot) => /^n2 of n[01]$/.test(snapshot))).toBe(true);
+    expect(cluster.node(2).replica.giveSnapshot()).toBe(false);
+    expect(cluster.node(0).replica.giveSnapshot()).toBe(true);
   });
 
   test("CT05, CT10: where one may lie, two have to say it", () => {
@@ -313,13 +313,13 @@ describe("who missed a round", () => {
     expect([rows(0), rows(1), rows(2)]).toEqual([["b"], ["b"], ["late"]]);
   });
 
-  test("CT03: until it has begun anew no further round comes to an end", () => {
+  test("CT03: until it is rebuilt no further round comes to an end", () => {
     const { cluster } = late();
     cluster.join(2, 0);
     cluster.run(3000);
     cluster.handle(0, { type: "collect" });
     cluster.run(25_000);
-    // It is a member, and answers nothing before it has begun anew.
+    // It is a member, and answers nothing before it is rebuilt.
     expect(whys(cluster).at(-1)).toBe("not all members have answered");
   });
 });

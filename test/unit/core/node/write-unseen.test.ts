@@ -34,35 +34,35 @@ function sync(from: Store, to: Store): void {
 
 describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
   /** Two that had the same once, then went apart. */
-  function parted(): { behind: Store; image: Store & { renew(actor: ActorId): void } } {
-    const [behind, image] = [stores[kind](old), stores[kind](others)];
+  function parted(): { behind: Store; snapshot: Store & { renew(actor: ActorId): void } } {
+    const [behind, snapshot] = [stores[kind](old), stores[kind](others)];
     for (const k of ["gone", "both", "mine", "theirs"]) {
       write(behind, 1000, ["insert", "kv", { k, v: "first", n: 0 }]);
     }
     write(behind, 1000, ["insert", "visits", { k: "a", n: 5, v: "x" }]);
-    sync(behind, image);
-    return { behind, image };
+    sync(behind, snapshot);
+    return { behind, snapshot };
   }
 
   /** As who was left behind does it. */
-  function again(behind: Store, image: Store & { renew(actor: ActorId): void }): Store {
-    image.renew(fresh);
-    const written = writeUnseen(behind, image, 9000).versions;
-    if (image.collection.era === 0) {
+  function again(behind: Store, snapshot: Store & { renew(actor: ActorId): void }): Store {
+    snapshot.renew(fresh);
+    const written = writeUnseen(behind, snapshot, 9000).versions;
+    if (snapshot.collection.era === 0) {
       // Whoever has what the others had comes to hold the same by the new versions.
       const other = stores[kind](actorId("d".repeat(32)));
-      sync(image, other);
-      expect(other.summary()).toEqual(image.summary());
+      sync(snapshot, other);
+      expect(other.summary()).toEqual(snapshot.summary());
     }
     expect(written.map(({ chunks }) => chunks[0]?.version)).toEqual(written.map((_, i) => i + 1));
-    return image;
+    return snapshot;
   }
 
   test("CT06: what was changed and inserted comes along, and loses against what is later", () => {
-    const { behind, image } = parted();
+    const { behind, snapshot } = parted();
     write(behind, 2000, ["update", "kv", { k: "mine" }, { v: "behind" }]);
     write(behind, 2000, ["update", "kv", { k: "both" }, { v: "behind", n: 1 }]);
-    write(image, 3000, ["update", "kv", { k: "both" }, { v: "later" }]);
+    write(snapshot, 3000, ["update", "kv", { k: "both" }, { v: "later" }]);
     write(
       behind,
       4000,
@@ -71,73 +71,73 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     );
     write(behind, 4001, ["update", "kv", { k: "new" }, { n: 3 }]);
     write(behind, 4002, ["delete", "kv", { k: "theirs" }]);
-    again(behind, image);
-    expect([...image.rows("kv")]).toEqual([
+    again(behind, snapshot);
+    expect([...snapshot.rows("kv")]).toEqual([
       ["both", "later", 1],
       ["gone", "first", 0],
       ["mine", "behind", 0],
       ["new", "behind", 3],
     ]);
-    expect([...image.rows("tag")]).toEqual([["t"]]);
+    expect([...snapshot.rows("tag")]).toEqual([["t"]]);
   });
 
   test("CT06: a row that is gone does not come back with a change of it, remembered or not", () => {
     for (const forgets of [false, true]) {
-      const { behind, image } = parted();
-      write(image, 2000, ["delete", "kv", { k: "gone" }]);
+      const { behind, snapshot } = parted();
+      write(snapshot, 2000, ["delete", "kv", { k: "gone" }]);
       if (forgets) {
-        const stable = image.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-        image.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
-        while (image.forgetDead(100));
+        const stable = snapshot.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
+        snapshot.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+        while (snapshot.forgetDead(100));
       }
       // All columns, as an insert has them.
       write(behind, 3000, ["update", "kv", { k: "gone" }, { v: "late", n: 9 }]);
-      again(behind, image);
-      expect([...image.rows("kv")].map(([k]) => k)).toEqual(["both", "mine", "theirs"]);
+      again(behind, snapshot);
+      expect([...snapshot.rows("kv")].map(([k]) => k)).toEqual(["both", "mine", "theirs"]);
     }
   });
 
   test("CT06: its delete spares a row that the others have inserted again since", () => {
-    const { behind, image } = parted();
-    for (const store of [behind, image]) write(store, 2000, ["delete", "kv", { k: "gone" }]);
-    const stable = image.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-    image.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
-    while (image.forgetDead(100));
-    write(image, 3000, ["insert", "kv", { k: "gone", v: "fresh", n: 1 }]);
-    image.renew(fresh);
-    expect(writeUnseen(behind, image, 9000)).toEqual({ versions: [], leftOut: 1 });
+    const { behind, snapshot } = parted();
+    for (const store of [behind, snapshot]) write(store, 2000, ["delete", "kv", { k: "gone" }]);
+    const stable = snapshot.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
+    snapshot.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+    while (snapshot.forgetDead(100));
+    write(snapshot, 3000, ["insert", "kv", { k: "gone", v: "fresh", n: 1 }]);
+    snapshot.renew(fresh);
+    expect(writeUnseen(behind, snapshot, 9000)).toEqual({ versions: [], leftOut: 1 });
   });
 
   test("CT06: increments stay away, what was written beside them comes", () => {
-    const { behind, image } = parted();
+    const { behind, snapshot } = parted();
     write(behind, 2000, ["update", "visits", { k: "a" }, { n: 7, v: "y" }]);
     write(behind, 2001, ["update", "visits", { k: "a" }, { n: 9 }]);
-    again(behind, image);
-    expect([...image.rows("visits")]).toEqual([["a", 5, "y"]]);
+    again(behind, snapshot);
+    expect([...snapshot.rows("visits")]).toEqual([["a", 5, "y"]]);
   });
 
   test("CT06: versions of others that nobody else has come too, each with a stamp of its own", () => {
-    const { behind, image } = parted();
+    const { behind, snapshot } = parted();
     const friend = stores[kind](actorId("e".repeat(32)));
     sync(behind, friend);
     write(friend, 2000, ["update", "kv", { k: "mine" }, { n: 1 }]);
     write(behind, 2000, ["update", "kv", { k: "mine" }, { v: "same time" }]);
     sync(friend, behind);
-    again(behind, image);
-    expect([...image.rows("kv")].find(([k]) => k === "mine")).toEqual(["mine", "same time", 1]);
+    again(behind, snapshot);
+    expect([...snapshot.rows("kv")].find(([k]) => k === "mine")).toEqual(["mine", "same time", 1]);
   });
 
   test("CT06: where nothing was forgotten its versions come as they are, without a gap", () => {
-    const { behind, image } = parted();
+    const { behind, snapshot } = parted();
     for (const n of [1, 2]) write(behind, 2000 + n, ["update", "kv", { k: "mine" }, { n }]);
     behind.checkpoint();
-    expect(carryOver(behind, image, 9000).versions).toEqual([]);
-    expect(image.holdings()).toEqual(behind.holdings());
+    expect(carryOver(behind, snapshot, 9000).versions).toEqual([]);
+    expect(snapshot.holdings()).toEqual(behind.holdings());
   });
 
   test("CT06: where nothing is unseen nothing is written", () => {
-    const { behind, image } = parted();
-    image.renew(fresh);
-    expect(writeUnseen(behind, image, 9000)).toEqual({ versions: [], leftOut: 0 });
+    const { behind, snapshot } = parted();
+    snapshot.renew(fresh);
+    expect(writeUnseen(behind, snapshot, 9000)).toEqual({ versions: [], leftOut: 0 });
   });
 });

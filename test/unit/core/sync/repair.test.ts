@@ -98,7 +98,7 @@ describe("repair", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("SY25: where rows are not exchanged the odd one is told to begin anew, and nobody else", () => {
+  test("SY25: where rows are not exchanged the odd one is told to be rebuilt, and nobody else", () => {
     const config = (base: ReplicaConfig): ReplicaConfig => ({
       ...base,
       sync: { ...base.sync, exchangesRows: false },

@@ -1,6 +1,6 @@
 /**
- * What both ends of the transfer of an image agree on. The taker asks for the bytes from an offset on, and gets a window of
- * parts. With an id that the giver does not know it gets a new image from its beginning. Asking for the end says: done.
+ * What both ends of the transfer of a snapshot agree on. The taker asks for the bytes from an offset on, and gets a window of
+ * parts. With an id that the giver does not know it gets a new snapshot from its beginning. Asking for the end says: done.
  */
 import type { Address } from "../../../core/base/ids.ts";
 import type { HostMessage } from "../host-messages.ts";
@@ -9,20 +9,20 @@ export const partBytes = 256 * 1024;
 /** What one question brings. */
 export const windowBytes = 8 * partBytes;
 
-export type ImagePart = Extract<HostMessage, { kind: "imagePart" }>;
+export type SnapshotPart = Extract<HostMessage, { kind: "snapshotPart" }>;
 
 const nothing = new Uint8Array(0);
 
-/** The answers without an id: the giver has no image to give, or is still making it. */
-export const noImage: ImagePart = {
-  kind: "imagePart",
+/** The answers without an id: the giver has no snapshot to give, or is still making it. */
+export const noSnapshot: SnapshotPart = {
+  kind: "snapshotPart",
   id: 0,
   total: 0,
   from: 0,
   bytes: nothing,
   digest: nothing,
 };
-export const imageComing: ImagePart = { ...noImage, total: 1 };
+export const snapshotComing: SnapshotPart = { ...noSnapshot, total: 1 };
 
 export interface TransferHost {
   readonly dbPath: string;

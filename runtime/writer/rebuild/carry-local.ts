@@ -1,10 +1,10 @@
-/** What a node that begins anew takes from its former file beside versions: its local tables, and the keys of authors. */
-import type { Db } from "../store/file/db.ts";
-import { storedSchema } from "../store/file/stored-statements.ts";
-import { quoteName } from "../store/sql/quoting.ts";
-import { SearchTables } from "../store/tables/search-tables.ts";
+/** What a node that is rebuilt takes from its former file beside versions: its local tables, and the keys of authors. */
+import type { Db } from "../../store/file/db.ts";
+import { storedSchema } from "../../store/file/stored-statements.ts";
+import { quoteName } from "../../store/sql/quoting.ts";
+import { SearchTables } from "../../store/tables/search-tables.ts";
 
-/** @param db of the image, and about to be closed. The local tables that it has are those of another node. */
+/** @param db of the snapshot, and about to be closed. The local tables that it has are those of another node. */
 export function carryLocal(formerPath: string, db: Db): void {
   const objects = storedSchema(db);
   db.pragma("foreign_keys = OFF");

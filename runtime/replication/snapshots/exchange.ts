@@ -1,21 +1,21 @@
-/** Connects the giver and the taker of images with the node: its transport, its replica and its main thread. */
+/** Connects the giver and the taker of snapshots with the node: its transport, its replica and its main thread. */
 import type { Address } from "../../../core/base/ids.ts";
 import { encodeHost, type HostMessage } from "../host-messages.ts";
-import type { PeerImage } from "../net-messages.ts";
+import type { PeerSnapshot } from "../net-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
-import type { ImageNeed } from "../replica-host.ts";
-import { ImageGiver } from "./giver.ts";
-import { ImageTaker } from "./taker.ts";
+import type { SnapshotNeed } from "../replica-host.ts";
+import { SnapshotGiver } from "./giver.ts";
+import { SnapshotTaker } from "./taker.ts";
 import type { TransferHost } from "./transfer.ts";
 
-export class ImageExchange {
+export class SnapshotExchange {
   readonly #parts: NodeParts;
   readonly #rtts: ReadonlyMap<Address, number>;
-  readonly #giver: ImageGiver;
-  readonly #taker: ImageTaker;
+  readonly #giver: SnapshotGiver;
+  readonly #taker: SnapshotTaker;
   /** Settled by path, when the main thread has made them. */
   readonly #copies = new Map<string, (why: string | null) => void>();
-  #need: ImageNeed | null = null;
+  #need: SnapshotNeed | null = null;
 
   /** @param parts of the node; its replica and transport may come later. @param rtts to peers, kept up to date */
   constructor(dbPath: string, parts: NodeParts, rtts: ReadonlyMap<Address, number>) {
@@ -27,36 +27,36 @@ export class ImageExchange {
       send: (to, message) => parts.transport?.send(to, "host", true, encodeHost(message)),
       log: (level, message, fields) => parts.reports.rareLog(level, message, fields),
     };
-    this.#giver = new ImageGiver({
+    this.#giver = new SnapshotGiver({
       ...host,
-      mayGive: () => parts.host?.replica.giveImage() ?? false,
+      mayGive: () => parts.host?.replica.giveSnapshot() ?? false,
       copy: (path) => this.#copy(path),
     });
-    this.#taker = new ImageTaker({
+    this.#taker = new SnapshotTaker({
       ...host,
       progress: (what) => this.#report(what, null),
       taken: (from, path, digest) => {
-        const image = { path, era: this.#need?.era ?? 0, digest };
-        this.#report(`it checks the image that it has got from ${from}`, image);
+        const snapshot = { path, era: this.#need?.era ?? 0, digest };
+        this.#report(`it checks the snapshot that it has got from ${from}`, snapshot);
       },
     });
   }
 
-  /** @returns whether the message was about images. */
+  /** @returns whether the message was about snapshots. */
   heard(from: Address, message: HostMessage): boolean {
-    if (message.kind === "askImage") void this.#giver.asked(from, message.id, message.from);
-    else if (message.kind === "imagePart") void this.#taker.heard(from, message);
+    if (message.kind === "askSnapshot") void this.#giver.asked(from, message.id, message.from);
+    else if (message.kind === "snapshotPart") void this.#taker.heard(from, message);
     else return false;
     return true;
   }
 
-  /** This node is to begin anew with an image of a peer's database. */
-  needs(need: ImageNeed): void {
+  /** This node is to be rebuilt from a snapshot of a peer's database. */
+  needs(need: SnapshotNeed): void {
     this.#need = need;
     this.tick();
   }
 
-  /** The image that was taken is no good. */
+  /** The snapshot that was taken is no good. */
   refuse(why: string): void {
     this.#taker.refuse(why);
   }
@@ -80,14 +80,14 @@ export class ImageExchange {
     return this.#giver.close();
   }
 
-  #report(what: string, image: PeerImage | null): void {
-    this.#parts.reports.send({ type: "leftBehind", why: `${this.#need?.why}: ${what}`, image });
+  #report(what: string, snapshot: PeerSnapshot | null): void {
+    this.#parts.reports.send({ type: "leftBehind", why: `${this.#need?.why}: ${what}`, snapshot });
   }
 
   #copy(path: string): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#copies.set(path, (why) => (why === null ? resolve() : reject(new Error(why))));
-      this.#parts.reports.send({ type: "makeImage", path });
+      this.#parts.reports.send({ type: "makeSnapshot", path });
     });
   }
 }

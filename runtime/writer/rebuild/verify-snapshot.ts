@@ -1,30 +1,30 @@
 /**
- * Where versions are signed nothing else that an image of another node's database says is believed: a database is
- * made anew from its versions, each of which its author proves. So whoever gives an image can put no row into it
+ * Where versions are signed nothing else that a snapshot of another node's database says is believed: a database is
+ * made anew from its versions, each of which its author proves. So whoever gives a snapshot can put no row into it
  * in another's name. It can leave rows out, as with false markers; anti-entropy finds that.
  */
 import { renameSync } from "node:fs";
-import type { ActorId, NodeId } from "../../core/base/ids.ts";
-import type { Chunk, Want } from "../../core/node/store.ts";
-import { randomHexId } from "../process/random.ts";
-import { Authors } from "../security/authors.ts";
-import { readCertificate } from "../security/certificate-info.ts";
-import { SealCheck } from "../security/seal-check.ts";
-import { reseedIdOf, writeReseedId } from "../store/engine/reseed-id.ts";
-import { syncFile } from "../store/file/sync.ts";
-import { missingInSchema, quarantinedVersions } from "../store/merge/quarantine.ts";
-import { Roots } from "../store/engine/roots.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
-import { SqliteStore } from "../store/sqlite-store.ts";
-import type { SigningKey } from "./signing-key.ts";
-import { removeDatabase } from "./next-database.ts";
+import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import type { Chunk, Want } from "../../../core/node/store.ts";
+import { randomHexId } from "../../process/random.ts";
+import { Authors } from "../../security/authors.ts";
+import { readCertificate } from "../../security/certificate-info.ts";
+import { SealCheck } from "../../security/seal-check.ts";
+import { reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
+import { syncFile } from "../../store/file/sync.ts";
+import { missingInSchema, quarantinedVersions } from "../../store/merge/quarantine.ts";
+import { Roots } from "../../store/engine/roots.ts";
+import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+import type { SigningKey } from "../signing-key.ts";
+import { removeDatabase } from "./database-files.ts";
 
 /** What this node knows for certain. */
 export interface Trust {
   readonly signing: SigningKey;
   /** PEM of the authorities that prove whose a key is. */
   readonly ca: string;
-  /** Where the others are, as enough of them say; an image of a later era is one member's word. */
+  /** Where the others are, as enough of them say; a snapshot of a later era is one member's word. */
   readonly era: number;
 }
 
@@ -38,16 +38,16 @@ export type Proof =
 /** Read, checked and merged at once. */
 const bytesAtOnce = 8 * 1024 * 1024;
 
-/** Puts what `image` proves in its place. @param path this node's own database. @throws StoreOpenError */
-export async function proveImage(
+/** Puts what `snapshot` proves in its place. @param path this node's own database. @throws StoreOpenError */
+export async function verifySnapshot(
   path: string,
-  image: string,
+  snapshot: string,
   schema: readonly SchemaSource[],
   trust: Trust,
 ): Promise<Proof> {
-  const proven = `${image}-proven`;
+  const proven = `${snapshot}-proven`;
   removeDatabase(proven);
-  const from = open(image, null);
+  const from = open(snapshot, null);
   let proof: Proof | null = null;
   try {
     if (from.collection.era > trust.era) {
@@ -68,8 +68,8 @@ export async function proveImage(
   const reseeded = reseedIdOf(path);
   if (reseeded !== null) writeReseedId(proven, reseeded);
   syncFile(proven);
-  removeDatabase(image);
-  renameSync(proven, image);
+  removeDatabase(snapshot);
+  renameSync(proven, snapshot);
   return proof;
 }
 
@@ -82,7 +82,7 @@ function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore
     schema,
     lock: false,
     synchronous: "normal",
-    // Of the image: whatever somebody has put into its triggers and views.
+    // Of the snapshot: whatever somebody has put into its triggers and views.
     ...(schema === null ? { prepare: (db) => void db.pragma("trusted_schema = OFF") } : {}),
   });
 }
@@ -90,7 +90,7 @@ function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore
 /** @returns what is wrong with one of these versions, or parts of them; null: their authors prove all of them */
 type Check = (chunks: readonly Chunk[]) => Promise<string | null>;
 
-/** Learns from an image whose keys are whose, as far as the authorities say so. */
+/** Learns from a snapshot whose keys are whose, as far as the authorities say so. */
 function checkOf(from: SqliteStore, into: SqliteStore, { signing, ca }: Trust): Check {
   const { clusterId, cert } = signing;
   const authors = new Authors({ clusterId, cluster: readCertificate(cert).cluster, ca });

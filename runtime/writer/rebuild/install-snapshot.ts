@@ -1,23 +1,23 @@
 /**
- * Puts an image of another node's database in the place of this node's own, which was left behind. What only
+ * Puts a snapshot of another node's database in the place of this node's own, which was left behind. What only
  * this one had written comes along (`core/node/write-unseen.ts`), and so do its local tables. The former file
  * stays beside the new one.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
-import type { ActorId, NodeId } from "../../core/base/ids.ts";
-import { carryRegion } from "../../core/node/carry-region.ts";
-import { carryOver } from "../../core/node/write-unseen.ts";
-import { randomHexId } from "../process/random.ts";
-import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
-import { SqliteStore } from "../store/sqlite-store.ts";
-import { takeFreshActor } from "./author-key.ts";
+import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import { carryRegion } from "../../../core/node/carry-region.ts";
+import { carryOver } from "../../../core/node/write-unseen.ts";
+import { randomHexId } from "../../process/random.ts";
+import { SchemaRefusedError } from "../../store/schema/apply-schema.ts";
+import type { SchemaSource } from "../../store/sql/schema-source.ts";
+import { SqliteStore } from "../../store/sqlite-store.ts";
+import { takeFreshActor } from "../author-key.ts";
 import { carryLocal } from "./carry-local.ts";
-import type { SigningKey } from "./signing-key.ts";
-import { besides, finishAnew, nextOf, removeDatabase } from "./next-database.ts";
-import type { Proof } from "./prove-image.ts";
+import type { SigningKey } from "../signing-key.ts";
+import { besides, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
+import type { Proof } from "./verify-snapshot.ts";
 
-export interface BegunAnew {
+export interface Installed {
   /** Versions that only this node had. */
   readonly written: number;
   /** Changes of rows in them that could not be written again, or not whole. */
@@ -27,12 +27,12 @@ export interface BegunAnew {
 }
 
 /**
- * Gives an image the schema of this node's files; it cannot have it where the others have columns that the files
+ * Gives a snapshot the schema of this node's files; it cannot have it where the others have columns that the files
  * lack. @throws StoreOpenError
  */
-export function fitImage(image: string, schema: readonly SchemaSource[]): Proof {
+export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): Proof {
   try {
-    openWith(image, schema).close();
+    openWith(snapshot, schema).close();
     return { type: "proven" };
   } catch (error) {
     if (error instanceof SchemaRefusedError) return { type: "unfit", why: error.message };
@@ -41,13 +41,17 @@ export function fitImage(image: string, schema: readonly SchemaSource[]): Proof 
 }
 
 /**
- * @param image a whole backup, which is used up. @param signing null where versions are not signed.
+ * @param snapshot a whole backup, which is used up. @param signing null where versions are not signed.
  * @throws StoreOpenError, CertificateError
  */
-export function beginAnew(path: string, image: string, signing: SigningKey | null): BegunAnew {
+export function installSnapshot(
+  path: string,
+  snapshot: string,
+  signing: SigningKey | null,
+): Installed {
   const next = nextOf(path);
   removeDatabase(next);
-  renameSync(image, next);
+  renameSync(snapshot, next);
   const [into, from] = [openWith(next, null), openWith(path, null)];
   const held = from.holdings().length > 0;
   if (signing !== null) takeFreshActor(into, signing);
@@ -64,7 +68,7 @@ export function beginAnew(path: string, image: string, signing: SigningKey | nul
     if (aside === null) rmSync(path + suffix, { force: true });
     else if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
   }
-  finishAnew(path);
+  finishInstall(path);
   return { written: versions.length, leftOut, aside };
 }
 

@@ -1,4 +1,4 @@
-/** Givers and a taker of images, with real files, on a network and a clock that the test drives. */
+/** Givers and a taker of snapshots, with real files, on a network and a clock that the test drives. */
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
@@ -8,11 +8,11 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { type Address, address } from "../../../../core/base/ids.ts";
 import type { HostMessage } from "../../../../runtime/replication/host-messages.ts";
-import { nearestFirst } from "../../../../runtime/replication/images/exchange.ts";
-import { ImageGiver } from "../../../../runtime/replication/images/giver.ts";
-import { ImageTaker } from "../../../../runtime/replication/images/taker.ts";
-import { partBytes } from "../../../../runtime/replication/images/transfer.ts";
-import { removeImages } from "../../../../runtime/writer/next-database.ts";
+import { nearestFirst } from "../../../../runtime/replication/snapshots/exchange.ts";
+import { SnapshotGiver } from "../../../../runtime/replication/snapshots/giver.ts";
+import { SnapshotTaker } from "../../../../runtime/replication/snapshots/taker.ts";
+import { partBytes } from "../../../../runtime/replication/snapshots/transfer.ts";
+import { removeSnapshots } from "../../../../runtime/writer/rebuild/database-files.ts";
 import { deep } from "../../../depth.ts";
 
 const [self, near, far] = [address("self"), address("near"), address("far")];
@@ -29,9 +29,9 @@ interface Mail {
 }
 
 class World {
-  readonly folder = mkdtempSync(join(tmpdir(), "patina-images-"));
-  readonly givers = new Map<Address, ImageGiver>();
-  readonly taker: ImageTaker;
+  readonly folder = mkdtempSync(join(tmpdir(), "patina-snapshots-"));
+  readonly givers = new Map<Address, SnapshotGiver>();
+  readonly taker: SnapshotTaker;
   readonly mail: Mail[] = [];
   nowMs = 0;
   /** Parts with content that have arrived. */
@@ -47,7 +47,7 @@ class World {
       writeFileSync(join(this.folder, peer), bytes);
       this.start(peer);
     }
-    this.taker = new ImageTaker({
+    this.taker = new SnapshotTaker({
       ...this.#host(self),
       progress: (what) => void (this.progress = what),
       taken: (from, path, digest) => {
@@ -60,9 +60,9 @@ class World {
 
   start(peer: Address, mayGive = true): void {
     const host = this.#host(peer);
-    removeImages(host.dbPath);
+    removeSnapshots(host.dbPath);
     const copy = (to: string) => copyFile(host.dbPath, to);
-    this.givers.set(peer, new ImageGiver({ ...host, mayGive: () => mayGive, copy }));
+    this.givers.set(peer, new SnapshotGiver({ ...host, mayGive: () => mayGive, copy }));
   }
 
   #host(from: Address) {
@@ -81,9 +81,9 @@ class World {
       for (let mail = this.mail.shift(); mail !== undefined; mail = this.mail.shift()) {
         if (this.loses(mail)) continue;
         const { from, to, message } = mail;
-        if (message.kind === "askImage")
+        if (message.kind === "askSnapshot")
           await this.givers.get(to)?.asked(from, message.id, message.from);
-        if (message.kind !== "imagePart") continue;
+        if (message.kind !== "snapshotPart") continue;
         if (message.id !== 0) this.parts++;
         await this.taker.heard(from, message);
       }
@@ -91,7 +91,7 @@ class World {
   }
 
   get files(): string[] {
-    return readdirSync(this.folder).filter((name) => name.includes("image"));
+    return readdirSync(this.folder).filter((name) => name.includes("snapshot"));
   }
 }
 
@@ -106,10 +106,10 @@ test("CT11: peers of the region come first, then those that answer soonest", () 
   expect(order).toEqual([near, self, far, unknown]);
 });
 
-test("CT11: the image comes from the first peer, which removes its copy at once", async () => {
+test("CT11: the snapshot comes from the first peer, which removes its copy at once", async () => {
   const world = new World();
   await world.run(1);
-  expect(world).toMatchObject({ takenFrom: near, isWhole: true, files: ["self.image"] });
+  expect(world).toMatchObject({ takenFrom: near, isWhole: true, files: ["self.snapshot"] });
 });
 
 test("CT11: after a cut of five minutes no part comes twice", async () => {
@@ -121,14 +121,14 @@ test("CT11: after a cut of five minutes no part comes twice", async () => {
   expect(world.parts).toBeLessThanOrEqual(12 + 2);
 });
 
-test("CT11: when the giver is gone, nothing of its longer image stays in the next one", async () => {
+test("CT11: when the giver is gone, nothing of its longer snapshot stays in the next one", async () => {
   const world = new World();
   world.loses = ({ from }) => from === near && world.parts >= 9;
   await world.run(12);
   expect(world).toMatchObject({ takenFrom: far, isWhole: true });
 });
 
-test("CT11: the next peer is asked at once when one has no image, or gave a bad one", async () => {
+test("CT11: the next peer is asked at once when one has no snapshot, or gave a bad one", async () => {
   const world = new World();
   world.start(near, false);
   await world.run(2);
@@ -141,23 +141,24 @@ test("CT11: the next peer is asked at once when one has no image, or gave a bad 
 
 test("CT11: a disk that fails midway is reported, and tried again", async () => {
   const world = new World();
-  const partial = join(world.folder, "self.image-partial");
+  const partial = join(world.folder, "self.snapshot-partial");
   world.loses = () => world.parts >= 3 && world.nowMs === 0;
   await world.run(1);
   rmSync(partial);
   mkdirSync(partial);
   await world.run(5);
-  expect(world).toMatchObject({ takenFrom: null, files: ["self.image-partial"] });
+  expect(world).toMatchObject({ takenFrom: null, files: ["self.snapshot-partial"] });
   expect(world.progress).toMatch(/cannot be stored.*EISDIR/);
   rmSync(partial, { recursive: true });
   await world.run(30);
   expect(world).toMatchObject({ takenFrom: near, isWhole: true });
 });
 
-test("CT11: an image that the disk has no room for is not begun", async () => {
+test("CT11: a snapshot that the disk has no room for is not begun", async () => {
   const world = new World();
   world.loses = ({ message }) => {
-    if (message.kind === "imagePart") Object.assign(message, message.id > 0 && { total: 2 ** 52 });
+    if (message.kind === "snapshotPart")
+      Object.assign(message, message.id > 0 && { total: 2 ** 52 });
     return false;
   };
   await world.run(1);
@@ -165,7 +166,7 @@ test("CT11: an image that the disk has no room for is not begun", async () => {
   expect(world.files).toEqual([]);
 });
 
-test("CT11: whatever is lost and whoever restarts, one whole image arrives and no other file stays", async () => {
+test("CT11: whatever is lost and whoever restarts, one whole snapshot arrives and no other file stays", async () => {
   const fault = fc.constantFrom("none", "none", "none", "lose", "lose", "cut", "restart");
   const faults = fc.array(fault, { maxLength: 40, size: "max" });
   const property = fc.asyncProperty(faults, async (drawn) => {
@@ -179,7 +180,7 @@ test("CT11: whatever is lost and whoever restarts, one whole image arrives and n
       return now !== "none";
     };
     await world.run(1500);
-    expect(world).toMatchObject({ isWhole: true, files: ["self.image"] });
+    expect(world).toMatchObject({ isWhole: true, files: ["self.snapshot"] });
   });
   await fc.assert(property, { numRuns: deep(40) });
 });

@@ -1,9 +1,9 @@
-/** Databases that are made anew from the versions of an image, after deleted rows were forgotten. */
+/** Databases that are made anew from the versions of a snapshot, after deleted rows were forgotten. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
-import { rebuild } from "../../runtime/writer/prove-image.ts";
+import { rebuild } from "../../runtime/writer/rebuild/verify-snapshot.ts";
 import { commit, fullState, sync, t0 } from "../contract/authors.ts";
 import { deep } from "../depth.ts";
 import { anyHistory, History, historySchema } from "./histories.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { finishAnew, nextOf } from "../../../../runtime/writer/next-database.ts";
+import { finishInstall, nextOf } from "../../../../runtime/writer/rebuild/database-files.ts";
 
 test("the log of the former file stays with it, though another program had it open", () => {
   const folder = mkdtempSync(join(tmpdir(), "patina-next-"));
@@ -34,6 +34,6 @@ test("the log of the former file stays with it, though another program had it op
   const aside = `${path}.left-behind-20261224T031500000`;
   renameSync(path, aside);
 
-  finishAnew(path);
+  finishInstall(path);
   expect([valueIn(path), valueIn(aside)]).toEqual(["next", "former"]);
 });

@@ -1,4 +1,4 @@
-/** What a node takes of an image whose giver may lie. */
+/** What a node takes of a snapshot whose giver may lie. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,15 +6,15 @@ import Database from "better-sqlite3";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
-import { beginAnew } from "../../../../runtime/writer/begin-anew.ts";
-import { proveImage, type Trust } from "../../../../runtime/writer/prove-image.ts";
+import { installSnapshot } from "../../../../runtime/writer/rebuild/install-snapshot.ts";
+import { verifySnapshot, type Trust } from "../../../../runtime/writer/rebuild/verify-snapshot.ts";
 import { commit, kv, kvChange, rows, stamp, t0, version } from "../../../contract/authors.ts";
 import { clusterId, type Fleet, makeFleet, sealed, type SigningNode } from "../security/fleet.ts";
 
 const schema = [{ name: "schema.sql", text: kv }];
 
 function tempFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "patina-image-"));
+  const folder = mkdtempSync(join(tmpdir(), "patina-snapshot-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return folder;
 }
@@ -40,8 +40,8 @@ const trust = (era = 7): Trust => {
   return { signing: { clusterId, cert, key }, ca: fleet.authority.cert, era };
 };
 
-/** An image of the giver's database: of rows a to d, written together, b is dead and forgotten. */
-function imageIn(folder: string, change: (store: SqliteStore) => void = () => {}): string {
+/** A snapshot of the giver's database: of rows a to d, written together, b is dead and forgotten. */
+function snapshotIn(folder: string, change: (store: SqliteStore) => void = () => {}): string {
   const store = open(join(folder, "giver.db"), giver);
   commit(store, t0, ...["a", "b", "c", "d"].map((k) => ["insert", "kv", { k, n: 1 }] as const));
   commit(store, t0 + 1, ["delete", "kv", { k: "b" }]);
@@ -49,14 +49,14 @@ function imageIn(folder: string, change: (store: SqliteStore) => void = () => {}
   store.keepCollection({ era: 7, stable, members: [], free: true, agreed: null });
   while (store.forgetDead(10));
   change(store);
-  const image = join(folder, "own.db.image");
-  store.file.backupTo(image);
+  const snapshot = join(folder, "own.db.snapshot");
+  store.file.backupTo(snapshot);
   store.close();
-  return image;
+  return snapshot;
 }
 
-function edit(image: string, sql: string): void {
-  const db = new Database(image);
+function edit(snapshot: string, sql: string): void {
+  const db = new Database(snapshot);
   db.pragma("trusted_schema = ON");
   db.function("patina_writes_only_through_a_node", () => 1);
   db.exec(sql);
@@ -65,7 +65,7 @@ function edit(image: string, sql: string): void {
 
 test("CT05: a node keeps the rows of its local tables, also of one that has got a column since", () => {
   const folder = tempFolder();
-  const [path, image] = [join(folder, "own.db"), join(folder, "own.db.image")];
+  const [path, snapshot] = [join(folder, "own.db"), join(folder, "own.db.snapshot")];
   const searches = [
     "CREATE VIRTUAL TABLE words /* patina: local */ USING fts5 (text, content = '')",
     "CREATE VIRTUAL TABLE words_of_notes USING fts5 (text, content = 'note')",
@@ -81,9 +81,9 @@ test("CT05: a node keeps the rows of its local tables, also of one that has got 
   };
   withNote(path, other, "").close();
   const given = withNote(join(folder, "giver.db"), giver, ", n INTEGER DEFAULT 7");
-  given.file.backupTo(image);
+  given.file.backupTo(snapshot);
   given.close();
-  beginAnew(path, image, null);
+  installSnapshot(path, snapshot, null);
   const db = new Database(path);
   expect(db.prepare("SELECT * FROM note").raw().all()).toEqual([[other.actor, 7]]);
   for (const table of ["words", "words_of_notes"]) {
@@ -93,19 +93,19 @@ test("CT05: a node keeps the rows of its local tables, also of one that has got 
   db.close();
 });
 
-describe("an image whose giver may lie", () => {
+describe("a snapshot whose giver may lie", () => {
   test("CT10: gives the rows that its versions make, whatever else stands in it", async () => {
     const folder = tempFolder();
-    const [path, image] = [join(folder, "own.db"), imageIn(folder)];
+    const [path, snapshot] = [join(folder, "own.db"), snapshotIn(folder)];
     edit(
-      image,
+      snapshot,
       "UPDATE kv SET n = 666 WHERE k = 'c'; CREATE TRIGGER evil AFTER INSERT ON kv BEGIN DELETE FROM kv; END",
     );
     const own = open(path, other);
     commit(own, t0 + 5, ["insert", "kv", { k: "own", n: 5 }]);
     own.close();
-    expect(await proveImage(path, image, schema, trust())).toEqual({ type: "proven" });
-    const begun = beginAnew(path, image, trust().signing);
+    expect(await verifySnapshot(path, snapshot, schema, trust())).toEqual({ type: "proven" });
+    const begun = installSnapshot(path, snapshot, trust().signing);
     expect(begun.written).toBe(1);
     const store = new SqliteStore({ path, actor: other.actor, schema: [kv], lock: false });
     expect(rows(store)).toEqual([
@@ -129,12 +129,12 @@ describe("an image whose giver may lie", () => {
   test("CT10: is refused for a version that its author has not signed", async () => {
     const folder = tempFolder();
     const forged = version(other.actor, 1, stamp(9), [kvChange("a", 1, { n: 666 })])[0] as Chunk;
-    const image = imageIn(folder, (store) => {
+    const snapshot = snapshotIn(folder, (store) => {
       store.receive(t0, [sealed(giver.signer, forged)], []);
       const { keyId, bytes } = other.credential;
       store.saveCredential(Buffer.from(keyId, "hex"), bytes);
     });
-    const proof = await proveImage(join(folder, "own.db"), image, schema, trust());
+    const proof = await verifySnapshot(join(folder, "own.db"), snapshot, schema, trust());
     expect(proof).toMatchObject({
       type: "refused",
       why: expect.stringContaining(`version 1 of ${other.actor}`),
@@ -143,7 +143,12 @@ describe("an image whose giver may lie", () => {
 
   test("CT10: is refused where it goes further than others know of", async () => {
     const folder = tempFolder();
-    const proof = await proveImage(join(folder, "own.db"), imageIn(folder), schema, trust(6));
+    const proof = await verifySnapshot(
+      join(folder, "own.db"),
+      snapshotIn(folder),
+      schema,
+      trust(6),
+    );
     expect(proof.type).toBe("refused");
   });
 
@@ -151,7 +156,7 @@ describe("an image whose giver may lie", () => {
     const folder = tempFolder();
     const older = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '')";
     const files = [{ name: "schema.sql", text: older }];
-    const proof = await proveImage(join(folder, "own.db"), imageIn(folder), files, trust());
+    const proof = await verifySnapshot(join(folder, "own.db"), snapshotIn(folder), files, trust());
     expect(proof).toEqual({ type: "unfit", why: "no column n in table kv here" });
   });
 });

@@ -1,4 +1,4 @@
-/** The database with which a node begins anew (`begin-anew.ts`), until it stands in the place of the former one. */
+/** The database with which a node is rebuilt (`install-snapshot.ts`), until it stands in the place of the former one. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
@@ -14,10 +14,10 @@ export function nextOf(path: string): string {
   return `${path}.next`;
 }
 
-/** Removes images of databases that a node was giving or taking when it ended. Each is as large as a database. */
-export function removeImages(path: string): void {
+/** Removes snapshots of databases that a node was giving or taking when it ended. Each is as large as a database. */
+export function removeSnapshots(path: string): void {
   if (!existsSync(path)) return;
-  const [folder, prefix] = [dirname(path), `${basename(path)}.image`];
+  const [folder, prefix] = [dirname(path), `${basename(path)}.snapshot`];
   const rest = /^(-partial|-proven|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
   for (const name of readdirSync(folder)) {
     if (name.startsWith(prefix) && rest.test(name.slice(prefix.length))) {
@@ -26,8 +26,8 @@ export function removeImages(path: string): void {
   }
 }
 
-/** Ends what a stop amid `beginAnew` has left. */
-export function finishAnew(path: string): void {
+/** Ends what a stop amid `installSnapshot` has left. */
+export function finishInstall(path: string): void {
   const next = nextOf(path);
   if (!existsSync(next)) return;
   if (existsSync(path)) {

@@ -1,11 +1,11 @@
 /**
- * Takes an image of a peer's database into a file beside this node's own. After a cut it goes on where it was. What has
- * come is given up only when another image begins to arrive.
+ * Takes a snapshot of a peer's database into a file beside this node's own. After a cut it goes on where it was. What has
+ * come is given up only when another snapshot begins to arrive.
  */
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../core/base/ids.ts";
 import { needRoom } from "../../store/file/free-room.ts";
-import { type ImagePart, type TransferHost, windowBytes } from "./transfer.ts";
+import { type SnapshotPart, type TransferHost, windowBytes } from "./transfer.ts";
 
 /** A question is repeated when nothing was heard for so long… */
 const askAgainMs = 3000;
@@ -13,13 +13,13 @@ const askAgainMs = 3000;
 const askNextMs = 10_000;
 /** After a failure of the disk. Each try makes a peer copy its database. */
 const pauseMs = 30_000;
-/** A peer whose image was no good is not asked for so long. */
+/** A peer whose snapshot was no good is not asked for so long. */
 const refusedForMs = 60_000;
 
 export interface TakerHost extends TransferHost {
   /** What is going on, for people. */
   readonly progress: (what: string) => void;
-  /** The image is whole, in this file. @param digest as its giver told it, in hex digits */
+  /** The snapshot is whole, in this file. @param digest as its giver told it, in hex digits */
   readonly taken: (from: Address, path: string, digest: string) => void;
 }
 
@@ -32,11 +32,11 @@ interface Download {
   askedTo: number;
 }
 
-export class ImageTaker {
+export class SnapshotTaker {
   readonly #host: TakerHost;
   readonly #partial: string;
   #download: Download | null = null;
-  /** Who was asked for a new image. */
+  /** Who was asked for a new snapshot. */
   #asked: Address | null = null;
   #askedMs = -Infinity;
   #heardMs = -Infinity;
@@ -44,17 +44,17 @@ export class ImageTaker {
   readonly #tried = new Set<Address>();
   readonly #refusedUntilMs = new Map<Address, number>();
   #pausedUntilMs = -Infinity;
-  /** Who gave the image that is here. */
+  /** Who gave the snapshot that is here. */
   #takenFrom: Address | null = null;
   /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
   #writing = Promise.resolve();
 
   constructor(host: TakerHost) {
     this.#host = host;
-    this.#partial = `${host.dbPath}.image-partial`;
+    this.#partial = `${host.dbPath}.snapshot-partial`;
   }
 
-  /** About once a second, while this node needs an image. @param givers the best first */
+  /** About once a second, while this node needs a snapshot. @param givers the best first */
   want(givers: readonly Address[]): void {
     const nowMs = this.#host.nowMs();
     if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
@@ -70,11 +70,11 @@ export class ImageTaker {
     this.#tried.add(next);
     this.#asked = next;
     this.#heardMs = nowMs;
-    this.#host.progress(`it has asked ${next} for an image of its database`);
-    this.#host.send(next, { kind: "askImage", id: 0, from: 0 });
+    this.#host.progress(`it has asked ${next} for a snapshot of its database`);
+    this.#host.send(next, { kind: "askSnapshot", id: 0, from: 0 });
   }
 
-  heard(from: Address, part: ImagePart): Promise<void> {
+  heard(from: Address, part: SnapshotPart): Promise<void> {
     if (!this.#expects(from)) return this.#writing;
     this.#writing = this.#writing
       .then(() => this.#take(from, part))
@@ -82,21 +82,21 @@ export class ImageTaker {
     return this.#writing;
   }
 
-  /** The image that is here is no good: another peer is to give one. */
+  /** The snapshot that is here is no good: another peer is to give one. */
   refuse(why: string): void {
     const from = this.#takenFrom;
     if (from === null) return;
     this.#takenFrom = null;
     this.#refusedUntilMs.set(from, this.#host.nowMs() + refusedForMs);
-    this.#host.log("error", "the image of a peer's database was refused", { from, why });
-    this.#host.progress(`the image of ${from} was refused, another one will be taken: ${why}`);
+    this.#host.log("error", "the snapshot of a peer's database was refused", { from, why });
+    this.#host.progress(`the snapshot of ${from} was refused, another one will be taken: ${why}`);
   }
 
   #expects(from: Address): boolean {
     return from === this.#asked || from === this.#download?.from;
   }
 
-  async #take(from: Address, part: ImagePart): Promise<void> {
+  async #take(from: Address, part: SnapshotPart): Promise<void> {
     if (!this.#expects(from)) return;
     const { nowMs, progress } = this.#host;
     if (part.total === 0) {
@@ -116,12 +116,12 @@ export class ImageTaker {
     if (end >= part.total) await this.#finish(from, part);
     else if (end >= download.askedTo) {
       const percent = Math.floor((100 * end) / part.total);
-      progress(`it takes an image of the database of ${from}, ${percent} % of it so far`);
+      progress(`it takes a snapshot of the database of ${from}, ${percent} % of it so far`);
       this.#askOn(download);
     }
   }
 
-  async #begin(from: Address, { id, total }: ImagePart): Promise<void> {
+  async #begin(from: Address, { id, total }: SnapshotPart): Promise<void> {
     await writeFile(this.#partial, "");
     needRoom(this.#partial, total);
     this.#download = { from, id, at: 0, askedTo: windowBytes };
@@ -130,30 +130,30 @@ export class ImageTaker {
   #askOn(download: Download): void {
     download.askedTo = download.at + windowBytes;
     this.#askedMs = this.#host.nowMs();
-    this.#host.send(download.from, { kind: "askImage", id: download.id, from: download.at });
+    this.#host.send(download.from, { kind: "askSnapshot", id: download.id, from: download.at });
   }
 
-  async #finish(from: Address, part: ImagePart): Promise<void> {
-    const path = `${this.#host.dbPath}.image`;
+  async #finish(from: Address, part: SnapshotPart): Promise<void> {
+    const path = `${this.#host.dbPath}.snapshot`;
     await rename(this.#partial, path);
     this.#end(from, part);
     this.#takenFrom = from;
     this.#host.taken(from, path, Buffer.from(part.digest).toString("hex"));
   }
 
-  async #failed(from: Address, part: ImagePart, { message: why }: Error): Promise<void> {
+  async #failed(from: Address, part: SnapshotPart, { message: why }: Error): Promise<void> {
     const { nowMs, log, progress } = this.#host;
     this.#end(from, part);
     this.#pausedUntilMs = nowMs() + pauseMs;
-    const what = `the image of a peer's database cannot be stored, and is tried again every ${pauseMs / 1000} s`;
+    const what = `the snapshot of a peer's database cannot be stored, and is tried again every ${pauseMs / 1000} s`;
     log("error", what, { from, why });
     progress(`${what}: ${why}`);
     await rm(this.#partial, { force: true }).catch(() => {});
   }
 
   /** Lets the giver remove its copy. */
-  #end(giver: Address, { id, total }: ImagePart): void {
-    this.#host.send(giver, { kind: "askImage", id, from: total });
+  #end(giver: Address, { id, total }: SnapshotPart): void {
+    this.#host.send(giver, { kind: "askSnapshot", id, from: total });
     this.#download = this.#asked = null;
     this.#heardMs = -Infinity;
     this.#tried.clear();
