@@ -277,6 +277,15 @@ RIGHT ROLLBACK ROW ROWS SAVEPOINT SELECT SET TABLE TEMP TEMPORARY THEN TIES TO T
 UNIQUE UPDATE USING VACUUM VALUES VIEW VIRTUAL WHEN WHERE WINDOW WITH WITHOUT`.split(/\s+/),
 );
 
+/** Equal for tokens of `sql` that differ only in layout, letter case, or quotes that a name does not need. */
+export function spellingOf(sql: string, tokens: readonly Token[]): string {
+  const words = tokens.map((token) => {
+    if (token.kind !== "name") return sql.slice(token.at, token.end);
+    return token.quote === "" ? foldCase(token.name) : nameInSql(foldCase(token.name));
+  });
+  return words.join(" ");
+}
+
 function nameInSql(name: string): string {
   const isPlain = /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !keywords.has(name.toUpperCase());
   return isPlain ? name : quoted(name);

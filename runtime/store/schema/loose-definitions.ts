@@ -3,6 +3,7 @@
  * constraints, NOT NULL, the default, and a type that keeps the affinity.
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
+import { spellingOf } from "../../../core/crdt/schema-text.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { defaultClause } from "./expression-defaults.ts";
 
@@ -13,23 +14,28 @@ export interface Kept {
 }
 
 /**
- * The definition of a column without what may change, and without comments: how a column merges is compared
+ * The part of a column's definition that must not change, in one spelling. The name and the merge policy are compared
  * elsewhere.
  */
 export function essenceOf(sql: string, keeps: Kept = { type: false, notNull: false }): string {
   const { text, tokens } = withoutDefault(sql);
   const isGenerated = tokens.some((token, i) => isWord(token, "AS") && depthAt(tokens, i) === 0);
-  if (isGenerated) return textOf(text, tokens);
+  if (isGenerated) return spellingOf(text, tokens.slice(1));
   let at = 1;
   while (at < tokens.length && !constraintWords.some((word) => isWord(tokens[at], word))) at++;
-  const kept = tokens.slice(0, keeps.type ? at : 1);
+  const kept = tokens.slice(1, keeps.type ? at : 1);
   while (at < tokens.length) {
     const check = checkAt(tokens, at);
     if (check !== null) at = check;
     else if (!keeps.notNull && isWord(tokens[at], "NOT") && isWord(tokens[at + 1], "NULL")) at += 2;
     else kept.push(tokens[at++] as Token);
   }
-  return textOf(text, kept);
+  return spellingOf(text, kept);
+}
+
+/** Equal for table constraints that are spelled differently and mean the same. */
+export function essenceOfConstraint(sql: string): string {
+  return spellingOf(sql, wordsOf(sql));
 }
 
 /** A table constraint is a CHECK. */
@@ -68,8 +74,4 @@ function withoutDefault(sql: string): { readonly text: string; readonly tokens: 
 
 function wordsOf(sql: string): Token[] {
   return tokenize(sql).filter(({ kind }) => kind !== "directive");
-}
-
-function textOf(sql: string, tokens: readonly Token[]): string {
-  return tokens.map(({ at, end }) => sql.slice(at, end)).join(" ");
 }

@@ -4,7 +4,7 @@
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
-import { essenceOf, isCheck } from "./loose-definitions.ts";
+import { essenceOf, essenceOfConstraint, isCheck } from "./loose-definitions.ts";
 import { type SchemaObject } from "../sql/schema-source.ts";
 
 export type TableDiff =
@@ -58,10 +58,10 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
     const why = `table ${next.name} cannot become «${after.tail}» in place; it was «${before.tail}»`;
     return { type: "refused", why };
   }
-  const left = new Map(before.definitions.map((definition) => [definition.text, definition]));
+  const left = new Map(before.definitions.map((definition) => [keyOf(definition), definition]));
   const added: Definition[] = [];
   for (const definition of after.definitions) {
-    if (!left.delete(definition.text)) added.push(definition);
+    if (!left.delete(keyOf(definition))) added.push(definition);
   }
   const redefined: Redefined[] = [];
   const dropped: string[] = [];
@@ -96,6 +96,11 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
     redefined,
     checks: { dropped, added: checks.map(({ sql }) => sql) },
   };
+}
+
+/** A column or a CHECK with another text is edited in place. Other constraints cannot be, so their spelling must not count. */
+function keyOf({ column, sql, text }: Definition): string {
+  return column !== null || isCheck(sql) ? text : essenceOfConstraint(sql);
 }
 
 /** Column definitions and table constraints, and what stands behind the closing parenthesis. */

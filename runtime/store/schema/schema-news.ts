@@ -1,8 +1,8 @@
 /** What a change of the schema did, in lines for people. */
 import { isDeepStrictEqual } from "node:util";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { takeApart } from "../../../core/crdt/schema-text.ts";
-import { oneLine } from "../../../core/crdt/sql-tokens.ts";
+import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
+import { oneLine, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { ObjectKind, SchemaObject } from "../sql/schema-source.ts";
 
 /** One and many. */
@@ -81,11 +81,12 @@ export function asideNews(
   });
 }
 
-/** But for white space and comments. */
+/** Whether two statements differ only in white space, comments and, for tables, the quotes around names of columns. */
 function saysTheSame(a: SchemaObject, b: SchemaObject): boolean {
   if (a.sql === b.sql) return true;
-  const [words, others] = [a, b].map(({ tokens }) => {
-    return tokens.map((token) => ({ ...token, at: 0, end: 0 }));
+  const [words, others] = [a, b].map(({ kind, sql, tokens }) => {
+    const plain = kind === "table" ? tokenize(putTogether(takeApart(sql))) : tokens;
+    return plain.map((token) => ({ ...token, at: 0, end: 0 }));
   });
   return isDeepStrictEqual(words, others);
 }

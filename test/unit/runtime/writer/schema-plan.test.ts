@@ -106,3 +106,38 @@ describe("the plan of a schema", () => {
     expect(node.changeSchema(next).versions).toEqual([]);
   });
 });
+
+describe("a schema that is only spelled differently", () => {
+  const plain = `CREATE TABLE racks (id INTEGER PRIMARY KEY, key TEXT NOT NULL COLLATE NOCASE UNIQUE);
+    CREATE TABLE slots (rack INTEGER NOT NULL REFERENCES racks (id) ON DELETE CASCADE, n INTEGER NOT NULL,
+      label TEXT DEFAULT 'Free' CHECK (length(label) < 9), shown TEXT AS (upper(label)),
+      PRIMARY KEY (rack, n), UNIQUE (rack, label), CHECK (n > 0)) STRICT;
+    CREATE TABLE notes /* patina: local */ (id INTEGER PRIMARY KEY, label TEXT NOT NULL);`;
+  const names = /\b(racks|slots|notes|id|rack|n|label|shown)\b/g;
+  const spellings = Object.entries({
+    plain,
+    "double quotes": plain.replace(names, '"$1"'),
+    brackets: plain.replace(names, "[$1]"),
+    backticks: plain.replace(names, "`$1`"),
+    "lower case": plain.replace(/\b[A-Z]{2,}\b/g, (word) => word.toLowerCase()),
+  });
+  const pairs = spellings.flatMap(([a, from]) => spellings.map(([b, to]) => ({ a, b, from, to })));
+
+  test.each(pairs)("SC05: $a to $b recreates no table, by files or for the cluster", (pair) => {
+    const [planned, reloaded] = ["a", "b"].map((name) => {
+      const options = { path: ":memory:", actor: actorId(name.repeat(32)) };
+      const node = new NodeStore({ ...options, schema: files(pair.from) }, () => {});
+      sql(node.sqlite, "INSERT INTO racks VALUES (1, 'a')", "INSERT INTO slots VALUES (1, 1, 'x')");
+      return node;
+    }) as [NodeStore, NodeStore];
+    const plan = planned.planSchema(files(pair.to));
+    expect(plan).toMatchObject({ anew: [], loses: [], ...(pair.a === pair.b && { steps: [] }) });
+    planned.changeSchema(files(pair.to));
+    reloaded.migrate(files(pair.to));
+    for (const { sqlite } of [planned, reloaded]) {
+      expect(ask(sqlite, "SELECT * FROM slots")).toEqual([[1, 1, "x", "X"]]);
+      expect(sqlite.check()).toEqual([]);
+      sqlite.close();
+    }
+  });
+});
