@@ -14,6 +14,7 @@ import type { Engine } from "../engine/engine.ts";
 import type { KeyRuns } from "../tables/key-runs.ts";
 import type { StatementKind } from "./local-statement.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../file/sql-value.ts";
+import { firstWord } from "../sql/sql-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
 import { InsertBatch } from "./insert-batch.ts";
@@ -150,7 +151,8 @@ export class OpenTransaction implements LocalTransaction {
     const beside = aside === null ? null : read(aside);
     const answer = joined(read(statement), beside);
     // RETURNING gives back one row for each that was changed.
-    return { changes: statement.readonly ? 0 : answer.rows.length, answer };
+    const writes = !statement.readonly && firstWord(statement.source) !== "EXPLAIN";
+    return { changes: writes ? answer.rows.length : 0, answer };
   }
 
   all(sql: string, parameters: Parameters = []): readonly (readonly Value[])[] {

@@ -122,16 +122,18 @@ class Insert {
     const place = list === null ? table.columns.indexOf(table.key) : this.#placeOf(table, list, at);
     const count = list === null ? table.columns.length : (at - list - 1) / 2;
     const next = nextKeySql(table.name);
+    // SQLite evaluates the key of a single row once more for BEFORE triggers, but a subquery only once.
+    const once = `(SELECT ${next})`;
     if (this.#isWord(at, "DEFAULT")) {
       const end = (this.#tokens[at + 1] as Token).end;
-      edits.push({ at: this.#at(at), end, text: `(${quoteName(table.key)}) VALUES (${next})` });
+      edits.push({ at: this.#at(at), end, text: `(${quoteName(table.key)}) VALUES (${once})` });
       return table;
     }
     if (place < 0) this.#insert(edits, (list as number) + 1, `${quoteName(table.key)}, `);
     const end = this.#endOfRows(at);
     const rows = this.#isWord(at, "VALUES") ? this.#valuesOf(at + 1, end) : null;
     if (rows === null) this.#askInSelect(edits, at, end, place, count, next);
-    else for (const row of rows) this.#askInRow(edits, row, place, next);
+    else for (const row of rows) this.#askInRow(edits, row, place, rows.length > 1 ? next : once);
     return table;
   }
 

@@ -28,6 +28,37 @@ describe("keys that an INSERT leaves out", () => {
     expect(fullState(a)).toEqual(fullState(b));
   });
 
+  test.each([
+    "INSERT INTO t (v) VALUES ('a')",
+    "INSERT INTO t VALUES (NULL, 'a')",
+    "INSERT INTO t VALUES (nullif(1, 1), 'a')",
+    "INSERT INTO t DEFAULT VALUES",
+    "INSERT INTO t (v) VALUES ('a'), ('b')",
+    "INSERT INTO t (v) SELECT 'a'",
+    "INSERT INTO t (v) SELECT value FROM json_each('[1, 2]')",
+    "INSERT INTO orders (what) VALUES ('a'), ('b')",
+  ])("CR24: a BEFORE trigger sees the key that the row gets: %s", (insert) => {
+    const a = open("a", [
+      orders,
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)",
+      "CREATE TABLE seen (id INTEGER PRIMARY KEY)",
+      "CREATE TRIGGER note BEFORE INSERT ON t BEGIN INSERT INTO seen VALUES (new.id); END",
+      "CREATE TRIGGER copy AFTER INSERT ON orders BEGIN INSERT INTO t (v) VALUES (new.what); END",
+    ]);
+    sql(a, insert, insert);
+    expect(keysOf(a, "t").length).toBeGreaterThanOrEqual(2);
+    expect(keysOf(a, "seen")).toEqual(keysOf(a, "t"));
+  });
+
+  test("CR24: the plan of an INSERT changes no row", () => {
+    const a = open("a", [orders]);
+    const counts: number[] = [];
+    a.transact(1, (transaction) => {
+      counts.push(transaction.run("EXPLAIN INSERT INTO orders (what) VALUES ('a')", [], () => {}));
+    });
+    expect([counts, keysOf(a)]).toEqual([[0], []]);
+  });
+
   test("CR24: where another's rows lie ahead, a node goes on behind them", () => {
     const a = open("a", [orders]);
     sql(a, "INSERT INTO orders (what) VALUES ('first')");
