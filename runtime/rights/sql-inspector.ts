@@ -67,7 +67,9 @@ const writing: ReadonlySet<number> = new Set([
   constants.SQLITE_DELETE,
 ]);
 
-const pragmaHint = "what a pragma sets belongs into the node's configuration";
+const pragmaHint = "leave it out: the node sets SQLite up itself; see docs/configuration.md";
+const foreignKeysHint =
+  "foreign keys are always on; to check one at the commit, declare it DEFERRABLE INITIALLY DEFERRED";
 const schemaHint = "tables, indexes, views and triggers come from schema files; see docs/schema.md";
 
 export class SqlInspector {
@@ -428,7 +430,8 @@ class Probe {
       this.reads.add("sqlite_schema");
       return true;
     }
-    return this.#refuse(`PRAGMA ${name} is not for clients`, pragmaHint);
+    const hint = name.endsWith("foreign_keys") ? foreignKeysHint : pragmaHint;
+    return this.#refuse(`PRAGMA ${name} is not for clients`, hint);
   }
 
   #refuse(why: string, hint: string | null): false {

@@ -1,7 +1,7 @@
 /**
- * Which variables of a statement meet TEXT: they go straight into a column of that type, or are compared
- * with one. Told from the program that SQLite makes of the statement (sqlite.org/opcode.html): a register that
- * holds a variable is given the affinity of its column there.
+ * Which variables of a statement meet TEXT: they go into a column of that type, are compared with text, or are handed to
+ * a text function or a full-text search. Read from the program that SQLite makes of the statement
+ * (sqlite.org/opcode.html): a register that holds a variable is given the affinity of its column there.
  */
 
 /** A line of `EXPLAIN`. */
@@ -18,6 +18,10 @@ export interface ProgramLine {
 const textLetter = "B";
 const affinityMask = 0x47;
 const comparisons = new Set(["Eq", "Ne", "Lt", "Le", "Gt", "Ge"]);
+/** Functions whose arguments are all text. */
+const takesText = /^(?:like|glob|lower|upper|[lr]?trim|replace|concat|concat_ws|unicode|unhex)\(/;
+const givesText =
+  /^(?:lower|upper|[lr]?trim|replace|concat|concat_ws|hex|printf|format|strftime)\(/;
 
 /** @param columnTypes of a STRICT table, by its name: the types of what it stores, in order. */
 export function textVariables(
@@ -25,28 +29,47 @@ export function textVariables(
   columnTypes: (table: string) => readonly string[],
 ): number[] {
   const held = variablesByRegister(program);
-  const found = new Set<number>();
-  const meets = (register: number): void => {
-    for (const variable of held.get(register) ?? []) found.add(variable);
-  };
-  for (const { opcode, p1, p2, p3, p4, p5 } of program) {
+  const variablesIn = (registers: readonly number[]): Set<number> =>
+    new Set(registers.flatMap((register) => [...(held.get(register) ?? [])]));
+  const ofText: number[] = [];
+  const ofOtherType: number[] = [];
+  const operands: number[] = [];
+  /** The register into which the previous step has put text; 0 if it has not. */
+  let textResult = 0;
+  for (const line of program) {
+    const { opcode, p1, p2, p3, p4, p5 } = line;
     if (opcode === "Affinity" || opcode === "MakeRecord") {
-      Array.from(p4 ?? "").forEach((letter, i) => {
-        if (letter === textLetter && i < p2) meets(p1 + i);
+      Array.from((p4 ?? "").slice(0, p2)).forEach((letter, i) => {
+        (letter === textLetter ? ofText : ofOtherType).push(p1 + i);
       });
     } else if (opcode === "TypeCheck") {
       columnTypes(p4 ?? "").forEach((type, i) => {
-        if (type === "TEXT") meets(p1 + i);
+        (type === "TEXT" ? ofText : ofOtherType).push(p1 + i);
       });
-    } else if (comparisons.has(opcode) && (p5 & affinityMask) === textLetter.charCodeAt(0)) {
-      meets(p1);
-      meets(p3);
-    } else if (opcode === "Function" && /^(?:like|glob)\(/.test(p4 ?? "")) {
-      const count = Number(/\d+/.exec(p4 ?? "")?.[0]);
-      for (let i = 0; i < count; i++) meets(p2 + i);
-    }
+    } else if (comparisons.has(opcode)) {
+      const hasAffinity = (p5 & affinityMask) === textLetter.charCodeAt(0);
+      if (hasAffinity || p1 === textResult || p3 === textResult) ofText.push(p1, p3);
+    } else operands.push(...textOperands(line));
+    const isText = opcode === "Concat" || (opcode === "Function" && givesText.test(p4 ?? ""));
+    if (!comparisons.has(opcode)) textResult = isText ? p3 : 0;
   }
-  return [...found].toSorted((a, b) => a - b);
+  // A number that a generated column or an index turns into text is still a number in its own column.
+  const readAsText = variablesIn(operands).difference(variablesIn(ofOtherType));
+  return [...variablesIn(ofText).union(readAsText)].toSorted((a, b) => a - b);
+}
+
+/** The registers that a step reads as text, whatever they hold. */
+function textOperands({ opcode, p1, p2, p3, p4 }: ProgramLine): number[] {
+  if (opcode === "Concat") return [p1, p2];
+  if (opcode === "VFilter") {
+    // FTS5 lists its constraints, M for MATCH. Their values follow the number of the plan and their count.
+    const constraints = p4?.match(/[MLG]\d+|[r=<>]/g) ?? [];
+    return constraints.flatMap((constraint, i) => (/^[MLG]/.test(constraint) ? [p3 + 2 + i] : []));
+  }
+  if (opcode !== "Function" || !takesText.test(p4 ?? "")) return [];
+  // A function with any number of arguments says -1. Then P1, a mask of the constant ones, tells how far they go.
+  const declared = Number(/\((-?\d+)\)/.exec(p4 ?? "")?.[1]);
+  return Array.from({ length: declared < 0 ? 32 - Math.clz32(p1) : declared }, (_, i) => p2 + i);
 }
 
 /** Each register with all the variables that it may hold at some time. */
