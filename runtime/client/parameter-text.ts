@@ -55,9 +55,7 @@ function objectText(value: Exclude<Parameter & object, null>, name: string): str
     return JSON.stringify(value.toISOString());
   }
   if (isRealOnly(value)) return numberOfReal(value.real, name);
-  const prototype: unknown = Object.getPrototypeOf(value);
-  const plain = Array.isArray(value) || prototype === Object.prototype || prototype === null;
-  if (!plain && !("toJSON" in value)) {
+  if (!isPlain(value) && !("toJSON" in value)) {
     const kind = value.constructor?.name ?? "an object";
     throw refused(name, `SQLite has no value for a ${kind}`, "send text, a number or bytes");
   }
@@ -82,12 +80,28 @@ function numberOfReal(real: number, name: string): string {
 
 function jsonOf(value: object, name: string): string {
   try {
-    const text = JSON.stringify(value) as string | undefined;
+    const text = JSON.stringify(value, refuseLoss) as string | undefined;
     if (text !== undefined) return text;
   } catch (error) {
     throw refused(name, (error as Error).message.split("\n")[0] ?? "", "send its JSON as text");
   }
   throw refused(name, "it has no JSON", "send text, a number or bytes");
+}
+
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return Array.isArray(value) || prototype === Object.prototype || prototype === null;
+}
+
+/** JSON would write a Map or a Set as `{}`, and NaN or an invalid date as null. */
+function refuseLoss(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
+  const isObject = typeof value === "object" && value !== null;
+  if (isObject && !isPlain(value) && Symbol.iterator in value)
+    throw new Error(`JSON has no value for the ${value.constructor.name} in it`);
+  if (typeof value === "number" && !Number.isFinite(value))
+    throw new Error(`JSON has no value for the ${value} in it`);
+  if (value === null && this[key] instanceof Date) throw new Error("it has an invalid date in it");
+  return value;
 }
 
 function refused(name: string, why: string, hint: string): PatinaError {

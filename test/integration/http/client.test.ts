@@ -113,6 +113,11 @@ describe("the client", () => {
       2n ** 64n,
       () => 1,
       circle,
+      { tags: new Set(["a"]) },
+      [{ by: new Map([[1, 2]]) }],
+      { bytes: new Uint8Array(1) },
+      [1, Infinity],
+      { at: new Date(NaN) },
       Symbol("x"),
     ];
     for (const value of odd) {
