@@ -49,7 +49,7 @@ export async function download(
       if (answer.status !== 206) bytes = 0;
       validator = answer.headers.get("etag") ?? answer.headers.get("last-modified") ?? "";
       await truncate(file, bytes).catch(() => {});
-      const out = createWriteStream(file, { flags: bytes === 0 ? "w" : "a" });
+      const out = createWriteStream(file, { flags: bytes === 0 ? "w" : "a", mode: 0o600 });
       const written = finished(out);
       written.catch(() => {});
       try {

@@ -42,7 +42,7 @@ interface Range {
 export async function fetchBackup(options: FetchOptions): Promise<void> {
   const { target, manifest, file: path, progress } = options;
   const { bytes, blockBytes } = manifest.head;
-  const file = await open(path, "a+").then(async (made) => {
+  const file = await open(path, "a+", 0o600).then(async (made) => {
     await made.close();
     return open(path, "r+");
   });

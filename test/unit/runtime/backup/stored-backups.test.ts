@@ -121,6 +121,7 @@ describe("backups in a folder", () => {
     const fetch = (): Promise<void> =>
       fetchBackup({ target: counting, manifest, file, progress: () => {} });
     await fetch();
+    if (process.platform !== "win32") expect(statSync(file).mode & 0o777).toBe(0o600);
     const [whole, all] = [readFileSync(file), fetched];
     truncateSync(file, Math.floor(bytes * 0.8));
     await fetch();
