@@ -25,6 +25,8 @@ import { readTextFile, writeFiles } from "./tls-files.ts";
 const reloadWaitMs = 30_000;
 const reloadLookMs = 50;
 
+/** Where systemd puts the credentials of a system service, and of a user's. */
+const credentialsFolder = /^\/run\/(?:user\/\d+\/)?credentials\//;
 const copiesHint =
   "it has copies that systemd made (LoadCredential=); systemctl reload patina gives it new ones from systemd 260 on, before that systemctl restart patina";
 
@@ -200,7 +202,7 @@ function configuredNode(
     throw usageError(`${config} is the configuration of the node ${there}, not of ${flags.name}`);
   }
   const advertised = gossip.externalAddr ?? gossip.addr;
-  return { ca, cert, key, db: db.path, advertised, copied: cert.startsWith("/run/credentials/") };
+  return { ca, cert, key, db: db.path, advertised, copied: credentialsFolder.test(cert) };
 }
 
 /** Beside the configuration, where `packaging/patina.service` has them from; null: they are not there. */
