@@ -2,6 +2,7 @@
  * The operations of local transactions (`Op`), resolved against a table: names checked, values
  * normalised. Both stores resolve them here, so that they refuse the same ones in the same words.
  */
+import { ownValue } from "../base/own-value.ts";
 import { assert } from "../base/assert.ts";
 import { roomFor } from "../base/room.ts";
 import { normalise } from "./affinity.ts";
@@ -40,7 +41,7 @@ export function keyInRow(rules: TableRules, row: Columns): OpKey {
   const key = roomFor<Value>(keyColumns.length, null);
   for (let i = 0; i < keyColumns.length; i++) {
     const column = keyColumns[i] as ColumnSchema;
-    const value = row[column.name];
+    const value = ownValue(row, column.name);
     if (value === undefined) throw notNull(rules, column);
     key[i] = keyValue(rules, column, value);
   }
@@ -119,7 +120,7 @@ export function insertedValues(rules: TableRules, row: Columns): Value[] {
   const values = rules.defaults.slice();
   for (let i = 0; i < values.length; i++) {
     const column = rules.dataColumns[i] as ColumnSchema;
-    const given = row[column.name];
+    const given = ownValue(row, column.name);
     if (given !== undefined) values[i] = dataValue(rules, i, given);
     else if (column.defaultExpression !== undefined) continue;
     else if (column.notNull && !column.hasDefault) throw notNull(rules, column);

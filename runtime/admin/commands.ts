@@ -4,6 +4,7 @@
  * `{"Actor":{"Version":{"actor_id":…,"version":1}}}`. Names of commands begin with a capital, those of arguments do not.
  */
 import * as v from "valibot";
+import { ownValue } from "../../core/base/own-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { ClientService } from "../service/client-service.ts";
 import type { LiveInfo } from "../service/live.ts";
@@ -47,7 +48,7 @@ const notHere: Readonly<Record<string, string>> = {
 /** @throws CommandError, ServiceError */
 export async function answer(service: ClientService, text: string): Promise<readonly Reply[]> {
   const { name, given } = commandIn(text);
-  const known = Object.hasOwn(answers, name) ? answers[name] : undefined;
+  const known = ownValue(answers, name);
   if (known !== undefined) return await known(service, given);
   if (Object.hasOwn(notHere, name)) throw new CommandError(`no ${name} here: ${notHere[name]}`);
   const all = Object.keys(answers).join(", ");

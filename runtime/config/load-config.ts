@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { isAbsolute, join, relative, resolve } from "node:path";
 import { type BaseIssue, safeParse } from "valibot";
+import { ownValue } from "../../core/base/own-value.ts";
 import { nearest } from "../../core/base/nearest.ts";
 import { isS3 } from "./backup-place.ts";
 import { fitClients, memoryOf } from "./memory.ts";
@@ -123,7 +124,7 @@ function endsHere(given: readonly Given[]): boolean {
 
 /** Checks a value and completes its paths. @throws ConfigError */
 function read({ key, value, origin, folder }: Given): unknown {
-  const setting = settings[key];
+  const setting = ownValue(settings, key);
   if (setting === undefined) throw new ConfigError(`${origin}: there is no setting ${key}`);
   const filled = key === "api.tokens" ? withHashFiles(value, folder, origin) : value;
   const parsed = safeParse(setting.schema, filled);

@@ -1,6 +1,7 @@
 /** Where settings come from: files, the environment, the command line. Each gives names and values as they are. */
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
+import { ownValue } from "../../core/base/own-value.ts";
 import { nearest } from "../../core/base/nearest.ts";
 import { oddSignIn } from "../../core/base/odd-signs.ts";
 import { type Complaints, ConfigError } from "./config-error.ts";
@@ -93,7 +94,7 @@ export function fromFlags(
 }
 
 function settingOf(key: string, origin: string, complaints: Complaints): Setting | null {
-  const setting = Object.hasOwn(settings, key) ? settings[key] : undefined;
+  const setting = ownValue(settings, key);
   if (setting !== undefined) return setting;
   complaints.tell(unknown(key, origin, false), sectionOf(key));
   return null;

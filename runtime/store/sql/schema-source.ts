@@ -7,6 +7,7 @@
  * column list: `CREATE TABLE cache /* patina: local *\/ (…)`. The comment survives in
  * sqlite_schema, so anybody who looks there sees it.
  */
+import { ownValue } from "../../../core/base/own-value.ts";
 import { isWord, isPunctuation } from "./quoting.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
 import { oddSignIn } from "../../../core/base/odd-signs.ts";
@@ -200,7 +201,7 @@ const pragmas: Readonly<Record<string, string>> = {
 
 function pragmaMend(token: Token | undefined): string {
   const name = token?.kind === "name" ? foldCase(token.name) : "";
-  return pragmas[name] ?? "a node sets what its database needs; leave it out";
+  return ownValue(pragmas, name) ?? "a node sets what its database needs; leave it out";
 }
 
 const mends: Readonly<Record<string, string>> = {

@@ -2,6 +2,7 @@
  * Tables that SQLite makes by itself: those of its virtual tables, and its own. `.schema` in the sqlite3
  * shell lists them among the others, so they stand in schema files that come from there.
  */
+import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { isPunctuation, isWord } from "./quoting.ts";
@@ -33,7 +34,7 @@ export function withoutShadows<T extends Made>(objects: readonly T[]): readonly 
   const own = new Set(["sqlite_sequence", "sqlite_stat1", "sqlite_stat3", "sqlite_stat4"]);
   for (const { kind, name, tokens } of objects) {
     if (kind !== "virtual") continue;
-    for (const ending of endings[moduleOf(tokens) ?? ""] ?? []) {
+    for (const ending of ownValue(endings, moduleOf(tokens) ?? "") ?? []) {
       // Where the text is kept elsewhere, that may be a table of this name.
       if (ending !== "content" || !hasContent(tokens)) own.add(`${foldCase(name)}_${ending}`);
     }

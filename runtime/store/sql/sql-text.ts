@@ -32,7 +32,7 @@ function afterComment(sql: string, at: number): number {
   return end < 0 ? sql.length : end + 2;
 }
 
-const closing: Readonly<Record<string, string>> = { "'": "'", '"': '"', "`": "`", "[": "]" };
+const closing = new Map(Object.entries({ "'": "'", '"': '"', "`": "`", "[": "]" }));
 
 /**
  * The parts of a statement that are neither quoted nor in comments. What stands between them does not
@@ -48,7 +48,7 @@ export function eachPart(
   for (let match = part.exec(sql); match !== null; match = part.exec(sql)) {
     const [text] = match;
     const { index } = match;
-    const close = closing[text];
+    const close = closing.get(text);
     if (close !== undefined) {
       const end = endOfQuoted(sql, index, close);
       if (end < 0) return false;
