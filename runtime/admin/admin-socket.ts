@@ -1,6 +1,6 @@
 /**
- * The admin socket: a Unix socket on which programs made for Corrosion ask for members, and operators for
- * a reload. Who may open the file may do everything, so only the node's own user may.
+ * The admin socket: a Unix socket through which tools written for Corrosion list members, and operators trigger a
+ * reload. Anyone who can open it has full rights, so only the node's own user can.
  */
 import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -13,20 +13,20 @@ import { FrameError, frameOf, framesIn } from "./frames.ts";
 
 const ownerOnly = 0o600;
 const maxConnections = 256;
-/** A path of a Unix socket has room for no more (unix(7)); macOS has four bytes less. */
+/** The length limit of a Unix socket path (unix(7)); it is four bytes less on macOS. */
 const longestPath = process.platform === "linux" ? 107 : 103;
 
 export interface AdminSocket {
   close(): void;
 }
 
-/** @throws ConfigError when nobody can listen there. */
+/** @throws ConfigError if it cannot listen on the path. */
 export async function startAdminSocket(service: ClientService, path: string): Promise<AdminSocket> {
   const sockets = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    // One that fails shows as its end.
+    // A failed socket also closes, which is all that matters here.
     socket.on("error", () => {});
     void serve(service, socket);
   });
@@ -39,7 +39,7 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
   try {
     mkdirSync(dirname(path), { recursive: true });
     await removeLeftover(path);
-    // The file is there before anything can be said of its rights.
+    // Use the umask, because the file exists before chmod could restrict it.
     const mask = process.umask(0o777 & ~ownerOnly);
     try {
       server.listen(path);
@@ -65,7 +65,7 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
   };
 }
 
-/** The socket of a node that was killed stays behind. */
+/** Removes the socket file that a killed node left behind. */
 async function removeLeftover(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return;
@@ -83,7 +83,7 @@ async function removeLeftover(path: string): Promise<void> {
   rmSync(path);
 }
 
-/** One command after the other, as long as the client sends some. */
+/** Answers commands one at a time, until the client stops sending. */
 async function serve(service: ClientService, socket: Socket): Promise<void> {
   const send = async (value: unknown): Promise<void> => {
     if (socket.write(frameOf(value)) || socket.destroyed) return;
@@ -93,7 +93,7 @@ async function serve(service: ClientService, socket: Socket): Promise<void> {
     });
   };
   try {
-    // Who sent nonsense is still to be told so.
+    // Keep the socket open after a bad frame, so that the error can still be sent.
     const pieces = socket.iterator({ destroyOnReturn: false });
     for await (const text of framesIn(pieces)) {
       try {
@@ -123,7 +123,10 @@ function messageOf(error: unknown): string {
 
 const dayMs = 86_400_000;
 
-/** As the clients' library for times reads them: year, day of it, hour, minute, second, nanosecond, offset from UTC in three parts. */
+/**
+ * A time as the clients' library parses it: year, day of year, hour, minute, second, nanosecond, and the UTC offset in
+ * three parts.
+ */
 function timeParts(now: Date): readonly number[] {
   const year = now.getUTCFullYear();
   const day = Math.floor((now.getTime() - Date.UTC(year, 0, 0)) / dayMs);

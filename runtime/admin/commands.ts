@@ -1,7 +1,7 @@
 /**
- * The commands of Corrosion's admin socket, so far as a node of Patina has something to answer. Each is
- * written as Rust's serde writes an enum: `"Ping"`, `{"Cluster":"Members"}`,
- * `{"Actor":{"Version":{"actor_id":…,"version":1}}}`. Names of commands begin with a capital, those of arguments do not.
+ * The commands of Corrosion's admin socket that apply to Patina. Each is encoded as Rust's serde encodes an enum:
+ * `"Ping"`, `{"Cluster":"Members"}`, `{"Actor":{"Version":{"actor_id":…,"version":1}}}`. Command names are capitalized;
+ * argument names are not.
  */
 import * as v from "valibot";
 import { ownValue } from "../../core/base/own-value.ts";
@@ -16,7 +16,7 @@ export class CommandError extends Error {
   override name = "CommandError";
 }
 
-/** What a command answers before "Success": what it found, or a line for people. */
+/** A reply that precedes "Success": data, or a log line. */
 export type Reply = { readonly json: unknown } | { readonly log: string };
 
 type Answer = (service: ClientService, given: unknown) => Promise<readonly Reply[]>;
@@ -32,7 +32,7 @@ const answers: Readonly<Record<string, Answer>> = {
   "Subs Info": subscriptionInfo,
 };
 
-/** Commands of Corrosion for which there is no use here, and what does instead. */
+/** Corrosion commands that do not apply here, each with the reason or the alternative. */
 const notHere: Readonly<Record<string, string>> = {
   ReloadDicts: "Patina has no dictionaries to load",
   "Cluster Rejoin": "a node of Patina joins again by itself",
@@ -85,7 +85,7 @@ async function reload(service: ClientService): Promise<readonly Reply[]> {
 
 // Members
 
-/** As Corrosion has it, a node does not tell of itself here. */
+/** Leaves out this node, as Corrosion does. */
 async function othersOf({
   node,
 }: ClientService): Promise<{ readonly others: readonly MemberInfo[]; readonly cluster: number }> {
@@ -113,7 +113,7 @@ async function members(service: ClientService): Promise<readonly Reply[]> {
   });
 }
 
-/** Corrosion sorts members by their round trip; these are the ends of all rings but the last, in ms. */
+/** Corrosion groups members into rings by round-trip time. These are the upper bounds of all but the last, in ms. */
 const rings = [6, 15, 50, 100, 200];
 
 function ringOf(rttMs: number): number {
@@ -121,7 +121,7 @@ function ringOf(rttMs: number): number {
   return ring < 0 ? rings.length : ring;
 }
 
-/** Seconds since 1970 in the upper 32 bits, their fraction in the lower (RFC 5905, section 6, with another beginning). */
+/** Seconds since 1970 in the upper 32 bits, the fraction in the lower (RFC 5905, section 6, with another epoch). */
 function ntpTime(ms: number): number {
   return (ms / 1000) * 2 ** 32;
 }
@@ -130,7 +130,7 @@ function uuidOf(hex: string): string {
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-// What is held
+// Sync state
 
 async function rowsOf(service: ClientService, sql: string): Promise<readonly (readonly Value[])[]> {
   const statement = { sql, parameters: [] };

@@ -1,4 +1,4 @@
-/** Messages on the admin socket: 4 bytes of length, most significant first, and so many of JSON. */
+/** Framing on the admin socket: a 4-byte big-endian length, then that many bytes of JSON. */
 const lengthBytes = 4;
 /** No command is longer. */
 const longest = 1024 * 1024;
@@ -14,7 +14,7 @@ export function frameOf(value: unknown): Buffer {
   return Buffer.concat([length, text]);
 }
 
-/** The texts of whole frames; what is cut off at the end is none. @throws FrameError for one that is too long */
+/** Yields the text of each complete frame and ignores a truncated last one. @throws FrameError if one is too long. */
 export async function* framesIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<string> {
   let waiting: Buffer = Buffer.alloc(0);
   for await (const piece of pieces) {

@@ -1,7 +1,6 @@
 /**
- * Backups at an interval, each in a process of its own that gives way to the node. The first one is due when the last
- * is old enough, whoever made it: a node that is started anew does not begin with one. What fails is
- * tried again, soon at first.
+ * Makes backups at an interval, each in its own process that yields to the node. The first is due when the last one is
+ * old enough, whichever process made it, so a restart does not trigger a backup. Failures are retried with backoff.
  */
 import type { BackupConfig, NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -13,17 +12,17 @@ export interface ContinuousOptions {
   readonly config: BackupConfig & { readonly target: string };
   readonly db: NodeConfig["db"];
   readonly log: Pick<Logger, "info" | "warn">;
-  /** What a backup says of itself. */
+  /** The metadata that a backup records about its source. */
   readonly origin: () => BackupOrigin;
-  /** Why there is nothing worth a backup yet; null: there is. */
+  /** Why there is nothing worth backing up yet; null if there is. */
   readonly unready: () => string | null;
 }
 
-/** After the first failure; doubled with each further one, up to the interval. */
+/** Retry delay after the first failure; doubles with each further one, up to the interval. */
 const againMs = 60_000;
-/** A node that is not ready is looked at again after this. */
+/** How often a node that is not ready is checked again. */
 const lookMs = 5000;
-/** A minute may be as long as a backup takes: it is the next one's turn a moment after this one was due. */
+/** Tolerance on the interval, so that a backup that starts slightly early is not skipped. */
 const slackMs = 2000;
 
 export class ContinuousBackup {
@@ -32,7 +31,7 @@ export class ContinuousBackup {
   #timer: NodeJS.Timeout | null = null;
   #closed = false;
   #beganMs = 0;
-  /** In a row. */
+  /** Consecutive failures. */
   #failed = 0;
   /** For metrics. */
   readonly #counts = {
@@ -47,7 +46,7 @@ export class ContinuousBackup {
 
   constructor(options: ContinuousOptions) {
     this.#options = options;
-    this.#later(lookMs);
+    this.#schedule(lookMs);
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -64,9 +63,9 @@ export class ContinuousBackup {
     return this.#options.config.intervalMinutes * 60_000;
   }
 
-  #later(delayMs: number): void {
+  #schedule(delayMs: number): void {
     if (this.#closed) return;
-    // Timers take no longer delays than 24 days: then it is looked whether one is due.
+    // Timer delays are limited to 24 days. When a capped one fires, the child checks whether a backup is due.
     const ms = Math.min(Math.max(delayMs, 0), 2 ** 31 - 1);
     this.#timer = setTimeout(() => this.#begin(), ms).unref();
   }
@@ -74,7 +73,7 @@ export class ContinuousBackup {
   #begin(): void {
     const { config, db, origin, unready } = this.#options;
     if (unready() !== null) {
-      this.#later(lookMs);
+      this.#schedule(lookMs);
       return;
     }
     const { version, node, cluster } = origin();
@@ -89,7 +88,7 @@ export class ContinuousBackup {
       },
       ended: () => {
         this.#child = null;
-        if (!this.#closed) this.#take(answer);
+        if (!this.#closed) this.#handleAnswer(answer);
       },
     });
     this.#child = child;
@@ -102,7 +101,7 @@ export class ContinuousBackup {
     });
   }
 
-  #take(answer: BackupAnswer): void {
+  #handleAnswer(answer: BackupAnswer): void {
     const { log } = this.#options;
     const counts = this.#counts;
     if (answer.type === "failed") {
@@ -112,7 +111,7 @@ export class ContinuousBackup {
       const ms = Math.min(this.#intervalMs, againMs * 2 ** Math.min(this.#failed - 1, 20));
       const { why } = answer;
       log.warn({ why, againSeconds: Math.round(ms / 1000) }, "no backup could be made");
-      this.#later(ms);
+      this.#schedule(ms);
       return;
     }
     this.#failed = 0;
@@ -133,6 +132,6 @@ export class ContinuousBackup {
         log.warn({ why: notCollected }, "old backups could not be removed");
       }
     }
-    this.#later(answer.madeMs + this.#intervalMs - Date.now());
+    this.#schedule(answer.madeMs + this.#intervalMs - Date.now());
   }
 }

@@ -1,27 +1,31 @@
-/** A backup that a web server hands out as one file, as by an address that a store has signed for it. */
+/** Downloads a backup that a web server serves as one file, such as from a presigned object store URL. */
 import { createWriteStream } from "node:fs";
 import { truncate } from "node:fs/promises";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BackupError } from "./target.ts";
 
-/** Attempts in a row that brought nothing. */
+/** The most consecutive attempts without progress. */
 const maxIdle = 4;
 const pauseMs = 1000;
-/** For each piece of the answer. */
+/** Timeout for each piece of the response. */
 const waitMs = 60_000;
 
 export function isWebAddress(text: string): boolean {
   return /^https?:\/\//i.test(text);
 }
 
-/** Without what may be secret in it. */
+/** The address without the parts that may be secret. */
 export function shownAddress(text: string): string {
   const { origin, pathname } = new URL(text);
   return `${origin}${pathname}`;
 }
 
-/** What is cut off goes on where it was, if the file there is the same. @param progress takes the bytes that came. @throws BackupError */
+/**
+ * Resumes an interrupted download if the remote file is unchanged.
+ * @param progress receives the number of bytes so far.
+ * @throws BackupError
+ */
 export async function download(
   address: string,
   file: string,
@@ -29,14 +33,14 @@ export async function download(
 ): Promise<void> {
   const place = shownAddress(address);
   let [bytes, idle] = [0, 0];
-  /** Stands for the file that the first bytes are of; "" where the server says nothing of that kind. */
+  /** Identifies the file that the bytes so far came from; "" if the server sends no ETag or Last-Modified. */
   let validator = "";
   for (;;) {
     let why: string;
     const before = bytes;
     try {
       const stop = new AbortController();
-      // The rest may be another file's.
+      // Without a validator, the rest might come from a different file.
       if (validator === "") bytes = 0;
       const headers = bytes === 0 ? {} : { range: `bytes=${bytes}-`, "if-range": validator };
       const answer = await within(fetch(address, { headers, signal: stop.signal }), stop);
@@ -45,7 +49,7 @@ export async function download(
         throw new BackupError(answer.status === 404 ? "missing" : "refused", what);
       }
       if (!answer.ok || answer.body === null) throw new Error(`it answers with ${answer.status}`);
-      // Else it begins anew: the file is another, or parts are not handed out.
+      // Starts over: the file has changed, or the server does not support ranges.
       if (answer.status !== 206) bytes = 0;
       validator = answer.headers.get("etag") ?? answer.headers.get("last-modified") ?? "";
       await truncate(file, bytes).catch(() => {});
@@ -81,7 +85,7 @@ export async function download(
   }
 }
 
-/** Gives up what takes too long. */
+/** Aborts the request if `work` takes too long. */
 async function within<T>(work: Promise<T>, stop: AbortController): Promise<T> {
   const timer = setTimeout(() => stop.abort(new Error("it takes too long")), waitMs);
   try {

@@ -1,6 +1,6 @@
 /**
- * A database from its backup. Each block is proven by its digest, and those that are in the file already are not
- * fetched again: so whoever was cut off goes on where he was.
+ * Restores a database file from a backup. Each block is verified by its digest, and blocks already in the file are not
+ * fetched again, so an interrupted restore resumes where it stopped.
  */
 import { type FileHandle, open, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -8,25 +8,25 @@ import { zstdDecompressSync } from "node:zlib";
 import { type Block, digestOf, type Manifest } from "./manifest.ts";
 import { BackupError, type Target } from "./target.ts";
 
-/** Fetched in one piece at most… */
+/** The most bytes fetched in one request. */
 const rangeBytes = 8 * 2 ** 20;
-/** …together with what is not needed between two blocks, up to this. */
+/** The largest unneeded gap between two blocks that one request still spans. */
 const gapBytes = 2 ** 18;
-/** Pieces on their way at once. */
+/** Concurrent requests. */
 const atOnce = 4;
-/** What is not as it was written is asked for again: a store may mend itself. */
+/** Damaged blocks are requested again, because a store may repair itself. */
 const attempts = 2;
 
 export interface FetchOptions {
   readonly target: Target;
   readonly manifest: Manifest;
-  /** Made, or completed. */
+  /** Created, or completed if it exists. */
   readonly file: string;
   readonly progress: (doneBytes: number, allBytes: number) => void;
 }
 
 interface Wanted {
-  /** Of the database. */
+  /** The block's index in the database. */
   readonly index: number;
   readonly block: Block;
 }
@@ -38,7 +38,7 @@ interface Range {
   readonly wanted: Wanted[];
 }
 
-/** @throws BackupError; what has come by then stays in the file */
+/** @throws BackupError; the blocks fetched so far stay in the file */
 export async function fetchBackup(options: FetchOptions): Promise<void> {
   const { target, manifest, file: path, progress } = options;
   const { bytes, blockBytes } = manifest.head;
@@ -62,7 +62,7 @@ export async function fetchBackup(options: FetchOptions): Promise<void> {
     try {
       await Promise.all(Array.from({ length: atOnce }, work));
     } catch (error) {
-      // The others end with what they are at.
+      // The other workers stop after their current range.
       ranges.length = 0;
       throw error;
     }

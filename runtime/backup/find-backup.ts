@@ -1,9 +1,9 @@
-/** Which backups there are in a place, and which of them is meant. */
+/** Lists the backups in a target, and picks the one requested. */
 import { type Head, readHead } from "./manifest.ts";
 import { BackupError, byTime, type Stored, type Target, timeOf } from "./target.ts";
 
 export interface FoundBackup extends Stored {
-  /** Null: it cannot be read, for this reason. */
+  /** Null if it cannot be read; `why` gives the reason. */
   readonly head: Head | null;
   readonly why: string | null;
 }
@@ -11,18 +11,18 @@ export interface FoundBackup extends Stored {
 /** Heads fetched at once. */
 const atOnce = 8;
 
-/** Newest first. @throws BackupError when the place does not answer */
+/** Newest first. @throws BackupError if the target does not respond */
 export async function listBackups(target: Target): Promise<readonly FoundBackup[]> {
   const stored = (await target.list("backups")).toSorted(byTime);
   const found: FoundBackup[] = [];
   for (let i = 0; i < stored.length; i += atOnce) {
-    const some = stored.slice(i, i + atOnce).map((one) => look(target, one));
+    const some = stored.slice(i, i + atOnce).map((one) => withHead(target, one));
     for (const one of await Promise.all(some)) if (one !== null) found.push(one);
   }
   return found;
 }
 
-async function look(target: Target, stored: Stored): Promise<FoundBackup | null> {
+async function withHead(target: Target, stored: Stored): Promise<FoundBackup | null> {
   try {
     return { ...stored, head: await readHead(target, stored.name), why: null };
   } catch (error) {
@@ -33,9 +33,9 @@ async function look(target: Target, stored: Stored): Promise<FoundBackup | null>
 }
 
 export interface Wish {
-  /** The newest that was made by then; null: the newest. */
+  /** Picks the newest backup made by this time; null for the newest of all. */
   readonly byMs: number | null;
-  /** This one; null: whichever the time says. */
+  /** Picks the backup of this name; null to pick by time. */
   readonly name: string | null;
 }
 

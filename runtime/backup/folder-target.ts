@@ -1,4 +1,4 @@
-/** Backups in a folder, which may be of another machine. */
+/** Backups in a folder, which may be mounted from another machine. */
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { writeGently } from "../store/file/gentle-sync.ts";
@@ -11,7 +11,7 @@ export class FolderTarget implements Target {
   /** New files get the permissions of this one. */
   readonly #database: string | null;
 
-  /** @param path of a folder that is there: else it may be on a disk that is not. */
+  /** @param path must already exist: a missing folder may mean that its disk is not mounted. */
   constructor(path: string, database: string | null = null) {
     this.#database = database;
     this.place = path;
@@ -81,7 +81,7 @@ export class FolderTarget implements Target {
       syncFolder(folder);
       return true;
     });
-    // On another disk.
+    // The file is on another file system, so it is copied.
     if (!isMoved) await this.write(shelf, name, await readFile(file));
   }
 
@@ -123,7 +123,7 @@ async function sizeOf(path: string): Promise<number | null> {
   try {
     return (await stat(path)).size;
   } catch (error) {
-    // Collected meanwhile.
+    // Removed by retention since the listing.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;
   }

@@ -8,7 +8,7 @@ import { openTarget } from "./open-target.ts";
 import { collect } from "./retention.ts";
 import { BackupError, type Target, timeOf } from "./target.ts";
 
-// The parent ends this process; what a terminal sends to all of them is the parent's to answer.
+// The parent ends this process. Signals that a terminal sends to the whole group are left to the parent.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const dayMs = 86_400_000;
@@ -27,14 +27,14 @@ async function run(command: BackupCommand): Promise<BackupAnswer> {
     nowMs: Date.now,
     run: randomBytes(4).toString("hex"),
   });
-  // Once a day will do: all heads are read for it.
+  // Once a day is enough, because collecting reads the heads of all backups.
   const isFirstToday = Math.floor(lastMs / dayMs) !== Math.floor(made.madeMs / dayMs);
-  const notCollected = isFirstToday ? await collected(target) : null;
+  const notCollected = isFirstToday ? await tryCollect(target) : null;
   return { type: "made", ...made, notCollected };
 }
 
-/** @returns why not; null: it is done. */
-async function collected(target: Target): Promise<string | null> {
+/** Removes expired backups. @returns why that failed; null on success. */
+async function tryCollect(target: Target): Promise<string | null> {
   try {
     const { unreadable } = await collect(target, Date.now());
     if (unreadable === null) return null;

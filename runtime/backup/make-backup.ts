@@ -1,10 +1,10 @@
 /**
- * One backup of a database that is in use. It is cut into blocks; those that the backup before has are named, and only
- * the others are stored, many to a pack.
+ * Makes one backup of a live database. The file is cut into blocks. Those that the previous backup has are referenced,
+ * and only the others are stored, many to a pack.
  *
- * Several nodes may keep backups in one place, and any of them may collect what is too old, without locks:
- * every name is used once, and what is written never changes. A run builds on one former backup, which nobody
- * removes before the run is over (`retention.ts`).
+ * Several nodes may share one target, and any of them may remove expired backups, without locks: every name is used
+ * once, and nothing written ever changes. A run builds on one earlier backup, which nobody removes before the run is
+ * over (`retention.ts`).
  */
 import { mkdirSync, readFileSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,7 @@ import { type Pack, verifyPacks } from "./verify-packs.ts";
 export interface MakeOptions {
   /** The database. */
   readonly path: string;
-  /** A folder for packs that wait to be stored, made and removed here. */
+  /** A folder for packs waiting to be stored. The backup creates and removes it. */
   readonly spool: string;
   readonly target: Target;
   readonly about: Pick<Head, "version" | "node" | "cluster" | "keepDays">;
@@ -54,27 +54,27 @@ export interface MakeOptions {
 export interface Made {
   readonly name: string;
   readonly madeMs: number;
-  /** Of the database. */
+  /** The size of the database. */
   readonly bytes: number;
-  /** Of it, what was read; the rest had not changed. */
+  /** Bytes of the database that were read; the rest had not changed. */
   readonly readBytes: number;
-  /** What was sent. */
+  /** Bytes sent to the target. */
   readonly storedBytes: number;
-  /** The one that it builds on; null: none. */
+  /** The backup that this one builds on; null if none. */
   readonly base: string | null;
   /** Packs of earlier backups that are damaged or missing. This one does not use them. */
   readonly damagedPacks: readonly string[];
 }
 
-/** Sent at once, and held in memory meanwhile. */
+/** The size of a pack, which is sent in one request and held in memory meanwhile. */
 const packBytes = 16 * 2 ** 20;
-/** A pack of which less than this is still needed is not built on: so it can be removed some day. */
+/** A pack with less than this share still in use is not reused, so that it can eventually be removed. */
 const leastUsed = 0.5;
-/** With more packs than this the smallest are written together anew. */
+/** Above this many packs, the blocks of the smallest are repacked. */
 const maxPacks = 256;
-/** Backups that are looked at for one to build on. */
+/** How many recent backups are tried as a base. */
 const maxBases = 3;
-/** So many blocks, and other work has its turn. */
+/** Blocks processed before yielding to the event loop. */
 const blocksAtOnce = 16;
 
 /** @throws BackupError, StoreOpenError */
@@ -122,7 +122,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     const made = new Date(timeOf(full)).toISOString();
     const head = { ...about, made, pageBytes, blockBytes, bytes, mark, packs: packs.list };
     const manifest = encodeManifest(head, blocks);
-    // Past that time its packs may be taken away.
+    // Checked again: past the time limit, its packs may be removed.
     goOn();
     await target.write("backups", full, manifest);
     return {
@@ -140,14 +140,14 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
   }
 }
 
-/** For names of files. */
+/** The name, made safe for file names. */
 function plainName(name: string): string {
   return name.replace(/[^\w.-]+/g, "-").slice(0, 63) || "node";
 }
 
 interface Base {
   readonly manifest: Manifest;
-  /** By digest: where blocks are that this backup may name too. */
+  /** The locations of the blocks that this backup may reuse, by digest. */
   readonly places: ReadonlyMap<string, PlaceOf>;
   readonly damaged: readonly string[];
 }
@@ -165,14 +165,14 @@ export async function lastOf(target: Target, { name, id }: Head["node"]): Promis
   return null;
 }
 
-/** Of nodes with this name, the newest first. */
+/** The backups of nodes with this name, newest first. */
 async function ownBackups(target: Target, node: string): Promise<readonly Stored[]> {
   const ending = `-${plainName(node)}`;
   const isOwn = ({ name }: Stored): boolean => name.slice(stemLength) === ending;
   return (await target.list("backups")).filter(isOwn).toSorted(byTime);
 }
 
-/** Null: it is gone meanwhile, or not readable. Without it a backup takes more room, and is as whole. */
+/** Null if it is gone or unreadable. A backup made without it is larger, but just as complete. */
 async function unlessDamaged<T>(reading: Promise<T>): Promise<T | null> {
   try {
     return await reading;
@@ -182,7 +182,7 @@ async function unlessDamaged<T>(reading: Promise<T>): Promise<T | null> {
   }
 }
 
-/** The newest backup of this node that is whole, and will be there for longer than this run takes. */
+/** The newest readable backup of this node, if it will be kept for longer than this run can take. */
 async function findBase(
   { target, about, verifyBytes }: MakeOptions,
   nowMs: number,
@@ -235,7 +235,7 @@ function placesOf(
   return places;
 }
 
-/** Null: each may be another. */
+/** The blocks that changed since the backup of `head`; null if any may have. */
 function changedBlocks(
   head: Head,
   snapshot: PageSnapshot,
@@ -247,20 +247,20 @@ function changedBlocks(
   const changed = new Set(
     [...pages].map((page) => Math.floor((page * head.pageBytes) / blockBytes)),
   );
-  // The last ones hold zeros where there are no pages any more.
+  // If the size changed, so did the zero padding in the last block.
   const shortest = Math.min(head.bytes, snapshot.bytes);
   if (head.bytes !== snapshot.bytes) changed.add(Math.floor(shortest / blockBytes));
   return changed;
 }
 
-/** The packs that a backup names: those of the one before, and its own. */
+/** The packs that a backup refers to: those reused from its base, and its own. */
 class Packs {
   readonly list: Pack[] = [];
   readonly #stem: string;
   readonly #spool: string;
   readonly #numbers = new Map<string, number>();
   readonly #own = new Map<string, Block>();
-  /** Full ones, in files of the spool. */
+  /** Names of the full packs waiting in the spool. */
   readonly #full: string[] = [];
   #pieces: Buffer[] = [];
   /** The pack that is being filled; -1: none yet. */
@@ -294,11 +294,11 @@ class Packs {
     pack.bytes += piece.length;
     this.#pieces.push(piece);
     this.#own.set(digest, block);
-    if (pack.bytes >= packBytes) this.#putAside(pack.name, pack.bytes);
+    if (pack.bytes >= packBytes) this.#spoolPack(pack.name, pack.bytes);
     return block;
   }
 
-  #putAside(name: string, bytes: number): void {
+  #spoolPack(name: string, bytes: number): void {
     mkdirSync(this.#spool, { recursive: true, mode: 0o700 });
     const { bavail, blocks, bsize } = statfsSync(this.#spool);
     if (bavail * bsize - bytes < Math.min(blocks * bsize * leastFree, leastFreeBytes)) {
@@ -311,7 +311,7 @@ class Packs {
     this.#filling = -1;
   }
 
-  /** @param goOn throws when it takes too long. @returns how many bytes that were. */
+  /** @param goOn throws if the run takes too long. @returns the number of bytes stored. */
   async store(target: Target, goOn: () => void): Promise<number> {
     let stored = 0;
     for (const name of this.#full) {
@@ -330,6 +330,6 @@ class Packs {
   }
 }
 
-/** The node itself needs room: so much of the disk is left free, but no more than that. */
+/** The node needs disk space too, so this share of the disk stays free, up to `leastFreeBytes`. */
 const leastFree = 0.05;
 const leastFreeBytes = 2 ** 30;

@@ -1,23 +1,22 @@
 /**
- * What a backup consists of: a line that names the format, a head in JSON for whoever lists or collects
- * backups, and for each block of the database its digest and where it is. Each part is proven by a digest in the
- * part before it.
+ * The manifest of a backup: a line that names the format, a JSON head for listing and retention, and the digest and
+ * location of each block of the database. Each part is verified by a digest in the part before it.
  */
 import { hash } from "node:crypto";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import * as v from "valibot";
 import { BackupError, type Target } from "./target.ts";
 
-/** 8 pages of SQLite's usual size: small enough for a change here and there, large enough for short manifests. */
+/** 8 pages of SQLite's usual size: small enough for scattered changes, large enough to keep manifests short. */
 export const usualBlockBytes = 32_768;
 
 const format = 1;
 const firstLine = /^patina-backup (\d{1,4}) (\d{8}) ([0-9a-f]{64})\n/;
 const firstLineBytes = "patina-backup 1 ".length + 8 + 1 + 64 + 1;
-/** Fetched at first when the head alone is wanted. */
+/** Bytes fetched in the first request when only the head is needed. */
 const headGuessBytes = 16_384;
 const maxHeadBytes = 2 ** 26;
-/** Digest, pack, place in it, length there. */
+/** An entry holds the digest, the pack number, and the offset and length in that pack. */
 const digestBytes = 32;
 const entryBytes = digestBytes + 12;
 
@@ -25,7 +24,7 @@ const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const headForm = v.object({
   /** ISO 8601, in UTC. */
   made: v.pipe(v.string(), v.isoTimestamp()),
-  /** Of Patina. */
+  /** The Patina version. */
   version: v.string(),
   node: v.object({ name: v.string(), id: v.string(), region: v.string() }),
   cluster: v.object({ id: whole, name: v.nullable(v.string()), reseedId: v.optional(whole) }),
@@ -33,7 +32,7 @@ const headForm = v.object({
   pageBytes: v.pipe(whole, v.minValue(512), v.maxValue(65_536)),
   blockBytes: v.pipe(whole, v.minValue(512), v.maxValue(2 ** 24)),
   bytes: v.pipe(whole, v.minValue(1)),
-  /** Of `PageSnapshot`. */
+  /** The `PageSnapshot` mark, used to find the pages changed since. */
   mark: v.string(),
   /** `verifiedMs`: when a backup last read the pack back; absent: never. */
   packs: v.array(v.object({ name: v.string(), bytes: whole, verifiedMs: v.optional(whole) })),
@@ -45,7 +44,7 @@ export type Head = Readonly<v.InferOutput<typeof headForm>>;
 
 /** Where a block is. */
 export interface Place {
-  /** In the head's list. */
+  /** Index into the head's list of packs. */
   readonly pack: number;
   readonly at: number;
   readonly bytes: number;

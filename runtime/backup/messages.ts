@@ -1,14 +1,14 @@
-/** What the node asks of the process that makes its backups, and what that answers: one answer, and it is done. */
+/** Messages between the node and its backup process, which answers one command and is then done. */
 import type { Head } from "./manifest.ts";
 
 export interface BackupCommand {
   /** The database. */
   readonly path: string;
-  /** Where it is kept, as `backup.target` says it. */
+  /** Where backups are kept, as in `backup.target`. */
   readonly target: string;
   readonly credentialsFile: string | null;
   readonly about: Pick<Head, "version" | "node" | "cluster" | "keepDays">;
-  /** Only where the last one of this node is older than this. */
+  /** Backs up only if this node's last backup is older than this. */
   readonly minAgeMs: number;
 }
 
@@ -21,10 +21,10 @@ export type BackupAnswer =
       readonly readBytes: number;
       readonly storedBytes: number;
       readonly damagedPacks: readonly string[];
-      /** Why older ones could not be removed; null: they were, or there was nothing to do. */
+      /** Why old backups could not be removed; null if they were, or there was nothing to do. */
       readonly notCollected: string | null;
     }
-  /** There is one that is young enough. */
+  /** A recent enough backup already exists. */
   | { readonly type: "there"; readonly madeMs: number }
   /** @param why in one line, with what to do. */
   | { readonly type: "failed"; readonly why: string };

@@ -1,12 +1,13 @@
-/** The place for backups that a setting or a command line names. */
+/** Opens the backup target named by a setting or on the command line. */
 import { FolderTarget } from "./folder-target.ts";
 import { isS3 } from "../config/backup-place.ts";
 import { s3Place } from "./s3-place.ts";
 import type { Target } from "./target.ts";
 
 /**
- * @param credentialsFile for S3, as `~/.aws/credentials`; null: use the environment.
- * @param database whose permissions new files in a folder get. @throws BackupError
+ * @param credentialsFile for S3, in the format of `~/.aws/credentials`; null: use the environment.
+ * @param database the file whose permissions new files in a folder get.
+ * @throws BackupError
  */
 export async function openTarget(
   name: string,
@@ -15,7 +16,7 @@ export async function openTarget(
   database: string | null = null,
 ): Promise<Target> {
   if (!isS3(name)) return new FolderTarget(name, database);
-  // Only who uses it loads what signs requests.
+  // Imported lazily, so that only S3 users load the request signer.
   const { S3Target } = await import("./s3-target.ts");
   return new S3Target(s3Place(name, env, credentialsFile));
 }

@@ -1,10 +1,10 @@
 /**
- * Which backups are kept: all of the last two days, then the last of each day and node, until they are as old as the
- * node wished that made them. The newest of a cluster stays, however old.
+ * Decides which backups are kept: all from the last two days, then the last of each day and node, up to the `keepDays`
+ * of the node that made them. The newest backup of a cluster is always kept.
  *
- * Runs and collectors know nothing of each other. A run builds on a backup that is not due yet, and takes no
- * longer than `longestRunMs`; a collector removes a backup `graceMs` after it was due. By then the run has
- * written its own manifest, which names the packs that it needs, or has been given up.
+ * Runs and collectors do not coordinate. A run builds on a backup no older than `maxBaseAgeMs`, and takes no longer
+ * than `longestRunMs`. A collector removes a backup only `graceMs` after it expired. By then the run has written its
+ * own manifest, which names the packs it needs, or has been abandoned.
  */
 import { type Head, readHead } from "./manifest.ts";
 import { BackupError, type Target, timeOf } from "./target.ts";
@@ -15,7 +15,7 @@ export const longestRunMs = 8 * hourMs;
 const graceMs = dayMs;
 const allForMs = 2 * dayMs;
 
-/** A run may build on a backup of this age: it is due at `keepDays` at the earliest, and removed a day later. */
+/** The oldest backup that a run may build on. It expires at `keepDays` at the earliest, and is removed a day later. */
 export function maxBaseAgeMs(keepDays: number): number {
   return keepDays * dayMs + longestRunMs / 2;
 }
@@ -25,7 +25,7 @@ export interface KeptBackup {
   readonly head: Pick<Head, "node" | "cluster" | "keepDays" | "packs">;
 }
 
-/** Those that were due at that time. */
+/** The backups that had expired by `atMs`. */
 export function dueAt(backups: readonly KeptBackup[], atMs: number): readonly KeptBackup[] {
   const newestOf = new Map<string, string>();
   const lastOf = new Map<string, string>();
@@ -52,13 +52,13 @@ export function dueAt(backups: readonly KeptBackup[], atMs: number): readonly Ke
 export interface Collected {
   readonly backups: number;
   readonly packs: number;
-  /** A backup that cannot be read: nobody knows which packs it needs, so none is removed. */
+  /** A backup that cannot be read. It might need any pack, so no pack is removed. */
   readonly unreadable: string | null;
 }
 
-/** Removes what is not kept any more. @throws BackupError */
+/** Removes expired backups and unused packs. @throws BackupError */
 export async function collect(target: Target, nowMs: number): Promise<Collected> {
-  // First: what is stored from now on is not among them.
+  // Listed first, so that packs stored from now on are never candidates.
   const packs = await target.list("packs");
   const known: KeptBackup[] = [];
   let unreadable: string | null = null;
@@ -76,7 +76,7 @@ export async function collect(target: Target, nowMs: number): Promise<Collected>
   if (unreadable !== null) return { backups: due.size, packs: 0, unreadable };
   const kept = known.filter((backup) => !due.has(backup));
   const needed = new Set(kept.flatMap(({ head }) => head.packs.map(({ name }) => name)));
-  // Younger ones may be of a backup that is being made.
+  // Younger packs may belong to a backup in progress.
   const gone = packs.filter(({ name }) => !needed.has(name) && timeOf(name) < nowMs - graceMs);
   for (const { name } of gone) await target.remove("packs", name);
   return { backups: due.size, packs: gone.length, unreadable: null };

@@ -1,6 +1,6 @@
 /**
- * Where a bucket is and who asks for it, as the tools of S3 have it:
- * `s3://BUCKET/PREFIX?endpoint=URL&region=REGION&style=path`, and AWS_* in the environment for what is left out.
+ * Parses a bucket's location and finds its credentials, following the conventions of S3 tools:
+ * `s3://BUCKET/PREFIX?endpoint=URL&region=REGION&style=path`, with AWS_* environment variables for what is left out.
  */
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -11,11 +11,11 @@ import { BackupError } from "./target.ts";
 export interface S3Place {
   /** For messages. */
   readonly place: string;
-  /** What every name in it comes after; ends with a slash. */
+  /** The base URL of all objects; ends with a slash. */
   readonly url: URL;
-  /** Of the bucket. */
+  /** The URL of the bucket itself. */
   readonly bucketUrl: URL;
-  /** Of names in the bucket: empty, or with a slash at its end. */
+  /** The key prefix in the bucket: empty, or ending with a slash. */
   readonly prefix: string;
   readonly region: string;
   readonly credentials: S3Credentials;
@@ -27,7 +27,7 @@ export interface S3Credentials {
   readonly sessionToken?: string;
 }
 
-/** @param credentialsFile as `~/.aws/credentials`; null: what the environment says. @throws BackupError */
+/** @param credentialsFile in the format of `~/.aws/credentials`; null: use the environment. @throws BackupError */
 export function s3Place(
   target: string,
   env: NodeJS.ProcessEnv,
@@ -45,7 +45,7 @@ export function s3Place(
     throw new BackupError("refused", "AWS_ENDPOINT_URL is no http(s) URL");
   }
   const endpoint = new URL(told ?? `https://s3.${region}.amazonaws.com`);
-  // Stores of one's own seldom have a name for each bucket; certificates do not cover names with dots.
+  // Self-hosted stores rarely have a host name per bucket, and certificates do not cover bucket names with dots.
   const usual = told !== undefined || bucket.includes(".") ? "path" : "host";
   const bucketUrl = new URL(endpoint);
   const folder = endpoint.pathname.replace(/\/*$/, "/");
@@ -93,7 +93,7 @@ function credentials(id: string, secret: string, token: string | undefined): S3C
   return token ? { ...pair, sessionToken: token.trim() } : pair;
 }
 
-/** Of a file in the form of AWS: `[section]`, then `key = value`. */
+/** Reads one section of an AWS credentials file: `[section]`, then `key = value` lines. */
 function sectionOf(path: string, section: string, isNamed: boolean): ReadonlyMap<string, string> {
   const said = new Map<string, string>();
   let text: string;

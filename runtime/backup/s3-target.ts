@@ -1,6 +1,6 @@
 /**
- * Backups in a bucket of any S3-compatible store. What it answers is not trusted: lengths are bounded, and messages
- * hold nothing of it but its status and the name of its error.
+ * Backups in a bucket of any S3-compatible store. Responses are not trusted: their length is bounded, and error
+ * messages quote only the status and the error code.
  */
 import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ export interface S3Limits {
   readonly attempts: number;
   /** Before the second attempt; doubled each time. */
   readonly pauseMs: number;
-  /** For an answer, and besides for every `bytesPerSecond` that go there or come. */
+  /** Base timeout of a request. One second is added for every `bytesPerSecond` bytes sent or expected. */
   readonly waitMs: number;
   readonly bytesPerSecond: number;
 }
@@ -32,7 +32,7 @@ interface Request {
   readonly url: URL;
   readonly headers?: Record<string, string>;
   readonly body?: Buffer;
-  /** Of the answer; what is longer is none. */
+  /** The longest response accepted. */
   readonly maxBytes: number;
 }
 
@@ -42,7 +42,7 @@ interface Answer {
   readonly body: Buffer;
 }
 
-/** It may be otherwise in a moment. */
+/** A transient error, worth retrying. */
 class PassingError extends Error {}
 
 export class S3Target implements Target {
@@ -68,7 +68,7 @@ export class S3Target implements Target {
       url.searchParams.set("list-type", "2");
       url.searchParams.set("prefix", `${prefix}${shelf}/`);
       if (next !== null) url.searchParams.set("continuation-token", next);
-      const { body } = await this.#ask({ method: "GET", url, maxBytes: maxListBytes });
+      const { body } = await this.#send({ method: "GET", url, maxBytes: maxListBytes });
       const text = body.toString();
       if (!/<ListBucketResult[\s>]/.test(text) || !/<\/ListBucketResult>\s*$/.test(text)) {
         throw new BackupError("failed", `${this.place}: what answers there is no S3 store`);
@@ -89,19 +89,24 @@ export class S3Target implements Target {
     if (length === 0) return Buffer.alloc(0);
     const headers = { range: `bytes=${from}-${from + length - 1}` };
     const url = this.#urlOf(shelf, name);
-    const { status, body } = await this.#ask({ method: "GET", url, headers, maxBytes: length });
+    const { status, body } = await this.#send({ method: "GET", url, headers, maxBytes: length });
     if (status === 206 || from === 0) return body;
     throw new BackupError("failed", `${this.place}: this store hands out no parts of files`);
   }
 
   async write(shelf: Shelf, name: string, body: Buffer): Promise<void> {
-    await this.#ask({ method: "PUT", url: this.#urlOf(shelf, name), body, maxBytes: maxListBytes });
+    await this.#send({
+      method: "PUT",
+      url: this.#urlOf(shelf, name),
+      body,
+      maxBytes: maxListBytes,
+    });
   }
 
   async remove(shelf: Shelf, name: string): Promise<void> {
     const url = this.#urlOf(shelf, name);
     try {
-      await this.#ask({ method: "DELETE", url, maxBytes: maxListBytes });
+      await this.#send({ method: "DELETE", url, maxBytes: maxListBytes });
     } catch (error) {
       if (!(error instanceof BackupError) || error.kind !== "missing") throw error;
     }
@@ -113,12 +118,12 @@ export class S3Target implements Target {
     return url;
   }
 
-  /** Again where that may help. @throws BackupError */
-  async #ask(request: Request): Promise<Answer> {
+  /** Sends a request, and retries transient errors. @throws BackupError */
+  async #send(request: Request): Promise<Answer> {
     const { attempts, pauseMs } = this.#limits;
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#askOnce(request);
+        return await this.#sendOnce(request);
       } catch (error) {
         if (!(error instanceof PassingError)) throw error;
         if (attempt >= attempts) {
@@ -129,11 +134,11 @@ export class S3Target implements Target {
     }
   }
 
-  async #askOnce({ method, url, headers = {}, body, maxBytes }: Request): Promise<Answer> {
+  async #sendOnce({ method, url, headers = {}, body, maxBytes }: Request): Promise<Answer> {
     const { waitMs, bytesPerSecond } = this.#limits;
     const moved = (body?.length ?? 0) + maxBytes;
     const signal = AbortSignal.timeout(Math.ceil(waitMs + (moved / bytesPerSecond) * 1000));
-    // So the store finds out itself whether all has come as it was sent.
+    // Lets the store verify that the body arrived intact.
     const sum = hash("sha256", body ?? "");
     try {
       const signed = await this.#client.sign(url, {
@@ -177,7 +182,7 @@ export class S3Target implements Target {
   }
 }
 
-/** @throws PassingError where it is longer */
+/** @throws PassingError if the body is longer than `maxBytes` */
 async function bodyOf(response: Response, maxBytes: number): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
@@ -189,7 +194,7 @@ async function bodyOf(response: Response, maxBytes: number): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
-/** What kept an answer from coming; nothing of what was sent. */
+/** Why no response came. Quotes nothing from the request. */
 function reasonOf(error: unknown): string {
   const { name, cause } = error as { name?: string; cause?: { code?: string } };
   if (name === "TimeoutError") return "the store takes too long to answer";

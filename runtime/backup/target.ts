@@ -11,25 +11,25 @@ export interface Stored {
   readonly bytes: number;
 }
 
-/** Each call fails with a BackupError. */
+/** Every method reports failure with a BackupError. */
 export interface Target {
   /** For messages, and without secrets. */
   readonly place: string;
-  /** What has a name of the right form. */
+  /** Lists the entries whose names have the expected form. */
   list(shelf: Shelf): Promise<readonly Stored[]>;
-  /** From that byte on; fewer than `length` where it ends before. */
+  /** Reads `length` bytes from offset `from`, or fewer if the file ends first. */
   read(shelf: Shelf, name: string, from: number, length: number): Promise<Buffer>;
-  /** It is there whole when this is done, and else not at all. */
+  /** Atomic: the file is stored whole or not at all. */
   write(shelf: Shelf, name: string, bytes: Buffer): Promise<void>;
-  /** As `write`, with a file that is not needed any more. Absent: this target copies anyway. */
+  /** Like `write`, but may move `file`, which the caller no longer needs. Absent if the target would copy it anyway. */
   adopt?(shelf: Shelf, name: string, file: string): Promise<void>;
-  /** Also when it is gone already. */
+  /** Succeeds even if the entry is already gone. */
   remove(shelf: Shelf, name: string): Promise<void>;
 }
 
 /**
- * Why a backup could not be made or had, and what to do about it, in one line without secrets.
- * `damaged`: what is stored is not what was written; to ask again will not help.
+ * Why a backup could not be made or fetched, and what to do about it, in one line without secrets. `damaged` means that
+ * what is stored differs from what was written, so retrying will not help.
  */
 export class BackupError extends Error {
   override name = "BackupError";
@@ -50,7 +50,7 @@ export function isNameOf(shelf: Shelf, name: string): boolean {
   return forms[shelf].test(name) && !Number.isNaN(timeOf(name));
 }
 
-/** What the names of one backup and its packs begin with. @param run 8 hex digits, drawn for it. */
+/** The common prefix of the names of a backup and its packs. @param run 8 random hex digits. */
 export function nameStem(madeMs: number, run: string): string {
   const time = new Date(madeMs).toISOString().replace(/[-:]|\.\d+/g, "");
   return `${time}-${run}`;
@@ -58,7 +58,7 @@ export function nameStem(madeMs: number, run: string): string {
 
 export const stemLength = "20261224T140311Z-3f9c2a1b".length;
 
-/** When it was made, in milliseconds since 1970. */
+/** When the named backup or pack was made, in milliseconds since 1970. */
 export function timeOf(name: string): number {
   const [, year, month, day, hour, minute, second] =
     /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z/.exec(name) ?? [];

@@ -1,6 +1,6 @@
 /**
- * `patina backup FILE`, through the API of the running node. A node that is a service may write beside its database
- * alone, and has a `/tmp` of its own: who may write to FILE takes the copy there from the database's folder.
+ * `patina backup FILE`, through the API of the running node. A node that runs as a service can write only next to its
+ * database, and has a private `/tmp`. In that case it writes the backup there, and this command moves it to FILE.
  */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
@@ -26,7 +26,7 @@ export async function backupCommand(
   flags: BackupFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  if (isPlace(file, flags)) {
+  if (isBackupTarget(file, flags)) {
     const { keepOne } = await import("./node/keep-backup.ts");
     return await keepOne(file, flags, terminal);
   }
@@ -35,7 +35,7 @@ export async function backupCommand(
     const why = `${path} is a folder with other files; name a new file in it, or write ${file}/ to keep incremental backups there`;
     throw new CliError(exitCodes.failure, why);
   }
-  const node = nodeHere(flags);
+  const node = localNode(flags);
   await withNode(flags, (client) => backUp(client, path, node), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ path }));
   else terminal.print(`${path}: written; patina restore makes a new node from it`);
@@ -43,13 +43,13 @@ export async function backupCommand(
 }
 
 /** Whether the argument names a bucket or a backup folder rather than a file. */
-function isPlace(file: string, flags: BackupFlags): boolean {
+function isBackupTarget(file: string, flags: BackupFlags): boolean {
   if (isS3(file) || existsSync(join(file, "backups"))) return true;
   if (file.endsWith("/") || file.endsWith(sep) || entriesOf(file)?.length === 0) return true;
   return !isAddressGiven(flags) && runningConfigOf(flags).config.backup.target === resolve(file);
 }
 
-/** Null: it is not a readable folder. */
+/** Null if the path is not a readable folder. */
 function entriesOf(path: string): readonly string[] | null {
   try {
     return readdirSync(path);
@@ -63,8 +63,8 @@ interface NodeHere {
   readonly dbPath: string;
 }
 
-/** The node, where it runs on this machine and whoever asks may write beside its database; else null. */
-function nodeHere(flags: BackupFlags): NodeHere | null {
+/** The node, if it runs on this machine and the user can write to its database folder; otherwise null. */
+function localNode(flags: BackupFlags): NodeHere | null {
   if (isAddressGiven(flags)) return null;
   const { path: dbPath } = runningConfigOf(flags).config.db;
   const pid = runningPid(dbPath);
@@ -85,7 +85,7 @@ async function backUp(client: PatinaClient, path: string, node: NodeHere | null)
       await client.backup(path);
       return;
     } catch (error) {
-      // The place is not right for the node: it may be for whoever asks.
+      // The node cannot write to this path, but the user may be able to.
       if (!(error instanceof PatinaError) || error.code !== "bad_parameter") throw error;
     }
   }
@@ -108,7 +108,7 @@ function isWritable(folder: string): boolean {
   }
 }
 
-/** Whether a path names the same folder for the process. Only Linux tells. */
+/** Whether the process sees the same folder at this path. This can be checked only on Linux. */
 function seesFolder(pid: number, folder: string): boolean {
   if (process.platform !== "linux") return true;
   try {

@@ -1,4 +1,4 @@
-/** Completion scripts, made from the commands themselves, so that they name what there is and nothing else. */
+/** Shell completion scripts, generated from the command definitions so that they always match. */
 import type { Command } from "commander";
 
 interface Entry {
@@ -37,7 +37,7 @@ function entriesOf(command: Command, path: string): Entry[] {
   return [{ path, words }, ...inner];
 }
 
-/** The words before the cursor that are commands, joined, are looked up; options and files are passed over. */
+/** The script looks up the command words before the cursor, and skips options and files. */
 function bash(entries: readonly Entry[]): string {
   const cases = entries.map(({ path, words }) => {
     return `    "${path}") words="${words.map(({ word }) => word).join(" ")}" ;;`;

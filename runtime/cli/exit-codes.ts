@@ -3,9 +3,9 @@ import { NotTextError } from "../config/read-text.ts";
 /** What the exit codes of `patina` mean. Scripts depend on the numbers: they never change. */
 export const exitCodes = {
   ok: 0,
-  /** The command ran and the answer is no: a violation, no convergence, unequal runs. */
+  /** The command ran and its result is negative: a violation, no convergence, runs that differ. */
   failure: 1,
-  /** Wrong use: an unknown name or option, a file that is not there, a path that cannot be written. */
+  /** A usage error: an unknown name or option, a missing file, a path that cannot be written. */
   usage: 2,
   /** A configuration or scenario file that is not valid. */
   configuration: 3,
@@ -25,7 +25,7 @@ export const exitCodes = {
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
-/** Ends a command with one line for the person who typed it; anything else that is thrown is a bug. */
+/** Ends a command with a one-line message for the user. Any other exception is a bug. */
 export class CliError extends Error {
   override name = "CliError";
   readonly exitCode: ExitCode;

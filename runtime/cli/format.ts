@@ -1,4 +1,4 @@
-/** Numbers as people read them; the same on every machine, whatever its locale. */
+/** Formats numbers for people, the same way in every locale. */
 import { shownLine } from "../observe/shown-text.ts";
 
 /** 1234567 → "1,234,567". */
@@ -42,7 +42,7 @@ function trimZeros(text: string): string {
 
 export type Align = "left" | "right";
 
-/** Rows of cells padded to columns, two spaces apart; no spaces at line ends, and no cell on two lines. */
+/** Pads cells into columns two spaces apart. Lines have no trailing spaces, and no cell spans two lines. */
 export function formatTable(
   given: readonly (readonly string[])[],
   aligns: readonly Align[],
@@ -68,7 +68,7 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? 0) + upper) / 2;
 }
 
-/** The smallest value that at least `fraction` of all are not above (nearest rank). @throws RangeError when empty. */
+/** The nearest-rank percentile, for a `fraction` from 0 to 1. @throws RangeError when empty. */
 export function percentile(values: readonly number[], fraction: number): number {
   if (values.length === 0) throw new RangeError("percentile of nothing");
   const sorted = values.toSorted((a, b) => a - b);

@@ -1,10 +1,10 @@
-/** Files with one JSON value that a command is given. */
+/** Reads a JSON file given to a command. */
 import { readText } from "../config/read-text.ts";
 import { systemReason, usageError } from "./exit-codes.ts";
 
 /**
- * @param hint says of a file that is none how to make one
- * @throws CliError (exit 2): it cannot be read, or is no JSON
+ * @param hint shown if the file is not JSON; says how to create a valid one
+ * @throws CliError (exit 2) if the file cannot be read or is not JSON
  */
 export function readJsonFile(file: string, hint: string): unknown {
   let text: string;

@@ -2,10 +2,10 @@
 /** The `patina` program. */
 import { enableCompileCache } from "node:module";
 
-// Stripping types and compiling take longer than a short run: done once per version of the code.
+// Type stripping and compilation take longer than a short run, so cache them per version of the code.
 enableCompileCache();
 
-// Whoever closes a pipe (`| head`) has read enough. What is written past that is lost, not an error.
+// A reader that closes the pipe (`| head`) has read enough. Drop further output without an error.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;

@@ -1,7 +1,7 @@
 /**
- * Files that a run writes. The path is tried before the run, so that nobody waits an hour to be
- * told that the folder is missing. `.gz` is one gzip member (RFC 1952) written block by block:
- * readers in browsers take no more than one, and what was flushed stays readable after a crash.
+ * Output files of a run. The path is checked before the run, so that nobody waits an hour to learn that the folder is
+ * missing. A `.gz` file is a single gzip member (RFC 1952), written block by block: browsers read only one member, and
+ * flushed blocks stay readable after a crash.
  */
 import {
   accessSync,
@@ -64,13 +64,13 @@ export class OutputFile {
     this.#descriptor = openSync(path, "w");
     this.#gzip = path.endsWith(".gz");
     // Magic, deflate, no flags, no time (equal runs give equal files), no extra flags, unknown system.
-    if (this.#gzip) this.#put(Buffer.from([0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255]));
+    if (this.#gzip) this.#writeRaw(Buffer.from([0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255]));
   }
 
   write(text: string): void {
-    // Three bytes a UTF-16 code unit is the most that UTF-8 takes.
+    // UTF-8 needs at most three bytes per UTF-16 code unit.
     if (text.length * 3 > blockBytes - this.#used) this.#flush();
-    if (text.length * 3 > blockBytes) this.#pack(Buffer.from(text, "utf8"));
+    if (text.length * 3 > blockBytes) this.#writeBlock(Buffer.from(text, "utf8"));
     else this.#used += this.#block.write(text, this.#used, "utf8");
   }
 
@@ -83,28 +83,28 @@ export class OutputFile {
       const trailer = Buffer.from([3, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
       trailer.writeUInt32LE(this.#crc, 2);
       trailer.writeUInt32LE(this.#size >>> 0, 6);
-      this.#put(trailer);
+      this.#writeRaw(trailer);
     }
     closeSync(this.#descriptor);
   }
 
   #flush(): void {
     if (this.#used === 0) return;
-    this.#pack(this.#block.subarray(0, this.#used));
+    this.#writeBlock(this.#block.subarray(0, this.#used));
     this.#used = 0;
   }
 
-  #pack(bytes: Buffer): void {
+  #writeBlock(bytes: Buffer): void {
     if (!this.#gzip) {
-      this.#put(bytes);
+      this.#writeRaw(bytes);
       return;
     }
     this.#crc = crc32(bytes, this.#crc);
     this.#size = (this.#size + bytes.length) % 2 ** 32;
-    this.#put(deflateRawSync(bytes, { finishFlush: zlib.Z_SYNC_FLUSH }));
+    this.#writeRaw(deflateRawSync(bytes, { finishFlush: zlib.Z_SYNC_FLUSH }));
   }
 
-  #put(bytes: Buffer): void {
+  #writeRaw(bytes: Buffer): void {
     let offset = 0;
     while (offset < bytes.length) offset += writeSync(this.#descriptor, bytes, offset);
   }

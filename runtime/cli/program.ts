@@ -1,7 +1,6 @@
 /**
- * The program: its commands, each defined in a file of `commands/`, and what becomes of their
- * errors. Only commander is loaded here: each command loads its own code when it runs, so that
- * `--help` and a mistyped option answer at once.
+ * Builds the command line from the files in `commands/`, and turns errors into exit codes. Only commander is loaded
+ * here. Each command loads its own code when it runs, so that `--help` and a mistyped option respond at once.
  */
 import { join } from "node:path";
 import { Command, CommanderError } from "commander";
@@ -36,7 +35,7 @@ import { CliError, exitCodes } from "./exit-codes.ts";
 import type { ExitCode } from "./exit-codes.ts";
 import { manualFolder, programVersion } from "./version.ts";
 
-/** One line a command, in the order of `--help`. */
+/** One line per command, in the order of `--help`. */
 const commands: readonly AddCommand[] = [
   demo, // (a line each, so that lists grow without conflicts)
   agent,
@@ -75,7 +74,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     await program.parseAsync(args, { from: "user" });
     return code;
   } catch (error) {
-    // Commander has printed help, version or its complaint.
+    // Commander has already printed the help, the version or its error.
     if (error instanceof CommanderError)
       return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (error instanceof CliError) {

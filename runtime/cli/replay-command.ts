@@ -18,7 +18,7 @@ export interface ReplayFlags {
   readonly json?: true;
 }
 
-/** @throws CliError (exit 2): a trace that is not there or is none, a path or a port that cannot be had. */
+/** @throws CliError (exit 2) if the trace is missing or invalid, or the output path or port is unavailable. */
 export async function replayCommand(
   trace: string | undefined,
   flags: ReplayFlags,
@@ -55,7 +55,7 @@ function checkTrace(trace: string): void {
   if (why !== null) throw usageError(`${trace} is no trace: ${why}`);
 }
 
-/** `--live`: addresses of nodes, or of their live traces, with commas between. */
+/** Parses `--live`: comma-separated addresses of nodes, or of their live traces. */
 function liveSources(
   list: string,
   token: string | undefined,

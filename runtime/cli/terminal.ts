@@ -1,7 +1,7 @@
 /**
- * Where a command's words go: data to standard output, talk to standard error. Colour and moving
- * lines only on a terminal, and never with NO_COLOR (no-color.org). Whatever is written may hold what
- * somebody else has put into a row or called a node, so no control character gets through that is not our own.
+ * A command's output: data goes to standard output, messages to standard error. Colour and progress lines appear only
+ * on a terminal, and never with NO_COLOR (no-color.org). Output may contain untrusted text, such as row values and node
+ * names, so only our own control characters get through.
  */
 import { writeSync } from "node:fs";
 import { randomInt } from "node:crypto";
@@ -14,33 +14,33 @@ export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan" | "mage
 export type Paint = (style: Style, text: string) => string;
 
 export interface Terminal {
-  /** A line of data for people, or of JSON. */
+  /** Prints a line of data, as readable text or JSON. */
   print(text: string): void;
-  /** A line for programs that read it byte for byte; on a terminal as `print`. */
+  /** Prints a line byte for byte, for other programs. On a terminal it behaves like `print`. */
   printExact(text: string): void;
-  /** A line of talk: progress, remarks, errors. Nothing with `quiet`. */
+  /** Prints a message to standard error: progress, remarks, errors. Silenced by `quiet`. */
   talk(text: string): void;
-  /** A line of talk that `quiet` does not silence: what went wrong. */
+  /** Prints an error message, even with `quiet`. */
   complain(text: string): void;
-  /** Rewrites the moving line at the bottom; nothing unless standard error is a terminal. */
+  /** Rewrites the progress line at the bottom. Does nothing unless standard error is a terminal. */
   progress(text: string): void;
-  /** Takes the moving line away. */
+  /** Removes the progress line. */
   clearProgress(): void;
-  /** Lines of data in place of those that it was last given: for a terminal alone. */
+  /** Overwrites the lines from the previous call with these. Only for a terminal. */
   repaint(lines: readonly string[]): void;
   readonly paint: Paint;
   readonly paintTalk: Paint;
-  /** Whether a moving line is shown. */
+  /** Whether progress lines are shown. */
   readonly live: boolean;
   /** Columns of standard output; 80 when it is not a terminal. */
   readonly columns: number;
-  /** Lines that standard output shows and that can be rewritten; null: it is no terminal, or one that only prints. */
+  /** The height of standard output in lines; null if it is not a terminal, or is a dumb one. */
   readonly rows: () => number | null;
 }
 
 /**
- * Stands for the escape character in what we have painted ourselves. Nobody who writes rows knows which
- * it is, of 65,000 for private use.
+ * A placeholder for the escape character in text that we coloured ourselves. It is picked at random from 65,000
+ * private-use code points, so that row data cannot forge it.
  */
 const ownEscape = String.fromCodePoint(0xf0000 + randomInt(0xfffe));
 const ownColour = new RegExp(`${ownEscape}(?=\\[[0-9;]*m)`, "u");
@@ -62,9 +62,8 @@ function paintFor(stream: NodeJS.WriteStream): Paint {
 }
 
 /**
- * Writes all of `text` at once, whatever the stream is: a simulation keeps the event loop busy, so
- * what is only queued would appear at its end. A pipe that is full is tried again; one that is
- * closed ends the program, as the reader (`| head`) wants.
+ * Writes all of `text` synchronously: a simulation keeps the event loop busy, so queued output would appear only at its
+ * end. Retries on a full pipe. Exits on a closed pipe, as the reader (`| head`) expects.
  */
 function writeAll(descriptor: number, text: string): void {
   const bytes = Buffer.from(text, "utf8");
@@ -120,7 +119,7 @@ export function processTerminal(options: { readonly quiet: boolean }): Terminal 
     clearProgress: clear,
     repaint(lines) {
       clear();
-      // No line is wrapped meanwhile, however wide its letters are; what stood below is taken away.
+      // Turn off line wrapping while drawing, in case of wide characters, and erase everything below.
       const up = painted === 0 ? "" : `\u001b[${painted}A`;
       const text = lines.map((line) => `${shown(line)}\u001b[K\n`).join("");
       writeAll(1, `\u001b[?7l${up}${text}\u001b[J\u001b[?7h`);

@@ -1,8 +1,8 @@
-/** What is beside this program in its package. */
+/** Finds the manual and the version of the installed package. */
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** The folder of the manual: beside the sources in a clone, and beside what was built of them in the package. */
+/** The manual's folder: next to the sources in a clone, and next to the build output in the package. */
 export function manualFolder(): string {
   const places = ["../../docs", "../../../docs"].map((path) => new URL(path, import.meta.url));
   return fileURLToPath(places.find((place) => existsSync(place)) ?? (places[0] as URL));

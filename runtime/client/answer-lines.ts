@@ -1,4 +1,4 @@
-/** The lines of a query's answer, read exactly. */
+/** Parses the lines of a query response without losing numeric precision. */
 import type { Value } from "../../core/crdt/value.ts";
 import { JsonText } from "../http/json-text.ts";
 
@@ -39,7 +39,7 @@ function cellsOf(line: string): Value[] {
   return readList(json);
 }
 
-/** The values of a row. */
+/** Reads the values of one row. */
 export function readList(json: JsonText): Value[] {
   const cells: Value[] = [];
   json.expect("[");

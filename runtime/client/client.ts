@@ -1,6 +1,6 @@
 /**
- * A client of a node's API, for Node.js, browsers, Deno and Bun. It reads values exactly, follows answers as they
- * come, and repeats what may be repeated: a transaction carries a key, so that it runs once however often it is sent.
+ * The client for a node's HTTP API, for Node.js, browsers, Deno and Bun. It reads values without loss, streams results,
+ * and retries when that is safe: a transaction carries an idempotency key, so it runs once however often it is sent.
  */
 import { Connection, type ConnectionOptions, type Request } from "./connection.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
@@ -31,35 +31,35 @@ export type { TableUpdate, UpdatesOptions } from "./table-updates.ts";
 export { objectsOf, type RowObject, type Value } from "./values.ts";
 
 export interface ClientOptions extends ConnectionOptions {
-  /** How often a request that met no node, or one that is overloaded, is sent again; 3 where left out. */
+  /** How many times to retry a request when the node is unreachable or overloaded. Default: 3. */
   readonly retries?: number;
 }
 
 export interface TransactOptions extends ValueOptions {
-  /** Seconds; 0 is no limit. */
+  /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
   /**
-   * So many peers, or all members, must have applied it before the answer comes. `decided`: down ones too, and
-   * what they wrote before they had it is here by then…
+   * How many peers must apply the transaction before the node answers. `all` waits for all members. `decided` also
+   * waits for members that are down, and until this node has the writes they made before they applied it.
    */
   readonly wait?: number | "all" | "decided";
-  /** …or so many seconds have passed. */
+  /** The longest time to wait for the peers in `wait`, in seconds. */
   readonly waitTimeout?: number;
-  /** Where a statement changes no row, nothing is kept (`nothing_changed`). */
+  /** If any statement changes no row, the transaction is rolled back and fails with `nothing_changed`. */
   readonly mustChange?: boolean;
-  /** One is made where it is left out, unless `retries` is 0. */
+  /** Keeps a resent transaction from running twice. Default: a random key, or none if `retries` is 0. */
   readonly idempotencyKey?: string;
 }
 
 export interface StatementAnswer {
   readonly rows_affected: number;
-  /** Names and rows of what RETURNING gives, or a SELECT; absent where the statement gives no rows. */
+  /** Column names of a RETURNING clause or a SELECT. Absent, like `rows`, if the statement gives no rows. */
   readonly columns?: readonly string[];
   readonly rows?: readonly (readonly Value[])[];
   readonly time: number;
 }
 
-/** Where a write stands among all writes: for `minVersion`. */
+/** Identifies a write. Pass it as `minVersion` to read that write. */
 interface Written {
   /** Null when nothing replicated changed. */
   readonly version: number | null;
@@ -75,9 +75,9 @@ export interface Transacted extends Written {
 export interface Executed extends StatementAnswer, Written {}
 
 export interface QueryOptions extends ValueOptions {
-  /** Seconds; 0 is no limit. */
+  /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
-  /** Waits until the node has applied this version of this author: what a transaction has answered. */
+  /** Waits until the node has applied this version of this actor. Pass a transaction's result to read its writes. */
   readonly minVersion?: { readonly actor_id: string; readonly version: number | null };
   readonly signal?: AbortSignal;
 }
@@ -88,13 +88,13 @@ export class PatinaClient {
   readonly #connection: Connection;
   readonly #retries: number;
 
-  /** @throws PatinaError when an address is none. */
+  /** @throws PatinaError if an address is invalid. */
   constructor(options: ClientOptions) {
     this.#connection = new Connection(options);
     this.#retries = options.retries ?? defaultRetries;
   }
 
-  /** The node that is asked now. */
+  /** The URL of the node that requests currently go to. */
   get url(): string {
     return this.#connection.node.origin;
   }
@@ -124,7 +124,7 @@ export class PatinaClient {
       must_change: options.mustChange,
     });
     const body = statementsText(statements);
-    // What is never sent again needs no key.
+    // A request that is never retried needs no key.
     const key = options.idempotencyKey ?? (this.#retries > 0 ? randomKey() : null);
     const headers: Record<string, string> = key === null ? {} : { "idempotency-key": key };
     const text = await repeat(this.#connection, {
@@ -140,7 +140,7 @@ export class PatinaClient {
     return await this.transaction(statements, options);
   }
 
-  /** Runs one statement that reads. @throws PatinaError before the first row. */
+  /** Runs one read-only statement. @throws PatinaError if it fails before the first row. */
   query(statement: Sql, options?: QueryOptions): AskedRows;
   query(sql: string, parameters?: Parameters, options?: QueryOptions): AskedRows;
   query(sql: Sql, second?: Parameters | QueryOptions, third?: QueryOptions): AskedRows {
@@ -162,15 +162,15 @@ export class PatinaClient {
       ...(signal === undefined ? {} : { signal }),
     };
     const read = valueReader(options);
-    return await this.#again(
+    return await this.#withRetries(
       (node) => QueryRows.open(this.#connection.lines({ ...request, node }), read),
       signal,
     );
   }
 
   /**
-   * Follows a query: gives its rows, and then again whenever they have changed, over cuts, restarts and other nodes.
-   * What the node refuses throws a PatinaError.
+   * Subscribes to a query: yields its rows, and again whenever they change. Survives lost connections and restarts, and
+   * fails over to other nodes. Throws a PatinaError if the node rejects the query.
    */
   subscribe(statement: Sql, options?: SubscribeOptions): LiveQuery;
   subscribe(sql: string, parameters?: Parameters, options?: SubscribeOptions): LiveQuery;
@@ -180,7 +180,7 @@ export class PatinaClient {
     return new LiveQuery(this.#connection, { body, retries: this.#retries, options });
   }
 
-  /** Tells which rows of a table are written, by their primary keys, until it is left. @throws PatinaError */
+  /** Yields the primary keys of a table's rows as they are written, until the loop ends. @throws PatinaError */
   updates(table: string, options: UpdatesOptions = {}): AsyncGenerator<TableUpdate> {
     return tableUpdates(this.#connection, table, this.#retries, options);
   }
@@ -193,12 +193,12 @@ export class PatinaClient {
     return (await this.#get("/v1/members")) as readonly Member[];
   }
 
-  /** The queries that are followed at the node; for tokens with `admin = true`. */
+  /** Lists the node's subscriptions. Needs a token with `admin = true`. */
   async subscriptions(): Promise<readonly Followed[]> {
     return (await this.#get("/v1/subscriptions?errors=full")) as readonly Followed[];
   }
 
-  /** All members, then `"ready"`, then each that changes. @throws PatinaError when the stream breaks. */
+  /** Yields all members, then `"ready"`, then each member that changes. @throws PatinaError if the stream breaks. */
   async *watchMembers(): AsyncGenerator<Member | "ready"> {
     const path = "/v1/members?watch=true";
     for await (const line of this.#connection.lines({ method: "GET", path })) {
@@ -208,7 +208,7 @@ export class PatinaClient {
     }
   }
 
-  /** Rows of the tables together, and which of them there are not. */
+  /** Returns the total row count of these tables, and the names of any that do not exist. */
   async tableStats(
     tables: readonly string[],
   ): Promise<{ readonly total_row_count: number; readonly invalid_tables: readonly string[] }> {
@@ -217,34 +217,36 @@ export class PatinaClient {
     >;
   }
 
-  /** The numbers, from 1, of the parameters that go into TEXT columns or are compared with them. */
+  /** Returns the 1-based positions of the parameters that are stored in TEXT columns or compared with them. */
   async textParameters(sql: string): Promise<readonly number[]> {
-    const { text } = (await this.#again((node) => this.#post("/v1/parameters", sql, node))) as {
+    const { text } = (await this.#withRetries((node) =>
+      this.#post("/v1/parameters", sql, node),
+    )) as {
       readonly text: readonly number[];
     };
     return text;
   }
 
-  /** @param path absolute, on the node's machine. */
+  /** Writes a backup of the node's database. @param path an absolute path on the node's machine. */
   async backup(path: string): Promise<void> {
     await this.#post("/v1/backup", { path });
   }
 
-  /** The schema that the node has, as statements of a schema file. */
+  /** Returns the node's schema, as the statements of a schema file. */
   async schema(): Promise<readonly string[]> {
     return ((await this.#get("/v1/schema")) as { statements: string[] }).statements;
   }
 
-  /** What it would do to give the whole cluster this schema: all that there is to be. */
+  /** Shows what `applySchema` would do, without doing it. The files must hold the complete schema. */
   async planSchema(files: readonly SchemaFile[]): Promise<SchemaPlan> {
     return (await this.#post("/v1/schema/plan", { files })) as SchemaPlan;
   }
 
   /**
-   * Gives the whole cluster this schema.
-   * @param plan only if the schema is still the one that this plan was made for.
-   * @param allowDestructive tables and columns may be dropped or made anew.
-   * @returns what changed, a line each.
+   * Applies this schema to the whole cluster.
+   * @param plan from `planSchema`: apply only if the schema has not changed since that plan was made.
+   * @param allowDestructive allows tables and columns to be dropped or recreated.
+   * @returns the changes, one line each.
    */
   async applySchema(
     files: readonly SchemaFile[],
@@ -264,9 +266,9 @@ export class PatinaClient {
   }
 
   /**
-   * Takes back the last change of the schema, whoever made it, with what it dropped.
-   * @param change only if the last one that stands is this one, as a refusal has named it
-   * @returns what changed
+   * Reverts the last schema change, whoever made it, and restores what it dropped.
+   * @param change revert only if this is the last change still in effect; a refused undo names it.
+   * @returns the changes.
    */
   async undoSchema({
     allowDestructive = false,
@@ -281,11 +283,13 @@ export class PatinaClient {
   }
 
   /**
-   * `start`: what is written to these tables from now on is applied by some nodes, and held back by all others.
-   * `release`: all apply what is written so far. `stop`: and all that comes.
-   * @param first names of the nodes that apply it; null: one of each region
-   * @param after seconds after which all others apply a write, too; null: when it is released
-   * @returns what that does, a line each
+   * Controls canary tables.
+   * - `start`: some nodes apply new writes to these tables, and all others hold them back.
+   * - `release`: all nodes apply the writes so far.
+   * - `stop`: all nodes apply the writes so far, and all later ones.
+   * @param first names of the nodes that apply writes first; null for one per region.
+   * @param after seconds until the other nodes apply a write too; null to wait for a release.
+   * @returns the effects, one line each.
    */
   async canary(
     order: "start" | "release" | "stop",
@@ -301,20 +305,20 @@ export class PatinaClient {
     return changes;
   }
 
-  /** @returns what changed, a line each. */
+  /** Makes the node reload its configuration. @returns the changes, one line each. */
   async reload(): Promise<readonly string[]> {
     const { changes } = (await this.#post("/v1/reload", {})) as { changes: string[] };
     return changes;
   }
 
-  /** Ends what is under way. */
+  /** Aborts all running requests and subscriptions. */
   close(): void {
     this.#connection.close();
   }
 
   async #get(path: string): Promise<unknown> {
     const get = (node: URL) => this.#connection.text({ method: "GET", path, node });
-    const text = await this.#again(get);
+    const text = await this.#withRetries(get);
     return understood(() => JSON.parse(text) as unknown);
   }
 
@@ -323,13 +327,13 @@ export class PatinaClient {
     return JSON.parse(await this.#connection.text(request));
   }
 
-  /** Only what may run more than once. */
-  #again<T>(attempt: (node: URL) => Promise<T>, signal?: AbortSignal): Promise<T> {
+  /** Only for requests that are safe to run more than once. */
+  #withRetries<T>(attempt: (node: URL) => Promise<T>, signal?: AbortSignal): Promise<T> {
     return repeat(this.#connection, { retries: this.#retries, attempt, signal });
   }
 }
 
-/** A random UUID; pages that came over plain HTTP have no `crypto.randomUUID`. */
+/** A random UUID. Pages served over plain HTTP have no `crypto.randomUUID`. */
 function randomKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

@@ -1,4 +1,4 @@
-/** The API of one node, or of several that stand in for each other, as requests and answers. */
+/** Sends requests to the API of one node, or of several with failover between them. */
 import { type Answer, openTransport, type Transport } from "./transport.ts";
 import { errorOf, PatinaError, withOutcome } from "./patina-error.ts";
 
@@ -6,25 +6,28 @@ export { PatinaError } from "./patina-error.ts";
 
 export interface ConnectionOptions {
   /**
-   * "host:port", or with http:// or https:// before it; a port alone is one of this machine. Of several nodes the
-   * first is asked, and the next one where it does not answer.
+   * "host:port", optionally with http:// or https://. A port alone means this machine. Given several nodes, the client
+   * uses the first, and fails over to the next if it does not answer.
    */
   readonly address: string | readonly string[];
   readonly token?: string;
-  /** PEM texts of authorities that may have signed the node's certificate; the usual ones where left out. Not in browsers. */
+  /**
+   * PEM certificates of the authorities to trust for the node's certificate. Default: the runtime's own. Not supported
+   * in browsers.
+   */
   readonly ca?: string | readonly string[];
-  /** Carries the requests instead of what is there. */
+  /** A `fetch` to use instead of the built-in transport. */
   readonly fetch?: typeof fetch;
 }
 
 export interface Request {
   readonly method: "GET" | "POST";
-  /** With its query string. */
+  /** Includes the query string. */
   readonly path: string;
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** The node that is asked now where it is left out. */
+  /** Default: the current node. */
   readonly node?: URL;
 }
 
@@ -32,14 +35,14 @@ export class Connection {
   readonly #nodes: readonly [URL, ...URL[]];
   readonly #token: string | undefined;
   readonly #transport: Transport;
-  /** Nodes that answered when they were last asked. */
+  /** Nodes that answered their last request. */
   readonly #answering = new Set<URL>();
   readonly #closing = new Set<() => void>();
-  #at = 0;
+  #current = 0;
   #closed = false;
 
   constructor({ address, token, ca, fetch }: ConnectionOptions) {
-    const [first, ...others] = (typeof address === "string" ? [address] : address).map(baseOf);
+    const [first, ...others] = (typeof address === "string" ? [address] : address).map(baseUrlOf);
     if (first === undefined) throw new PatinaError("bad_parameter", "no address is given", 0);
     this.#nodes = [first, ...others];
     this.#token = token;
@@ -54,19 +57,20 @@ export class Connection {
     return this.#closed;
   }
 
-  /** The node that is asked now. */
+  /** The node that requests currently go to. */
   get node(): URL {
-    return this.#nodes[this.#at] ?? this.#nodes[0];
+    return this.#nodes[this.#current] ?? this.#nodes[0];
   }
 
-  /** The next node is asked from now on, unless somebody else has left this one already. */
+  /** Fails over to the next node, unless another request has already moved on from `node`. */
   leave(node: URL): void {
-    if (this.node === node) this.#at = (this.#at + 1) % this.#nodes.length;
+    if (this.node === node) this.#current = (this.#current + 1) % this.#nodes.length;
   }
 
   /**
-   * Before what must not run twice: of a request that failed it is often not told whether it reached the node, so one
-   * that may be away is asked for nothing first. @throws PatinaError where it does not answer.
+   * Probes a node that may be down, before a request that must not run twice: a failed request often does not reveal
+   * whether it reached the node.
+   * @throws PatinaError if the node does not answer.
    */
   async greet(node: URL): Promise<void> {
     if (this.count === 1 || this.#answering.has(node)) return;
@@ -77,7 +81,7 @@ export class Connection {
     }
   }
 
-  /** The answer, whatever its status. @throws PatinaError when there is none. */
+  /** Returns the response, whatever its status. @throws PatinaError if there is no response. */
   async send(request: Request): Promise<Answer> {
     return await this.#answer(request, (url, sent) => this.#transport.send(url, sent));
   }
@@ -101,7 +105,7 @@ export class Connection {
     return answer;
   }
 
-  /** The whole answer as text. @throws PatinaError when it is an error. */
+  /** Returns the whole response body as text. @throws PatinaError on an error response. */
   async text(request: Request): Promise<string> {
     const answer = await this.send(request);
     const text = await textOf(answer);
@@ -109,20 +113,20 @@ export class Connection {
     return text;
   }
 
-  /** An answer that goes on for as long as somebody listens. @throws PatinaError when it is an error. */
+  /** Opens a response that streams until the caller stops reading. @throws PatinaError on an error response. */
   async follow(request: Request): Promise<Answer> {
-    return await unlessError(
+    return await throwIfError(
       await this.#answer(request, (url, sent) => this.#transport.follow(url, sent)),
     );
   }
 
-  /** Lines of an answer as they come. @throws PatinaError */
+  /** Yields the lines of a response as they arrive. @throws PatinaError */
   async *lines(request: Request): AsyncGenerator<string> {
-    for await (const { lines } of linesOf(await unlessError(await this.send(request))))
+    for await (const { lines } of linesOf(await throwIfError(await this.send(request))))
       yield* lines;
   }
 
-  /** @param stop runs once this is closed. @returns forgets it. */
+  /** @param stop called when this connection is closed. @returns a function that unregisters `stop`. */
   whenClosed(stop: () => void): () => void {
     this.#closing.add(stop);
     return () => void this.#closing.delete(stop);
@@ -135,7 +139,7 @@ export class Connection {
   }
 }
 
-async function unlessError(answer: Answer): Promise<Answer> {
+async function throwIfError(answer: Answer): Promise<Answer> {
   if (answer.status >= 400) throw errorOf(answer.status, await textOf(answer));
   return answer;
 }
@@ -148,11 +152,11 @@ async function textOf(answer: Answer): Promise<string> {
 
 export interface Arrived {
   readonly lines: readonly string[];
-  /** The rest of a line is on its way. */
+  /** Whether an incomplete line follows these lines. */
   readonly isAmid: boolean;
 }
 
-/** The lines of an answer, as they come together. @throws PatinaError where it breaks. */
+/** Yields the lines of a response in the batches they arrive in. @throws PatinaError if the stream breaks. */
 export async function* linesOf(answer: Answer): AsyncGenerator<Arrived> {
   let held = "";
   for await (const part of answer.parts()) {
@@ -163,10 +167,10 @@ export async function* linesOf(answer: Answer): AsyncGenerator<Arrived> {
   if (held !== "") yield { lines: [held], isAmid: false };
 }
 
-function baseOf(address: string): URL {
+function baseUrlOf(address: string): URL {
   const place = /^:?\d{1,5}$/.test(address) ? `127.0.0.1:${address.replace(":", "")}` : address;
   const url = URL.parse(/^https?:\/\//i.test(place) ? place : `http://${place}`);
-  // A URL takes the host 8081 for 0.0.31.145, which nobody means.
+  // URL parses the host 8081 as 0.0.31.145, which nobody means.
   const isNumber = /^\d+(?:\.\d+){3}$/.test(url?.hostname ?? "");
   if (url === null || url.host === "" || (isNumber && !place.includes(url.hostname))) {
     throw new PatinaError("bad_parameter", `${address} is no address such as 127.0.0.1:8080`, 0);

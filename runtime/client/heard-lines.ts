@@ -1,14 +1,14 @@
-/** The lines of a stream for as long as its node is heard. A connection may be gone without anybody saying so. */
+/** Reads the lines of a stream and watches for heartbeats, because a connection can die without any error. */
 import { type Arrived, linesOf } from "./connection.ts";
 import { PatinaError } from "./patina-error.ts";
 import type { Answer } from "./transport.ts";
 
-/** What asks a node to say that it is there, in seconds of silence. Older ones do not know it. */
+/** Query parameter that asks for a heartbeat after this many seconds of silence. Older nodes do not support it. */
 export const heartbeat = "heartbeat=10";
-/** A node that has said so once, and then nothing for so long, is gone. */
+/** A node that has sent a heartbeat and is then silent for this long counts as gone. */
 const silenceMs = 25_000;
 
-/** Never ends by itself. @param stream ends the request. @throws PatinaError when the stream does, or is silent. */
+/** Never returns normally. @param stream aborts the request. @throws PatinaError if the stream ends or goes silent. */
 export async function* heardLines(
   answer: Answer,
   stream: AbortController,
@@ -17,10 +17,10 @@ export async function* heardLines(
   const parts = linesOf(answer);
   try {
     while (true) {
-      const give = (): void => stream.abort(cut("the node has fallen silent"));
+      const give = (): void => stream.abort(disconnected("the node has fallen silent"));
       const timer = isHeard ? setTimeout(give, silenceMs) : undefined;
       const part = await parts.next().finally(() => clearTimeout(timer));
-      if (part.done === true) throw cut("the stream has ended");
+      if (part.done === true) throw disconnected("the stream has ended");
       isHeard ||= part.value.lines.some((line) => line.startsWith('{"alive":'));
       yield part.value;
     }
@@ -29,6 +29,6 @@ export async function* heardLines(
   }
 }
 
-function cut(message: string): PatinaError {
+function disconnected(message: string): PatinaError {
   return new PatinaError("unreachable", message, 0, { mayHaveRun: true });
 }

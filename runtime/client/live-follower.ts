@@ -1,6 +1,6 @@
 /**
- * Follows a live query over cuts, restarts and other nodes. Where a stream breaks it is taken up at the same node
- * from the last change on; where that is not to be had, the query is asked anew, there or at the next node.
+ * Keeps a live query running across lost connections, restarts and failover. A broken stream resumes on the same node
+ * after the last change. If that is not possible, the query is run again, on that node or the next.
  */
 import type { Connection } from "./connection.ts";
 import { heardLines, heartbeat } from "./heard-lines.ts";
@@ -9,10 +9,10 @@ import { type LiveResult, type LiveRows, OutOfStepError } from "./live-rows.ts";
 import { errorFrom, PatinaError, understood } from "./patina-error.ts";
 import { comesBack, pause, retreat } from "./repeat.ts";
 
-/** How a live query is connected. */
+/** The connection state of a live query. */
 export interface LiveConnection {
   readonly connected: boolean;
-  /** Why it is not; it is tried again. */
+  /** Why it is disconnected. The client keeps trying to reconnect. */
   readonly error: PatinaError | null;
 }
 
@@ -21,47 +21,47 @@ export interface Followed<Row> {
   readonly body: string;
   readonly rows: LiveRows<Row>;
   readonly retries: number;
-  /** There is something to take, or nothing more will come. */
+  /** Called when there is a result to take, or the query has ended. */
   readonly tell: () => void;
   readonly onConnection?: ((state: LiveConnection) => void) | undefined;
 }
 
-/** Why nothing more comes; null: it was ended here. */
+/** Why the query ended. `error` is null if the client stopped it. */
 export interface End {
   readonly error: unknown;
 }
 
 interface Home {
   readonly node: URL;
-  /** The subscription there. */
+  /** The subscription's id on that node. */
   readonly id: string;
-  /** The last change that has been made. */
+  /** The number of the last change applied. */
   change: number;
 }
 
 const extras = `positions=true&versions=true&${heartbeat}`;
 const headers = { "x-patina-errors": "full" };
 
-/** Where a node does not say that a moment is complete, it is taken to be after so long without a line. */
+/** If a node does not mark the end of a batch of changes, the batch counts as complete after this much silence. */
 const momentMs = 4;
-/** …and where it usually says so. */
+/** The same, for a node that normally marks the end. */
 const longMomentMs = 200;
-/** Whatever lived for so long was no failure. */
+/** A stream that lasted this long resets the failure counts. */
 const steadyMs = 10_000;
-/** A query that is ended so often, soon after it was begun, is not asked any more. */
+/** Gives up on a query that is ended more often than this, each time soon after it started. */
 const mostEndings = 4;
 
 export class LiveFollower<Row> {
   readonly #connection: Connection;
   readonly #followed: Followed<Row>;
   readonly #stopped = new AbortController();
-  readonly #forget: () => void;
-  /** Changes of a moment that is not complete: a program never sees half of a transaction. */
-  #moment: ChangeLine[] = [];
-  #momentBegan = 0;
+  readonly #unregister: () => void;
+  /** The changes of an incomplete batch. They are held back so that the caller never sees half a transaction. */
+  #batch: ChangeLine[] = [];
+  #batchStartedAt = 0;
   #timer: ReturnType<typeof setTimeout> | null = null;
-  #tellsMoments = false;
-  #home: Home | null = null;
+  #marksBatches = false;
+  #subscription: Home | null = null;
   #wasLive = false;
   #isConnected = false;
   #failures = 0;
@@ -72,12 +72,12 @@ export class LiveFollower<Row> {
   constructor(connection: Connection, followed: Followed<Row>) {
     this.#connection = connection;
     this.#followed = followed;
-    this.#forget = connection.whenClosed(() => this.stop());
+    this.#unregister = connection.whenClosed(() => this.stop());
     if (connection.closed) queueMicrotask(() => this.stop());
     else void this.#run();
   }
 
-  /** What has changed since it was last taken; null: nothing. */
+  /** Returns the changes since the last call, or null if there are none. */
   take(): LiveResult<Row> | null {
     return this.#followed.rows.take();
   }
@@ -93,7 +93,7 @@ export class LiveFollower<Row> {
   #finish(end: End): void {
     if (this.#end !== null) return;
     this.#end = end;
-    this.#forget();
+    this.#unregister();
     this.#stopped.abort();
     this.#stream.abort();
     this.#clearTimer();
@@ -103,65 +103,65 @@ export class LiveFollower<Row> {
   async #run(): Promise<void> {
     while (this.#end === null) {
       const began = performance.now();
-      const node = this.#home?.node ?? this.#connection.node;
+      const node = this.#subscription?.node ?? this.#connection.node;
       this.#stream = new AbortController();
       try {
         await this.#follow(node);
       } catch (error) {
         if (this.#end !== null) return;
-        this.#moment = [];
+        this.#batch = [];
         this.#clearTimer();
         if (performance.now() - began > steadyMs) this.#failures = this.#endings = 0;
-        const why = this.#passing(error);
+        const why = this.#retryableError(error);
         if (why === null) this.#finish({ error });
-        else await this.#retreat(node, why);
+        else await this.#backOff(node, why);
       } finally {
         this.#stream.abort();
       }
     }
   }
 
-  async #retreat(node: URL, why: PatinaError): Promise<void> {
+  async #backOff(node: URL, why: PatinaError): Promise<void> {
     this.#isConnected = false;
     this.#followed.onConnection?.({ connected: false, error: why });
     const ms = retreat(this.#connection, node, why, this.#failures++);
-    // Another node numbers all of it anew.
-    if (this.#connection.node !== node) this.#home = null;
+    // Subscription ids and change numbers are not valid on another node.
+    if (this.#connection.node !== node) this.#subscription = null;
     await pause(ms, this.#stopped.signal);
   }
 
-  /** Null: it will not be otherwise another time. */
-  #passing(error: unknown): PatinaError | null {
+  /** Returns the error to report while retrying, or null if a retry would not help. */
+  #retryableError(error: unknown): PatinaError | null {
     if (error instanceof OutOfStepError) {
-      this.#home = null;
+      this.#subscription = null;
       return ++this.#endings > mostEndings ? null : new PatinaError("unknown", error.message, 200);
     }
     if (!(error instanceof PatinaError)) return null;
     const { status, code } = error;
-    if (status === 200 && code !== "unreachable") return this.#ended(error);
+    if (status === 200 && code !== "unreachable") return this.#retryableEnding(error);
     const isRefused = status === 401 || status === 403;
-    if (this.#home !== null && status >= 400 && status < 500 && !isRefused) {
-      // It is forgotten there, or its changes are.
-      this.#home = null;
+    if (this.#subscription !== null && status >= 400 && status < 500 && !isRefused) {
+      // The node no longer has the subscription, or the changes to resume from.
+      this.#subscription = null;
       return error;
     }
     const most = this.#connection.count * (this.#followed.retries + 1);
     return comesBack(error, this.#wasLive ? null : most - this.#failures) ? error : null;
   }
 
-  /** The node has ended it in its last line: if there is a lasting reason, it is told when the query is asked anew. */
-  #ended(error: PatinaError): PatinaError | null {
+  /** Handles an error in the stream's last line. If its cause is permanent, running the query again reports it. */
+  #retryableEnding(error: PatinaError): PatinaError | null {
     const { code } = error;
     if (code === "unauthorized" || code === "forbidden") return null;
     if (code === "slow_consumer" || code === "shutting_down") return error;
-    this.#home = null;
+    this.#subscription = null;
     if (code === "unknown" && !this.#wasLive) return null;
     return ++this.#endings > mostEndings ? null : error;
   }
 
   async #follow(node: URL): Promise<void> {
     const { signal } = this.#stream;
-    const home = this.#home;
+    const home = this.#subscription;
     const request =
       home === null
         ? {
@@ -174,15 +174,15 @@ export class LiveFollower<Row> {
             path: `/v1/subscriptions/${home.id}?from=${home.change}&${extras}`,
           };
     const answer = await this.#connection.follow({ ...request, headers, signal, node });
-    // Pages of other origins may not be shown it: then the query is asked anew each time.
+    // A cross-origin page may not be allowed to read this header. Each reconnect then runs the query again.
     const id = answer.header("corro-query-id");
     const now: Home = { node, id: id ?? "", change: home?.change ?? 0 };
-    this.#home = id === null ? null : now;
+    this.#subscription = id === null ? null : now;
     if (home !== null) this.#connected();
     for await (const { lines, isAmid } of heardLines(answer, this.#stream)) {
       this.#clearTimer();
       for (const line of lines)
-        this.#take(
+        this.#handleLine(
           understood(() => readLiveLine(line)),
           now,
         );
@@ -195,7 +195,7 @@ export class LiveFollower<Row> {
     this.#isConnected = true;
   }
 
-  #take(line: LiveLine, home: Home): void {
+  #handleLine(line: LiveLine, home: Home): void {
     const { rows, tell } = this.#followed;
     switch (line.type) {
       case "columns":
@@ -212,7 +212,7 @@ export class LiveFollower<Row> {
         tell();
         return;
       case "applied":
-        this.#tellsMoments = true;
+        this.#marksBatches = true;
         this.#complete(home);
         return;
       case "error":
@@ -225,32 +225,32 @@ export class LiveFollower<Row> {
   }
 
   #change(line: ChangeLine, home: Home): void {
-    const last = this.#moment.at(-1)?.change ?? home.change;
+    const last = this.#batch.at(-1)?.change ?? home.change;
     if (line.change !== last + 1) {
       throw new OutOfStepError(`change ${line.change} came after ${last}`);
     }
-    if (this.#moment.push(line) === 1) this.#momentBegan = performance.now();
+    if (this.#batch.push(line) === 1) this.#batchStartedAt = performance.now();
   }
 
-  /** For nodes that do not say when a moment is complete, or forget to. */
+  /** For nodes that do not mark the end of a batch, or fail to. */
   #completeSoon(home: Home): void {
-    if (this.#moment.length === 0) return;
-    const ms = this.#tellsMoments ? longMomentMs : momentMs;
-    if (performance.now() - this.#momentBegan > 10 * ms) {
+    if (this.#batch.length === 0) return;
+    const ms = this.#marksBatches ? longMomentMs : momentMs;
+    if (performance.now() - this.#batchStartedAt > 10 * ms) {
       this.#complete(home);
       return;
     }
     this.#timer = setTimeout(() => {
-      // If the stream was cut meanwhile, that is heard first.
+      // One more tick, so that a disconnect in the meantime is noticed first.
       this.#timer = setTimeout(() => this.#complete(home), 0);
     }, ms);
   }
 
   #complete(home: Home): void {
     this.#clearTimer();
-    if (this.#moment.length === 0) return;
-    const changes = this.#moment;
-    this.#moment = [];
+    if (this.#batch.length === 0) return;
+    const changes = this.#batch;
+    this.#batch = [];
     try {
       for (const line of changes) this.#followed.rows.change(line);
     } catch (error) {

@@ -1,4 +1,6 @@
-/** The lines of a subscription. A row stays the text that came: it is read once it is shown, and compared as text. */
+/**
+ * Parses the lines of a subscription. A row is kept as raw text: it is compared as text, and parsed only when shown.
+ */
 import type { Value } from "../../core/crdt/value.ts";
 import { JsonText } from "../http/json-text.ts";
 import { readList } from "./answer-lines.ts";
@@ -10,7 +12,7 @@ export interface ChangeLine {
   readonly row: number;
   readonly cells: string;
   readonly change: number;
-  /** Null: the node does not tell. */
+  /** The row's position in the result; null if the node does not send it. */
   readonly place: number | null;
 }
 
@@ -19,13 +21,13 @@ export type LiveLine =
   | { readonly type: "row"; readonly row: number; readonly cells: string }
   | { readonly type: "ready"; readonly change: number }
   | ChangeLine
-  /** All changes of one moment were told. */
+  /** Marks the end of a batch of changes. */
   | { readonly type: "applied" }
   | ({ readonly type: "error" } & ErrorFields)
-  /** Says that the node is there, or is of a later release. */
+  /** A heartbeat, or a line type from a later release. */
   | { readonly type: "other" };
 
-// Text may have U+2028 in it, which a dot means with `s` alone.
+// Text may contain U+2028, which a dot matches only with the `s` flag.
 const rowForm = /^\{"row":\[(\d+),(\[.*\])\]\}$/s;
 const changeForm = /^\{"change":\["(insert|update|delete)",(\d+),(\[.*\]),(\d+)(?:,(\d+))?\]\}$/s;
 
@@ -55,14 +57,14 @@ export function readLiveLine(line: string): LiveLine {
   return { type: told.applied === undefined ? "other" : "applied" };
 }
 
-/** Reads the cells of a row. */
+/** Returns a function that parses the cells of a row. */
 export function cellsReader(
   { exact, integers }: ValueOptions,
   read: (value: Value) => Value,
 ): (cells: string) => Value[] {
   const exactly = (cells: string): Value[] => readList(new JsonText(cells)).map(read);
   if (exact === true || integers === "bigint") return exactly;
-  // What has no number of so many digits is the same in JavaScript's own reader, which is quicker.
+  // Without a number of 16 or more digits, JSON.parse gives the same result and is faster.
   return (cells) =>
     /\d{16}/.test(cells) ? exactly(cells) : (JSON.parse(cells) as unknown[]).map(plainCell);
 }

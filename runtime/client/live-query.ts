@@ -1,4 +1,4 @@
-/** A live query as a program reads it: `for await` gives the rows, and then again whenever they have changed. */
+/** The public interface of a live query: `for await` yields the rows, and again whenever they change. */
 import type { Connection } from "./connection.ts";
 import { type LiveConnection, LiveFollower } from "./live-follower.ts";
 import { cellsReader } from "./live-lines.ts";
@@ -14,9 +14,9 @@ import {
 type List = readonly Value[];
 
 export interface SubscribeOptions extends ValueOptions {
-  /** Ends it: what waits for rows throws the signal's reason. */
+  /** Ends the subscription. A loop that is waiting for rows throws the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Told when the connection comes about, breaks and comes back; the rows stay meanwhile. */
+  /** Called on connect, disconnect and reconnect. The rows are kept while disconnected. */
   readonly onConnection?: (state: LiveConnection) => void;
 }
 
@@ -28,8 +28,8 @@ export interface LiveRequest {
 }
 
 /**
- * Each loop over it is a subscription of its own, which ends with the loop. A slow one sees fewer steps, and always
- * the rows as they are by then.
+ * A query whose result stays up to date. Each loop over it opens its own subscription, which ends with the loop. A slow
+ * loop skips intermediate results and always gets the latest rows.
  */
 export class LiveQuery<Row = List> implements AsyncIterable<LiveResult<Row>> {
   readonly #connection: Connection;
@@ -42,14 +42,14 @@ export class LiveQuery<Row = List> implements AsyncIterable<LiveResult<Row>> {
     this.#isNamed = isNamed;
   }
 
-  /** The same rows by the names of their columns. */
+  /** The same query, with each row as an object keyed by column name. */
   objects<Named = RowObject>(): LiveQuery<Named> {
     return new LiveQuery<Named>(this.#connection, this.#request, true);
   }
 
   /**
-   * For whoever does not wait: `tell` is called when there is something to take.
-   * @param retries how often it is tried to begin, where that is not as the client has it.
+   * A callback alternative to `for await`: `tell` is called when there is a result to take.
+   * @param retries overrides the client's `retries` for the first connection.
    */
   follow(tell: () => void, retries = this.#request.retries): LiveFollower<Row> {
     const { body, options } = this.#request;
@@ -74,8 +74,8 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
   readonly #abort = (): void => this.#follower?.stop();
   #follower: LiveFollower<Row> | null = null;
   #wake: () => void = () => {};
-  /** Calls are answered one after the other. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Makes calls of `next` run one at a time. */
+  #queue: Promise<unknown> = Promise.resolve();
   #ended = false;
 
   constructor(follow: (tell: () => void) => LiveFollower<Row>, signal: AbortSignal | undefined) {
@@ -84,8 +84,8 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
   }
 
   next(): Promise<IteratorResult<LiveResult<Row>, undefined>> {
-    const next = this.#turn.then(() => this.#next());
-    this.#turn = next.catch(() => {});
+    const next = this.#queue.then(() => this.#next());
+    this.#queue = next.catch(() => {});
     return next;
   }
 
@@ -101,7 +101,7 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
         this.#signal?.addEventListener("abort", this.#abort, { once: true });
         this.#follower = this.#follow(() => this.#wake());
       }
-      const value = await this.#news(this.#follower);
+      const value = await this.#nextResult(this.#follower);
       if (value !== null) return { done: false, value };
     }
     const wasOpen = !this.#ended;
@@ -114,8 +114,8 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
     return { done: true, value: undefined };
   }
 
-  /** Null: nothing more comes. */
-  async #news(follower: LiveFollower<Row>): Promise<LiveResult<Row> | null> {
+  /** Null once the query has ended. */
+  async #nextResult(follower: LiveFollower<Row>): Promise<LiveResult<Row> | null> {
     while (follower.end === null) {
       const found = follower.take();
       if (found !== null) return found;

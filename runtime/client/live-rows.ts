@@ -1,20 +1,20 @@
 /**
- * The rows of a live query as a program sees them: in their order, with what has changed since it last looked. What
- * a program did not look at in time is told as the difference, so that a slow one holds up nothing and loses nothing.
+ * The ordered rows of a live query, and the changes since the caller last took them. A caller that falls too far behind
+ * gets a diff instead of every change, so it blocks nothing and loses nothing.
  */
 import { ResultList } from "../live/result-list.ts";
 import type { LiveRow } from "../service/live.ts";
 import type { ChangeLine } from "./live-lines.ts";
 
-/** `at`: where the row is after the change, from 0; of a deleted one, where it was. */
+/** `at` is the row's 0-based index after the change. For a delete, it is the index the row had. */
 export type RowChange<Row> =
   | { readonly type: "insert"; readonly row: Row; readonly at: number }
   | {
       readonly type: "update";
       readonly row: Row;
-      /** The row before. */
+      /** The row before the update. */
       readonly old: Row;
-      /** Where it was. */
+      /** The row's index before the update. */
       readonly from: number;
       readonly at: number;
     }
@@ -22,22 +22,22 @@ export type RowChange<Row> =
 
 export interface LiveResult<Row> {
   readonly columns: readonly string[];
-  /** All rows, as ORDER BY has them. One that has not changed is the same object as before. */
+  /** All rows, in ORDER BY order. An unchanged row is the same object as in the previous result. */
   readonly rows: readonly Row[];
-  /** What makes these rows of the ones before, one change after the other. */
+  /** The changes that, applied in order, turn the previous rows into these. */
   readonly changes: readonly RowChange<Row>[];
 }
 
 interface Entry<Row> extends LiveRow {
-  /** What the node calls it; `row` is this list's own number, which a row keeps over all nodes. */
+  /** The node's id for the row. `row` is this list's own id, which stays the same after a failover. */
   readonly id: number;
   readonly value: Row;
 }
 
-/** So many changes are kept for a program that does not look; past them the difference is found instead. */
+/** Changes buffered for a slow caller (or one per row, if that is more). Beyond that, a diff is computed instead. */
 const mostKept = 1000;
 
-/** The node tells of a row that is not there: something was missed. */
+/** The stream does not match the client's rows, for example it names an unknown row: a change was missed. */
 export class OutOfStepError extends Error {
   override name = "OutOfStepError";
 }
@@ -47,43 +47,45 @@ export class LiveRows<Row> {
   #make: ((cells: string) => Row) | null = null;
   #columns: readonly string[] = [];
   #entries: Entry<Row>[] = [];
-  /** Theirs, so that a look at many rows is one copy. */
+  /** The values of `#entries`, kept separately so that `take` needs only one array copy. */
   #values: Row[] = [];
   #lastRow = 0;
-  /** While rows are told from the beginning. */
-  #fresh: { readonly columns: readonly string[]; readonly rows: LiveRow[] } | null = null;
-  /** As the program saw them; null: it has seen none. */
+  /** Collects the rows while the node sends a full result. */
+  #incoming: { readonly columns: readonly string[]; readonly rows: LiveRow[] } | null = null;
+  /** The rows at the last `take`; null before the first. */
   #seen: readonly Entry<Row>[] | null = null;
-  /** What has changed since; null: too much to be kept. */
+  /** The changes since the last `take`; null if there were too many to buffer. */
   #changes: RowChange<Row>[] | null = [];
 
-  /** @param makerOf what makes rows of cells, for these columns. */
+  /** @param makerOf returns the function that builds a row from its cells, for the given columns. */
   constructor(makerOf: (columns: readonly string[]) => (cells: string) => Row) {
     this.#makerOf = makerOf;
   }
 
-  /** The rows come from the beginning. */
+  /** Starts a full result. */
   begin(columns: readonly string[]): void {
-    this.#fresh = { columns, rows: [] };
+    this.#incoming = { columns, rows: [] };
   }
 
   row(id: number, cells: string): void {
-    this.#fresh?.rows.push({ row: id, cells });
+    this.#incoming?.rows.push({ row: id, cells });
   }
 
-  /** All rows were told. Of those that were there before only the difference is a change. */
+  /** Ends a full result. Only its differences from the previous rows count as changes. */
   ready(): void {
-    const { columns, rows } = this.#fresh ?? { columns: [], rows: [] };
-    this.#fresh = null;
+    const { columns, rows } = this.#incoming ?? { columns: [], rows: [] };
+    this.#incoming = null;
     if (this.#make === null || columns.join("\n") !== this.#columns.join("\n")) {
       this.#make = this.#makerOf(columns);
       this.#columns = columns;
-      // With other columns none is the row that it was.
-      this.#keep(this.#entries.map(({ value }) => ({ type: "delete", row: value, at: 0 })));
+      // The columns changed, so none of the old rows carries over.
+      this.#bufferChanges(
+        this.#entries.map(({ value }) => ({ type: "delete", row: value, at: 0 })),
+      );
       this.#entries = [];
     }
     const make = this.#make;
-    const { changes, entries } = this.#between(
+    const { changes, entries } = this.#diff(
       this.#entries,
       rows.map(({ cells }) => cells),
       (row) => ("value" in row ? (row as Entry<Row>) : { ...row, id: 0, value: make(row.cells) }),
@@ -92,7 +94,7 @@ export class LiveRows<Row> {
       return { row, id: rows[i]?.row ?? 0, cells, value };
     });
     this.#values = entries.map(({ value }) => value);
-    this.#keep(changes);
+    this.#bufferChanges(changes);
   }
 
   /** @throws OutOfStepError */
@@ -103,16 +105,16 @@ export class LiveRows<Row> {
     if (type !== "insert" && old === undefined) throw new OutOfStepError(`row ${id} is unknown`);
     const value = old?.cells === cells ? old.value : (this.#make as (cells: string) => Row)(cells);
     const entry = { row: old?.row ?? ++this.#lastRow, id, cells, value };
-    const told = put(list, type, entry, from, place);
+    const told = applyChange(list, type, entry, from, place);
     if (told.type === "update" && told.from === told.at) this.#values[told.at] = value;
     else {
       if (told.type !== "insert") this.#values.splice(from, 1);
       if (told.type !== "delete") this.#values.splice(told.at, 0, value);
     }
-    this.#keep([told]);
+    this.#bufferChanges([told]);
   }
 
-  /** What the program has not seen yet; null: nothing. */
+  /** Returns the rows and the changes since the last call, or null if nothing changed. */
   take(): LiveResult<Row> | null {
     if (this.#make === null) return null;
     const changes = this.#unseen();
@@ -131,19 +133,19 @@ export class LiveRows<Row> {
       ...(now[i] as Entry<Row>),
       row,
     });
-    return this.#between(this.#seen, cells, entryOf, now).changes;
+    return this.#diff(this.#seen, cells, entryOf, now).changes;
   }
 
-  #keep(changes: readonly RowChange<Row>[]): void {
-    // Before the first look all rows are new anyway.
+  #bufferChanges(changes: readonly RowChange<Row>[]): void {
+    // The first `take` reports all rows as inserts anyway.
     if (this.#changes === null || this.#seen === null) return;
     const most = Math.max(mostKept, this.#entries.length);
     if (this.#changes.length + changes.length > most) this.#changes = null;
     else for (const change of changes) this.#changes.push(change);
   }
 
-  /** @param known which row each is, where that is known; else the cells must tell. */
-  #between(
+  /** @param known the identities of the new rows; if null, rows are matched by their cells. */
+  #diff(
     before: readonly Entry<Row>[],
     cells: readonly string[],
     entryOf: (row: LiveRow, i: number) => Entry<Row>,
@@ -163,7 +165,13 @@ export class LiveRows<Row> {
     const working = [...before];
     const changes = found.map(({ type, row, place }) => {
       const from = type === "insert" ? -1 : indexOf(working, place, (entry) => entry.row === row);
-      return put(working, type, byRow.get(row) ?? (working[from] as Entry<Row>), from, place);
+      return applyChange(
+        working,
+        type,
+        byRow.get(row) ?? (working[from] as Entry<Row>),
+        from,
+        place,
+      );
     });
     return { changes, entries };
   }
@@ -173,7 +181,7 @@ function insertsOf<Row>(entries: readonly Entry<Row>[]): RowChange<Row>[] {
   return entries.map(({ value }, at) => ({ type: "insert", row: value, at }));
 }
 
-/** Most rows are where they are looked for first. */
+/** Checks `place` first, which is usually right, and searches otherwise. */
 function indexOf<Row>(
   list: readonly Entry<Row>[],
   place: number | null,
@@ -183,8 +191,8 @@ function indexOf<Row>(
   return there !== undefined && isIt(there) ? (place as number) : list.findIndex(isIt);
 }
 
-/** Makes a change in the list. @param place null: the node does not tell it. */
-function put<Row>(
+/** Applies a change to the list. @param place null if the node does not send positions. */
+function applyChange<Row>(
   list: Entry<Row>[],
   type: RowChange<Row>["type"],
   entry: Entry<Row>,

@@ -1,4 +1,4 @@
-/** What a node tells of itself and of the other members. */
+/** Types for what a node reports about itself and the other members. */
 
 export interface Member {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface Status {
   readonly version: string;
   readonly name: string;
   readonly actor_id: string;
-  /** Why it writes under another actor than before; null or absent: it does not. */
+  /** Why the node switched to a new actor; null or absent if it did not. */
   readonly fresh_author?: string | null;
   readonly node_id: string;
   readonly cluster_id: number;
@@ -22,21 +22,26 @@ export interface Status {
   readonly addr: string;
   readonly uptime_seconds: number;
   readonly ready: boolean;
-  /** Why it is not. */
+  /** Why the node is not ready. */
   readonly unready: string | null;
-  /** Why what peers send cannot be stored; null: it can. */
+  /** Why changes from peers cannot be stored; null if they can. */
   readonly store_failing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };
-  /** Nodes with other schema files, and in what they differ. Not told by older nodes. */
+  /** Nodes whose schema files differ, and how. Absent on older nodes. */
   readonly schema_differences?: readonly string[];
-  /** In what the node's schema files and the cluster's schema differ, and what of that the node cannot have. Not told by older nodes. */
+  /**
+   * How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. Absent on
+   * older nodes.
+   */
   readonly schema_trouble?: readonly string[];
-  /** Tables whose versions some nodes apply first, and how many this one holds back. Not told by older nodes. */
+  /**
+   * Canary tables: which nodes apply their versions first, and how many this node holds back. Absent on older nodes.
+   */
   readonly canaries?: readonly {
     readonly table: string;
     readonly first: readonly string[];
     readonly held: number;
-    /** For so many seconds each; missing: until they are released. */
+    /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
   readonly members: Readonly<Record<Member["state"], number>>;
@@ -61,7 +66,7 @@ export interface Status {
     readonly rows: number;
     readonly conflicts: number;
     readonly quarantined: number;
-    /** What the schema lacks for these versions. Not told by older nodes. */
+    /** What the schema lacks to apply the quarantined versions. Absent on older nodes. */
     readonly quarantined_for?: readonly string[];
     readonly state_hash: string;
   };
@@ -76,40 +81,40 @@ export interface SchemaFile {
 
 /** What a change of the cluster's schema would do. */
 export interface SchemaPlan {
-  /** Stands for it: `applySchema` does it only if the schema is the same still. */
+  /** Identifies the plan. Given this, `applySchema` proceeds only if the schema has not changed since. */
   readonly plan: string;
-  /** None: the cluster has this schema. */
+  /** Empty if the cluster already has this schema. */
   readonly steps: readonly string[];
-  /** How many rows and values go with what is dropped. */
+  /** How many rows and values the drops would delete. */
   readonly loses: readonly string[];
-  /** Tables that cannot be changed in place: each node makes them anew, which takes `allowDestructive` too. */
+  /** Tables that cannot be altered in place. Each node recreates them, which also needs `allowDestructive`. */
   readonly anew: readonly string[];
-  /** Who does not follow at once, and why. */
+  /** Nodes that will not apply the change at once, and why. */
   readonly nodes: readonly string[];
-  /** Live queries that read what will be another. */
+  /** Live queries that read something the plan changes. */
   readonly subscriptions: readonly {
     readonly id: string;
     readonly sql: string;
-    /** Where it is, if not on the node that was asked. */
+    /** The node that runs the query, if not the node that was asked. */
     readonly node?: string;
   }[];
 }
 
-/** A query that is followed at the node. */
+/** A subscription on the node. */
 export interface Followed {
   readonly id: string;
   readonly hash: string;
   readonly sql: string;
-  /** Its rows are kept in their order. */
+  /** Whether the node tracks the order of its rows. */
   readonly positions: boolean;
   readonly listeners: number;
   readonly rows: number;
   /** The number of its last change. */
   readonly change_id: number;
-  /** How long a change has waited to be looked at, in seconds. */
+  /** How long a change has waited to be processed, in seconds. */
   readonly lag: number;
-  /** What it took of a core in the last minute: 1 is all of it. */
+  /** CPU use over the last minute; 1 is a full core. */
   readonly cost: number;
-  /** Whether the node asks for the rows that were written, or for all. */
+  /** Whether the node re-runs the query only for the rows that were written, or for all rows. */
   readonly asks: "keys" | "all";
 }

@@ -1,6 +1,6 @@
 /**
- * Requests through the HTTP client of Node.js, with connections that are kept. It is asked for by name, not
- * imported, so that this module can be put into a browser's page, where it answers null.
+ * Sends requests with the HTTP client of Node.js, over keep-alive connections. The client is loaded at run time, not
+ * imported, so that this module can be bundled for browsers. There `nodeTransport` returns null.
  */
 import type { IncomingMessage } from "node:http";
 import { PatinaError } from "./patina-error.ts";
@@ -11,7 +11,7 @@ type Builtin = <Name extends "node:http" | "node:https">(
   name: Name,
 ) => Name extends "node:http" ? typeof import("node:http") : typeof import("node:https");
 
-/** @param ca PEM texts. @throws PatinaError where they are given and cannot be used. */
+/** @param ca PEM certificates. @throws PatinaError if `ca` is given and this runtime cannot use it. */
 export function nodeTransport(ca: string | readonly string[] | undefined): Transport | null {
   const { process } = globalThis as {
     process?: { versions?: Record<string, string>; getBuiltinModule?: Builtin };
@@ -29,14 +29,14 @@ export function nodeTransport(ca: string | readonly string[] | undefined): Trans
 class NodeTransport implements Transport {
   readonly #http: typeof import("node:http");
   readonly #https: typeof import("node:https");
-  readonly #plain: InstanceType<typeof import("node:http").Agent>;
-  readonly #secure: InstanceType<typeof import("node:https").Agent>;
+  readonly #httpAgent: InstanceType<typeof import("node:http").Agent>;
+  readonly #httpsAgent: InstanceType<typeof import("node:https").Agent>;
 
   constructor(load: Builtin, ca: string | readonly string[] | undefined) {
     this.#http = load("node:http");
     this.#https = load("node:https");
-    this.#plain = new this.#http.Agent({ keepAlive: true });
-    this.#secure = new this.#https.Agent({
+    this.#httpAgent = new this.#http.Agent({ keepAlive: true });
+    this.#httpsAgent = new this.#https.Agent({
       keepAlive: true,
       ...(ca === undefined ? {} : { ca: typeof ca === "string" ? ca : [...ca] }),
     });
@@ -45,8 +45,8 @@ class NodeTransport implements Transport {
   send(url: URL, { method, headers, body, signal }: SentRequest): Promise<Answer> {
     const [open, agent] =
       url.protocol === "https:"
-        ? [this.#https.request, this.#secure]
-        : [this.#http.request, this.#plain];
+        ? [this.#https.request, this.#httpsAgent]
+        : [this.#http.request, this.#httpAgent];
     const options = { method, headers, agent, ...(signal === undefined ? {} : { signal }) };
     const failed = (error: unknown): unknown => asTold(url, error, signal);
     return new Promise((resolve, reject) => {
@@ -61,8 +61,8 @@ class NodeTransport implements Transport {
   }
 
   close(): void {
-    this.#plain.destroy();
-    this.#secure.destroy();
+    this.#httpAgent.destroy();
+    this.#httpsAgent.destroy();
   }
 }
 

@@ -1,11 +1,11 @@
-/** Parameters of statements as JSON. What SQLite has no value for is refused, never stored as another. */
+/** Encodes statement parameters as JSON. A value that SQLite cannot represent is rejected, never stored as another. */
 import { isInt64, isReal, type Value } from "../../core/crdt/value.ts";
 import { valueText } from "../service/value-text.ts";
 import { PatinaError } from "./connection.ts";
 
 /**
- * A value of SQLite; a boolean is 0 or 1, a date its ISO 8601 text in UTC, a list or a plain object its JSON as
- * text, and a buffer or typed array its bytes.
+ * A statement parameter. Besides SQLite's own values: a boolean is stored as 0 or 1, a Date as ISO 8601 text in UTC, an
+ * array or plain object as JSON text, and a buffer or typed array as its bytes.
  */
 export type Parameter =
   | Value
@@ -16,7 +16,10 @@ export type Parameter =
   | readonly unknown[]
   | { readonly [name: string]: unknown };
 
-/** @throws PatinaError `bad_parameter`: nothing was sent. @param name as messages call it, such as "parameter 2". */
+/**
+ * @param name the name for error messages, such as "parameter 2".
+ * @throws PatinaError `bad_parameter`, before anything is sent.
+ */
 export function parameterText(value: Parameter, name: string): string {
   switch (typeof value) {
     case "string":
@@ -37,10 +40,10 @@ export function parameterText(value: Parameter, name: string): string {
 
 function numberText(value: number, name: string): string {
   if (Number.isNaN(value)) throw refused(name, "it is NaN", "send null for NULL");
-  // JSON has no infinity, but a number that is past all doubles reads as one.
+  // JSON has no infinity, but a number too large for a double parses as infinity.
   if (!Number.isFinite(value)) return value > 0 ? "1e999" : "-1e999";
   if (!Number.isInteger(value) || Number.isSafeInteger(value)) return String(value);
-  // A double this large prints with fewer digits than the integer that it is.
+  // `String` would not print all digits of an integer this large.
   const whole = BigInt(value);
   return isInt64(whole) ? whole.toString() : `${whole}.0`;
 }
@@ -60,11 +63,11 @@ function objectText(value: Exclude<Parameter & object, null>, name: string): str
     throw refused(name, `SQLite has no value for a ${kind}`, "send text, a number or bytes");
   }
   const text = jsonOf(value, name);
-  // What a class turns itself into may be a plain text, as that of a URL.
+  // `toJSON` may return a plain string, as that of a URL does.
   return text.startsWith('"') ? text : JSON.stringify(text);
 }
 
-/** `{ real: 1 }`, as exact answers have it. */
+/** Whether the value is of the form `{ real: 1 }`, which results use with `exact`. */
 function isRealOnly(value: object): value is { readonly real: number } {
   return (
     isReal(value as Value) &&

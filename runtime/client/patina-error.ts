@@ -1,4 +1,7 @@
-/** The codes of the API (docs/http.md), and two of the client's own: no node has answered, or something else has. */
+/**
+ * The API's error codes (docs/http.md), plus two from the client: `unreachable` if no node answered, and `unknown` if
+ * something else did.
+ */
 export type ErrorCode =
   | "bad_http"
   | "bad_json"
@@ -33,19 +36,21 @@ export type ErrorCode =
   | "unreachable"
   | "unknown";
 
-/** What a node answered when it did not do as it was asked; or that none answered. */
+/** An error returned by a node, or a failure to reach any node. */
 export class PatinaError extends Error {
   override name = "PatinaError";
-  /** Later releases may have more. */
+  /** Later releases may add codes. */
   readonly code: ErrorCode | (string & Record<never, never>);
   /** HTTP status; 0 when there was no answer. */
   readonly status: number;
   readonly hint: string | null;
   /** SQLite's own code, such as SQLITE_CONSTRAINT_UNIQUE. */
   readonly sqlite: string | null;
-  /** Which statement of a transaction is to blame, from 0; null where none is, or nobody can say. */
+  /** The 0-based index of the transaction's failed statement; null if no statement is at fault, or it is unknown. */
   readonly statement: number | null;
-  /** The request reached the node, or may have, and its answer was lost: a transaction may be committed all the same. */
+  /**
+   * Whether the request may have reached the node and its response was lost. If so, a transaction may have committed.
+   */
   readonly mayHaveRun: boolean;
 
   constructor(code: string, message: string, status: number, more: ErrorDetails = {}) {
@@ -74,20 +79,20 @@ export interface ErrorFields {
   readonly statement?: number;
 }
 
-/** @param text the body of an answer that is an error. */
+/** @param text the body of an error response. */
 export function errorOf(status: number, text: string): PatinaError {
   let body: ErrorFields & { readonly results?: readonly ErrorFields[] } = {};
   try {
     body = JSON.parse(text) as typeof body;
   } catch {
-    // Something between us and the node has answered.
+    // Not JSON: something between the client and the node answered, such as a proxy.
   }
   const result = body.results?.at(-1) ?? {};
   const told = body.error === undefined ? result : { ...result, ...body };
   return errorFrom(status, told, isUndecided(status, told.code, body.results !== undefined));
 }
 
-/** @param begun the statements were handed to the store. */
+/** Whether the request may have run despite the error. @param begun whether the statements were passed to the store. */
 function isUndecided(status: number, code: string | undefined, begun: boolean): boolean {
   if (code === undefined) return status >= 500;
   return begun && (code === "shutting_down" || code === "store_failed" || code === "internal");
@@ -103,7 +108,7 @@ export function errorFrom(
   return new PatinaError(code ?? "unknown", message, status, more);
 }
 
-/** Reads an answer. @throws PatinaError where it makes no sense: something else than a node has answered. */
+/** Runs a response parser. @throws PatinaError if parsing fails, which means the response is not from a node. */
 export function understood<T>(read: () => T): T {
   try {
     return read();

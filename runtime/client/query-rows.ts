@@ -1,4 +1,4 @@
-/** The answer to a query, row by row. */
+/** Streams the result of a query, row by row. */
 import { readLine } from "./answer-lines.ts";
 import { errorFrom, PatinaError, understood } from "./patina-error.ts";
 import { objectMaker, type RowObject, type Value, valueReader } from "./values.ts";
@@ -6,8 +6,8 @@ import { objectMaker, type RowObject, type Value, valueReader } from "./values.t
 type List = readonly Value[];
 
 /**
- * The rows of one query, as they come. To be read once; ending early lets the query go. INTEGER and REAL are
- * numbers, an INTEGER past 2^53 a bigint; BLOB is a Uint8Array, NULL null.
+ * The rows of one query, streamed. They can be read only once; stopping early cancels the query. INTEGER and REAL are
+ * numbers, an INTEGER beyond 2^53 is a bigint, BLOB is a Uint8Array, and NULL is null.
  */
 export class QueryRows<Row = List> implements AsyncIterable<Row> {
   readonly columns: readonly string[];
@@ -27,7 +27,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     this.#seconds = seconds;
   }
 
-  /** @param exact or how each value is read. */
+  /** @param exact the `exact` option, or a function that converts each value. */
   static async open(
     lines: AsyncGenerator<string>,
     exact: boolean | ((value: Value) => Value) = false,
@@ -47,12 +47,12 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     }
   }
 
-  /** Seconds that the node took; null until all rows were read. */
+  /** Seconds the query took on the node; null until all rows have been read. */
   get seconds(): number | null {
     return this.#seconds.told;
   }
 
-  /** The same rows by the names of their columns. @throws PatinaError where two columns have one name. */
+  /** The same rows as objects keyed by column name. @throws PatinaError if two columns have the same name. */
   objects<Named = RowObject>(): QueryRows<Named> {
     let name: ReturnType<typeof objectMaker>;
     try {
@@ -85,7 +85,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
   }
 }
 
-/** What a query returns at once: to be awaited for its columns, or read as it is. */
+/** The return value of `query`. Await it to get the columns, or read the rows from it directly. */
 export interface AskedRows<Row = List> extends Promise<QueryRows<Row>>, AsyncIterable<Row> {
   all(): Promise<Row[]>;
   objects<Named = RowObject>(): AskedRows<Named>;

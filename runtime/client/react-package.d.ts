@@ -1,4 +1,4 @@
-/** Of React, which programs bring along, what is used here and in the tests. */
+/** Types for the parts of React that the client and its tests use. Applications supply React themselves. */
 declare module "react" {
   export type ReactNode = string | number | boolean | object | null | undefined;
   export interface ReactElement {

@@ -1,5 +1,5 @@
-/** Live queries for React: a component shows the rows of a query, and shows them anew when they change. */
-// For frameworks that run some components on the server alone: these are for the page too.
+/** Live queries for React: a component renders the rows of a query, and re-renders when they change. */
+// For frameworks with server components: marks this module as client code.
 "use client";
 
 import {
@@ -19,15 +19,15 @@ import type { RowObject } from "./values.ts";
 export type { QueryState } from "./shared-queries.ts";
 
 export interface UseQueryOptions<Row> {
-  /** Shown until rows come: what the server has read for the page, for instance. */
+  /** Rows to show until the first result arrives, for example from server-side rendering. */
   readonly initialRows?: readonly Row[];
-  /** Each INTEGER as a bigint, or only one that a number cannot hold, which is what happens otherwise. */
+  /** `bigint` returns every INTEGER as a bigint. The default, `number`, does so only if a number cannot hold it. */
   readonly integers?: "bigint" | "number";
 }
 
 const Client = createContext<PatinaClient | null>(null);
 
-/** Gives the components below it the client that they ask. */
+/** Provides the client to the components below it. */
 export function PatinaProvider(props: {
   readonly client: PatinaClient;
   readonly children?: ReactNode;
@@ -50,9 +50,9 @@ const idle: QueryStore = {
 const nothing: QueryState = { ...loading, isLoading: false };
 
 /**
- * The rows of a query, kept up to date. Components that ask the same share one subscription. On a server nothing is
- * asked.
- * @param sql null: nothing is asked yet.
+ * Returns the rows of a query and keeps them up to date. Components with the same query share one subscription. No
+ * query runs during server-side rendering.
+ * @param sql null to run no query yet.
  */
 export function useQuery<Row = RowObject>(
   sql: string | null,
@@ -65,7 +65,7 @@ export function useQuery<Row = RowObject>(
     if (sql === null || body === null) return idle;
     const statement: Sql = [sql, parameters];
     return queryStore(client, `${integers} ${body}`, statement, { integers });
-    // What the parameters say stands in the body.
+    // `body` already includes the parameters.
   }, [client, body, integers]);
   const state = useSyncExternalStore(store.subscribe, store.state, () =>
     sql === null ? nothing : loading,

@@ -1,16 +1,16 @@
-/** Sends again what met no node, or an overloaded one: there, or at the next node. */
+/** Retries a request when its node is unreachable or overloaded, on the same node or the next. */
 import type { Connection } from "./connection.ts";
 import { PatinaError, withOutcome } from "./patina-error.ts";
 
 const firstDelayMs = 50;
 const longestDelayMs = 2000;
 
-/** Longer from time to time, and never all at once. @param tries from 0 */
+/** Exponential backoff, with jitter so that clients do not all retry at once. @param tries counted from 0 */
 export function delayMs(tries: number): number {
   return Math.min(longestDelayMs, firstDelayMs * 2 ** tries) * (0.5 + Math.random());
 }
 
-/** Ends early, without a word, where the signal is aborted. */
+/** Sleeps. Resolves early, without throwing, if the signal is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) {
@@ -29,7 +29,10 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
 
 export interface Repeated<T> {
   readonly retries: number;
-  /** It must not run twice. Each node knows only the keys of its own, so what may have run stays where it was sent. */
+  /**
+   * Whether the request must not run twice. Idempotency keys are per node, so a request that may have run is retried
+   * only on the same node.
+   */
   readonly once?: boolean;
   readonly signal?: AbortSignal | undefined;
   readonly attempt: (node: URL) => Promise<T>;
@@ -48,7 +51,7 @@ export async function repeat<T>(
       if (once && !isBound) await connection.greet(node);
       return await attempt(node);
     } catch (error) {
-      if (!mayPass(error)) throw error;
+      if (!isTransient(error)) throw error;
       if (once && error.mayHaveRun && !isBound) {
         isBound = true;
         left = retries + 1;
@@ -64,20 +67,25 @@ export async function repeat<T>(
   }
 }
 
-function mayPass(error: unknown): error is PatinaError {
+function isTransient(error: unknown): error is PatinaError {
   return error instanceof PatinaError && (error.code === "unreachable" || error.status === 503);
 }
 
-/** Whether a stream that ended so is tried again. @param left so often; null: it was there before, and will be again. */
+/**
+ * Whether to reconnect a stream that ended with this error.
+ * @param left attempts left; null for no limit, because the stream has worked before.
+ */
 export function comesBack(error: PatinaError, left: number | null): boolean {
   const { status } = error;
-  if (left !== null) return mayPass(error) && left > 1;
-  return mayPass(error) || (status >= 500 && status !== 501);
+  if (left !== null) return isTransient(error) && left > 1;
+  return isTransient(error) || (status >= 500 && status !== 501);
 }
 
 /**
- * Where a stream is tried again. One that was cut is taken up where it was, once; nobody waits for a node that is not
- * there. @param failures without a success between them. @returns after how many ms.
+ * Picks the node for a stream's next attempt. A dropped stream gets one retry on the same node; an unavailable node is
+ * skipped at once.
+ * @param failures consecutive failures so far.
+ * @returns the delay in ms.
  */
 export function retreat(
   connection: Connection,

@@ -1,21 +1,24 @@
-/** Live queries for pages: whoever shows the same rows shares one subscription, which outlives a moment without anybody. */
+/**
+ * Live queries for UIs. Components with the same query share one subscription, which briefly outlives its last
+ * listener.
+ */
 import type { PatinaClient } from "./client.ts";
 import type { LiveConnection, LiveFollower } from "./live-follower.ts";
 import type { Sql } from "./statement-text.ts";
 import type { RowObject, ValueOptions } from "./values.ts";
 
 export interface QueryState<Row = RowObject> {
-  /** As ORDER BY has them; one that has not changed is the same object as before. */
+  /** The rows, in ORDER BY order. An unchanged row is the same object as before. */
   readonly rows: readonly Row[];
-  /** No rows have come yet. */
+  /** Whether the first result is still pending. */
   readonly isLoading: boolean;
-  /** The rows are kept up to date; else they are as they were when the connection broke. */
+  /** Whether the rows are being kept up to date. If not, they date from when the connection broke. */
   readonly isConnected: boolean;
-  /** Why there are no rows, or why they are old. A PatinaError where a node has said so. */
+  /** Why the rows are missing or stale. A PatinaError if a node reported the error. */
   readonly error: Error | null;
 }
 
-/** Where components follow one query. */
+/** The store through which components subscribe to one query. */
 export interface QueryStore {
   readonly subscribe: (changed: () => void) => () => void;
   readonly state: () => QueryState;
@@ -23,22 +26,25 @@ export interface QueryStore {
 
 export const loading: QueryState = { rows: [], isLoading: true, isConnected: false, error: null };
 
-/** A page that goes from one view to the next shows much of it again; React itself leaves and comes back at first. */
+/**
+ * How long an unused subscription stays open. The next view often shows the same data, and React itself may unmount and
+ * remount a new component.
+ */
 const lingerMs = 3000;
-/** Screens show no more pictures; what changes between two of them is shown together. */
+/** One screen frame. Changes within a frame are rendered together. */
 const pictureMs = 16;
 
 class SharedQuery {
   readonly #listeners = new Set<() => void>();
   readonly #follower: LiveFollower<RowObject>;
   #state = loading;
-  #leaving: ReturnType<typeof setTimeout> | undefined;
-  #picture: ReturnType<typeof setTimeout> | undefined;
+  #lingerTimer: ReturnType<typeof setTimeout> | undefined;
+  #frameTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(client: PatinaClient, statement: Sql, options: ValueOptions) {
-    const onConnection = (now: LiveConnection): void => this.#connection(now);
+    const onConnection = (now: LiveConnection): void => this.#onConnection(now);
     const query = client.subscribe(statement, { ...options, onConnection }).objects();
-    // Nobody is there to ask again, as in a program: a page waits for its node.
+    // Retry forever: unlike a program, a page has no caller to try again, so it waits for its node.
     this.#follower = query.follow(() => this.#take(), Infinity);
   }
 
@@ -47,17 +53,17 @@ class SharedQuery {
   }
 
   join(changed: () => void, left: () => void): () => void {
-    clearTimeout(this.#leaving);
+    clearTimeout(this.#lingerTimer);
     this.#listeners.add(changed);
     return () => {
       this.#listeners.delete(changed);
       if (this.#listeners.size > 0) return;
-      this.#leaving = setTimeout(
+      this.#lingerTimer = setTimeout(
         () => {
           this.#follower.stop();
           left();
         },
-        // What was refused is asked again by the next one.
+        // Drop a failed query at once, so that the next listener runs it again.
         this.#follower.end === null ? lingerMs : 0,
       );
     };
@@ -66,28 +72,28 @@ class SharedQuery {
   #take(): void {
     const { end } = this.#follower;
     if (end !== null) {
-      clearTimeout(this.#picture);
+      clearTimeout(this.#frameTimer);
       const error = end.error instanceof Error ? end.error : null;
-      this.#change({ isLoading: false, isConnected: false, error });
-    } else if (this.#picture === undefined) {
+      this.#setState({ isLoading: false, isConnected: false, error });
+    } else if (this.#frameTimer === undefined) {
       const found = this.#follower.take();
       if (found === null) return;
-      this.#picture = setTimeout(() => {
-        this.#picture = undefined;
+      this.#frameTimer = setTimeout(() => {
+        this.#frameTimer = undefined;
         this.#take();
       }, pictureMs);
-      this.#change({ rows: found.rows, isLoading: false });
+      this.#setState({ rows: found.rows, isLoading: false });
     }
   }
 
-  #connection({ connected, error }: LiveConnection): void {
+  #onConnection({ connected, error }: LiveConnection): void {
     const { isConnected, error: before } = this.#state;
     if (connected !== isConnected || error !== before) {
-      this.#change({ isConnected: connected, error });
+      this.#setState({ isConnected: connected, error });
     }
   }
 
-  #change(news: Partial<QueryState>): void {
+  #setState(news: Partial<QueryState>): void {
     this.#state = { ...this.#state, ...news };
     for (const changed of this.#listeners) changed();
   }
@@ -95,7 +101,7 @@ class SharedQuery {
 
 const all = new WeakMap<PatinaClient, Map<string, SharedQuery>>();
 
-/** Nothing is asked before somebody listens. @param key the same for the same rows. */
+/** The query starts only when the first listener subscribes. @param key equal for queries with the same rows. */
 export function queryStore(
   client: PatinaClient,
   key: string,

@@ -1,19 +1,19 @@
 /**
- * A stream over a WebSocket. Browsers open six connections to a server at once over HTTP/1.1, for all pages together:
- * a seventh live query, and every write, would wait for ever. WebSockets are not counted among them.
+ * Streams a response over a WebSocket. Over HTTP/1.1, a browser opens at most six connections to a server, across all
+ * pages: a seventh live query, and every write, would wait forever. WebSockets do not count toward that limit.
  */
 import { JsonText } from "../http/json-text.ts";
 import type { Answer, SentRequest } from "./transport.ts";
 
-/** Servers refuse longer ones. */
+/** Servers reject longer URLs. */
 const longestUrl = 8000;
 
-/** Whether a stream from there would take one of the few connections of a page. */
+/** Whether an HTTP stream from this URL would use up one of a browser's few connections. */
 export function needsSocket(url: URL): boolean {
   return url.protocol === "http:" && "location" in globalThis && "WebSocket" in globalThis;
 }
 
-/** @returns null where none comes about: browsers do not tell why, and `fetch` does. */
+/** @returns null if no WebSocket can be opened. Browsers do not say why, but a retry with `fetch` does. */
 export async function socketAnswer(url: URL, request: SentRequest): Promise<Answer | null> {
   const { signal, headers, body } = request;
   const address = addressOf(url, body);
@@ -63,7 +63,7 @@ class Messages {
     signal?.addEventListener("abort", this.#close);
   }
 
-  /** All that have come together; null: no more will. */
+  /** Returns all messages received since the last call, or null once no more will come. */
   async next(): Promise<readonly string[] | null> {
     while (this.#waiting.length === 0) {
       if (this.#isOver) return null;
@@ -84,7 +84,7 @@ class Messages {
   }
 }
 
-/** The same request with its statement in the address, as a WebSocket has no body. */
+/** The WebSocket URL for a request. The statement goes in the query string, because a WebSocket has no body. */
 function addressOf(url: URL, body: string | undefined): string {
   const address = new URL(url);
   address.protocol = "ws:";

@@ -1,4 +1,4 @@
-/** Statements as JSON, in every form that the API takes. What has another form is refused before it is sent. */
+/** Encodes statements as JSON, from every form that the API accepts. Any other form is rejected before it is sent. */
 import { statementForms } from "../http/statement-forms.ts";
 import { PatinaError } from "./connection.ts";
 import { type Parameter, parameterText } from "./parameter-text.ts";
@@ -6,7 +6,7 @@ import { type Parameter, parameterText } from "./parameter-text.ts";
 type List = readonly Parameter[];
 type Named = Readonly<Record<string, Parameter>>;
 
-/** By number, or by name with the sign before it: `{ ":name": value }`. */
+/** Positional parameters, or named ones including their prefix: `{ ":name": value }`. */
 export type Parameters = List | Named;
 
 export type Sql =
@@ -15,26 +15,29 @@ export type Sql =
   | { readonly query: string; readonly params?: List | null }
   | { readonly query: string; readonly named_params?: Named | null };
 
-/** What was given as `(statement, options)` or as `(sql, parameters, options)`. */
+/** Normalizes the two call forms, `(statement, options)` and `(sql, parameters, options)`. */
 export function requestOf<Options extends object>(
   statement: Sql,
   second: Parameters | Options | null | undefined,
   third: Options | undefined,
 ): { readonly statement: Sql; readonly options: Options | Record<string, never> } {
-  if (third === undefined && !isParameters(second) && !isSignless(statement, second)) {
+  if (third === undefined && !isParameters(second) && !lacksPrefix(statement, second)) {
     return { statement, options: (second as Options | null | undefined) ?? {} };
   }
   if (second === undefined || second === null) return { statement, options: third ?? {} };
   return { statement: [statement as string, second as Parameters], options: third ?? {} };
 }
 
-/** No option begins with a sign. */
+/** Tells parameters from options: no option name starts with `:`, `@`, `$` or `?`. */
 function isParameters(given: object | null | undefined): given is Parameters {
   return Array.isArray(given) || Object.keys(given ?? {}).some((name) => /^[:@$?]/.test(name));
 }
 
-/** `{ name: … }` for `:name`. The node says what is missing; as options it would be passed over. */
-function isSignless(statement: Sql, given: object | null | undefined): boolean {
+/**
+ * Detects `{ name: … }` given for `:name`. Sent as parameters, it gets a clear error from the node; taken as options,
+ * it would be ignored.
+ */
+function lacksPrefix(statement: Sql, given: object | null | undefined): boolean {
   if (typeof statement !== "string") return false;
   const names = Object.keys(given ?? {}).filter((name) => /^\w+$/.test(name));
   return names.some((name) => new RegExp(`(?:^|[^\\w'])[:@$]${name}\\b`).test(statement));
@@ -42,7 +45,7 @@ function isSignless(statement: Sql, given: object | null | undefined): boolean {
 
 /** @throws PatinaError `bad_shape` */
 export function statementsText(statements: readonly Sql[]): string {
-  if (!Array.isArray(statements)) throw misshapen("a transaction is a list of statements");
+  if (!Array.isArray(statements)) throw badShape("a transaction is a list of statements");
   return `[${(statements as readonly Sql[]).map(statementText).join(",")}]`;
 }
 
@@ -51,12 +54,12 @@ export function statementText(statement: Sql): string {
   if (typeof statement === "string") return JSON.stringify(statement);
   const [sql, parameters] = partsOf(statement);
   if (typeof sql !== "string" || typeof parameters !== "object" || parameters === null) {
-    throw misshapen(statementForms);
+    throw badShape(statementForms);
   }
   return `[${JSON.stringify(sql)},${parametersText(parameters as List | Named)}]`;
 }
 
-/** Callers without types may send anything. */
+/** Untyped callers may pass anything. */
 function partsOf(statement: unknown): readonly unknown[] {
   if (Array.isArray(statement)) return statement.length === 2 ? statement : [];
   if (typeof statement !== "object" || statement === null) return [];
@@ -75,6 +78,6 @@ function parametersText(parameters: List | Named): string {
   return `{${entries.join(",")}}`;
 }
 
-function misshapen(message: string): PatinaError {
+function badShape(message: string): PatinaError {
   return new PatinaError("bad_shape", message, 0);
 }

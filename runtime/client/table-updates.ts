@@ -1,4 +1,4 @@
-/** Which rows of a table are written: their keys, as they come. */
+/** Streams the primary keys of a table's rows as they are written. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Connection } from "./connection.ts";
 import { heardLines, heartbeat } from "./heard-lines.ts";
@@ -8,22 +8,19 @@ import { comesBack, pause, retreat } from "./repeat.ts";
 import { type ValueOptions, valueReader } from "./values.ts";
 
 export type TableUpdate =
-  /**
-   * From now on every write is told. What was written before, while there was no connection, is not: whoever keeps
-   * rows reads them again.
-   */
+  /** Every write from now on is reported. Earlier writes, made while disconnected, are not: re-read any cached rows. */
   | { readonly type: "begin" }
-  /** Older nodes call an insert an update. */
+  /** Older nodes report an insert as an update. */
   | { readonly type: "insert" | "update" | "delete"; readonly key: readonly Value[] };
 
 export interface UpdatesOptions extends ValueOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Where a stream is. One that goes on there has missed nothing. */
+/** A position in a stream. Resuming from it misses no update. */
 interface Place {
   readonly id: string;
-  /** The number of the last update; 0: none has come yet, and it is not known what the next one will be. */
+  /** The number of the last update. 0 if none has arrived yet, in which case the next number is unknown. */
   readonly change: number;
 }
 
@@ -31,7 +28,7 @@ type Line = { readonly update: TableUpdate; readonly place: Place };
 
 const notifyForm = /^\{"notify":\["(insert|update|delete)",(\[.*\])(?:,(\d+))?\]\}$/s;
 
-/** Why a node ends a stream that can be asked for again: its last line says so. */
+/** Error codes in a stream's last line after which the client may reconnect. */
 const passing: ReadonlySet<string> = new Set([
   "slow_consumer",
   "shutting_down",
@@ -66,7 +63,7 @@ export async function* tableUpdates(
       if (!(error instanceof PatinaError)) throw error;
       const { status } = error;
       if (place !== null && status >= 400 && status < 500 && status !== 401 && status !== 403) {
-        // What came after that place is not known any more.
+        // The node no longer has the updates after that position.
         place = null;
         continue;
       }

@@ -1,11 +1,11 @@
-/** The answer to a transaction, with the rows of its statements read exactly. */
+/** Parses the response to a transaction, reading its rows without losing numeric precision. */
 import type { Value } from "../../core/crdt/value.ts";
 import { JsonText } from "../http/json-text.ts";
 import { readList } from "./answer-lines.ts";
 
-/** @param read for each value of a row. @throws JsonSyntaxError */
+/** @param read converts each value of a row. @throws JsonSyntaxError */
 export function readTransaction(text: string, read: (value: Value) => Value): unknown {
-  // Most answers have none.
+  // Fast path: most responses have no rows.
   if (!text.includes('"rows":[')) return JSON.parse(text);
   const json = new JsonText(text);
   return readObject(json, {
@@ -16,7 +16,7 @@ export function readTransaction(text: string, read: (value: Value) => Value): un
   });
 }
 
-/** @param special how the values of some names are read; the others are plain JSON. */
+/** @param special custom readers for some keys; the other values are parsed as plain JSON. */
 function readObject(json: JsonText, special: Readonly<Record<string, () => unknown>>): unknown {
   const entries: [string, unknown][] = [];
   json.expect("{");

@@ -1,6 +1,6 @@
 /**
- * What carries a request to a node. Under Node.js that is its own HTTP client: `fetch` there gives up on an answer
- * after five minutes, refuses some ports, and takes no authority of certificates. Everywhere else it is `fetch`.
+ * Sends HTTP requests to a node. On Node.js it uses the built-in HTTP client, because `fetch` there times out after
+ * five minutes, blocks some ports, and accepts no custom certificate authority. Everywhere else it uses `fetch`.
  */
 import { nodeTransport } from "./node-transport.ts";
 import { needsSocket, socketAnswer } from "./socket-answer.ts";
@@ -16,20 +16,20 @@ export interface SentRequest {
 export interface Answer {
   readonly status: number;
   header(name: string): string | null;
-  /** The body as it comes; whoever stops reading lets the rest go. @throws PatinaError where it breaks. */
+  /** Streams the body. Stopping early discards the rest. @throws PatinaError if the stream breaks. */
   parts(): AsyncGenerator<string, void, undefined>;
 }
 
 export interface Transport {
-  /** @throws PatinaError `unreachable`; what the signal says once it is aborted. */
+  /** @throws PatinaError `unreachable`, or the signal's reason if it is aborted. */
   send(url: URL, request: SentRequest): Promise<Answer>;
-  /** As `send`, for an answer that goes on for as long as somebody listens. */
+  /** Like `send`, for a response that streams until the caller stops reading. */
   follow(url: URL, request: SentRequest): Promise<Answer>;
   close(): void;
 }
 
 export interface TransportOptions {
-  /** PEM texts. */
+  /** PEM certificates of trusted authorities. */
   readonly ca?: string | readonly string[] | undefined;
   readonly fetch?: typeof fetch | undefined;
 }
@@ -45,7 +45,7 @@ class FetchTransport implements Transport {
   readonly #mayUseSockets: boolean;
   readonly #closing = new AbortController();
 
-  /** @param mayUseSockets where a page has few connections. */
+  /** @param mayUseSockets whether streams may use WebSockets, to save a browser's few HTTP connections. */
   constructor(fetch: typeof globalThis.fetch, mayUseSockets: boolean) {
     this.#fetch = fetch;
     this.#mayUseSockets = mayUseSockets;
@@ -53,7 +53,7 @@ class FetchTransport implements Transport {
 
   async follow(url: URL, request: SentRequest): Promise<Answer> {
     if (this.#mayUseSockets && needsSocket(url)) {
-      const signal = this.#either(request.signal);
+      const signal = this.#withCloseSignal(request.signal);
       const answer = await socketAnswer(url, { ...request, signal });
       if (answer !== null) return answer;
     }
@@ -66,7 +66,7 @@ class FetchTransport implements Transport {
     try {
       response = await this.#fetch(url, {
         ...request,
-        signal: this.#either(signal),
+        signal: this.#withCloseSignal(signal),
         cache: "no-store",
       });
     } catch (error) {
@@ -83,7 +83,7 @@ class FetchTransport implements Transport {
     this.#closing.abort(new Error("the client was closed"));
   }
 
-  #either(signal: AbortSignal | undefined): AbortSignal {
+  #withCloseSignal(signal: AbortSignal | undefined): AbortSignal {
     const closing = this.#closing.signal;
     return signal === undefined ? closing : AbortSignal.any([signal, closing]);
   }

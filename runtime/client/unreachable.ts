@@ -1,4 +1,4 @@
-/** Why no answer came, in words, from what Node.js, Deno, Bun and browsers throw. */
+/** Turns the network errors of Node.js, Deno, Bun and browsers into readable messages. */
 import { PatinaError } from "./patina-error.ts";
 
 const reasons: Readonly<Record<string, string>> = {
@@ -12,16 +12,16 @@ const reasons: Readonly<Record<string, string>> = {
   ETIMEDOUT: "it does not answer",
 };
 
-/** Nothing was sent: no connection came about. */
+/** Codes that mean no connection was made, so nothing was sent. */
 const neverSent = /^(?:ECONNREFUSED|ConnectionRefused|ENOTFOUND|EAI_AGAIN|E(?:HOST|NET)UNREACH)$/;
 
-/** The certificate that the node shows is not one that is trusted here. */
+/** Codes that mean the node's certificate is not trusted. */
 const untrusted =
   /^(?:DEPTH_ZERO_SELF_SIGNED_CERT|SELF_SIGNED_CERT_IN_CHAIN|UNABLE_TO_|CERT_|ERR_TLS_CERT_)/;
-/** What came back is no TLS, or no HTTP. */
+/** Codes that mean the response was not TLS, or not HTTP. */
 const otherScheme = /^(?:HPE_|EPROTO|ERR_SSL_)/;
 
-/** What a failed request throws: the signal's own reason where that ended it, else a PatinaError. */
+/** The error to throw for a failed request: the signal's reason if it was aborted, otherwise a PatinaError. */
 export function asTold(url: URL, error: unknown, signal: AbortSignal | undefined): unknown {
   return signal?.aborted === true ? signal.reason : unreachable(url.origin, error as Error);
 }
@@ -49,7 +49,7 @@ function unreachable(url: string, error: Error): PatinaError {
   });
 }
 
-/** `fetch` of Node.js has it in the cause, that of Deno in the text alone; browsers do not tell. */
+/** The `fetch` of Node.js puts the code in `cause`, Deno's only in the message, and browsers give none. */
 function codeOf(error: Error): string {
   const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
   if (typeof code === "string") return code;

@@ -1,17 +1,19 @@
-/** Values and rows as a program wants them. */
+/** Converts result values and rows to the form that the caller asked for. */
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import { PatinaError } from "./patina-error.ts";
 
 export type { Value } from "../../core/crdt/value.ts";
 
 export interface ValueOptions {
-  /** True: a REAL without a fraction comes as `{ real: 1 }`, apart from the INTEGER 1; otherwise as a number. */
+  /**
+   * If true, a whole REAL is returned as `{ real: 1 }`, to distinguish it from the INTEGER 1. Otherwise it is a number.
+   */
   readonly exact?: boolean;
-  /** Each INTEGER as a bigint, or only one that a number cannot hold (past 2^53), which is what happens otherwise. */
+  /** `bigint` returns every INTEGER as a bigint. The default, `number`, does so only for those beyond 2^53. */
   readonly integers?: "bigint" | "number";
 }
 
-/** A row by the names of its columns. */
+/** A row as an object keyed by column name. */
 export type RowObject = Readonly<Record<string, Value>>;
 
 export function valueReader({ exact, integers }: ValueOptions): (value: Value) => Value {
@@ -21,7 +23,7 @@ export function valueReader({ exact, integers }: ValueOptions): (value: Value) =
   return (value) => (Number.isInteger(value) ? BigInt(value as number) : plain(value));
 }
 
-/** @throws PatinaError where two columns have one name. */
+/** @throws PatinaError if two columns have the same name. */
 export function objectMaker(
   columns: readonly string[],
 ): (row: readonly Value[]) => Record<string, Value> {
@@ -34,7 +36,7 @@ export function objectMaker(
   return (row) => Object.fromEntries(columns.map((name, i) => [name, row[i] as Value]));
 }
 
-/** The rows of an answer by the names of its columns, as of a statement with RETURNING. */
+/** Converts the rows of a result, such as that of a statement with RETURNING, to objects keyed by column name. */
 export function objectsOf<Row = RowObject>(answer: {
   readonly columns?: readonly string[];
   readonly rows?: readonly (readonly Value[])[];

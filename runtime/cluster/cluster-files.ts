@@ -1,29 +1,29 @@
-/** The files of a cluster on loopback in one folder: certificates, schema, a configuration a node. */
+/** Writes the files of a loopback cluster to one folder: certificates, the schema, and one configuration per node. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeAuthority, makeNodeCertificate } from "../security/certificates.ts";
 import { freePorts } from "./free-ports.ts";
 
 export interface ClusterPlan {
-  /** Is made if it is not there. */
+  /** Created if it does not exist. */
   readonly dir: string;
   readonly names: readonly string[];
   /** CREATE statements. */
   readonly schema: string;
   readonly cluster?: string;
-  /** Lines added to the configuration of every node, TOML by section name: `log.level` and the like. */
+  /** Settings added to every node's configuration, by dotted name such as `log.level`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** No certificates: plaintext on loopback. */
   readonly plaintext?: boolean;
-  /** Where each node is, by its number; left out: all on loopback. */
+  /** The addresses of each node, by index. Default: all on loopback. */
   readonly place?: (index: number) => NodePlace;
 }
 
 export interface NodePlace {
-  /** IP addresses on which it listens. */
+  /** IP addresses that the node listens on. */
   readonly gossip: string;
   readonly api: string;
-  /** "host:port" that peers dial, where that is another. */
+  /** The "host:port" that peers dial, if it differs from the listen address. */
   readonly external?: string;
 }
 
@@ -31,9 +31,9 @@ export interface NodePlan {
   readonly name: string;
   readonly configFile: string;
   readonly dbPath: string;
-  /** "host:port" on which it listens… */
+  /** The "host:port" that the node listens on. */
   readonly gossip: string;
-  /** …and which peers dial. */
+  /** The "host:port" that peers dial. */
   readonly dialled: string;
   readonly api: string;
 }
@@ -85,7 +85,7 @@ async function writeCertificates(
 function configText(plan: ClusterPlan, node: NodePlan, bootstrap: readonly string[]): string {
   const { name } = node;
   const sections = new Map<string, string[]>([
-    // What else is configured on this machine is for other nodes.
+    // Any other configuration on this machine is meant for other nodes.
     ["", [`name = ${text(name)}`, "inherit = false"]],
     ["db", [`path = ${text(`${name}.db`)}`, 'schema_paths = ["schema.sql"]']],
     [

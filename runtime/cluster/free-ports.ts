@@ -1,7 +1,7 @@
 /**
- * Ports of loopback, for TCP and UDP, that stay free until a node is started on them, and while it restarts. They lie
- * below those that systems give to connections and to whoever listens at port 0. Each process takes them from blocks of
- * its own, which it claims by holding the block's first port.
+ * Finds loopback ports, for TCP and UDP, that stay free until a node starts on them and while it restarts. They lie
+ * below the ephemeral range, which the system uses for outgoing connections and for port 0. Each process takes ports
+ * from its own blocks, and claims a block by binding its first port.
  */
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
@@ -12,7 +12,7 @@ const [firstPort, endPort] = [12_288, 32_768];
 const blockPorts = 64;
 const maxClaims = 1000;
 
-/** Of the blocks of this process, and not given out yet. */
+/** Ports in this process's blocks that have not been handed out yet. */
 const unused: number[] = [];
 
 export async function freePorts(count: number): Promise<number[]> {
@@ -51,7 +51,7 @@ async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-/** Null: the port is taken. */
+/** Null if the port is taken. */
 async function bindUdp(port: number): Promise<Socket | null> {
   const socket = createSocket("udp4");
   try {

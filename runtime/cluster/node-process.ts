@@ -1,4 +1,4 @@
-/** A node in a process of its own: started from its configuration, asked through its API, stopped or killed. */
+/** Runs a node as a child process: starts it from its configuration, calls its API, and stops or kills it. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -8,14 +8,14 @@ import { childEnvironment, mainOptions } from "../process/v8-options.ts";
 export interface NodeProcessOptions {
   readonly name: string;
   readonly configFile: string;
-  /** Where its log goes; it is added to. */
+  /** The file that the node's log is appended to. */
   readonly logFile: string;
-  /** Further words of the command line. */
+  /** Extra command-line arguments. */
   readonly args?: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
-  /** `cli/main.js` of a built program, in place of the sources. */
+  /** The `cli/main.js` of a build, to run instead of the sources. */
   readonly program?: string;
-  /** Command line that begins the node in place of itself, such as `ip netns exec NAME`. */
+  /** A wrapper command that execs the node, such as `ip netns exec NAME`. */
   readonly under?: readonly string[];
 }
 
@@ -26,7 +26,7 @@ interface Ready {
   readonly api: readonly string[];
 }
 
-/** The process ended before it was ready; the message is the last that it said. */
+/** The process exited before it was ready. The message is the last line of its log. */
 export class NodeStartError extends Error {
   override name = "NodeStartError";
   readonly exitCode: number | null;
@@ -48,7 +48,7 @@ export class NodeProcess {
   /** Resolves when the process has ended. */
   readonly exited: Promise<{ readonly code: number | null; readonly signal: string | null }>;
   readonly #process: ChildProcess;
-  #over = false;
+  #hasExited = false;
 
   private constructor(name: string, process: ChildProcess, ready: Ready) {
     this.name = name;
@@ -58,7 +58,7 @@ export class NodeProcess {
     this.#process = process;
     this.exited = new Promise((resolve) => {
       process.on("exit", (code, signal) => {
-        this.#over = true;
+        this.#hasExited = true;
         resolve({ code, signal });
       });
     });
@@ -82,7 +82,7 @@ export class NodeProcess {
     const child = spawn(first, words, {
       stdio: ["pipe", "pipe", log],
       env: childEnvironment({ ...ownEnvironment(), ...options.env }),
-      // What a terminal sends to all at once is for whoever started the node to pass on.
+      // Keeps the terminal's signals (Ctrl-C) from reaching the node directly. The parent passes them on.
       detached: true,
     });
     closeSync(log);
@@ -104,27 +104,27 @@ export class NodeProcess {
   }
 
   get running(): boolean {
-    return !this.#over;
+    return !this.#hasExited;
   }
 
-  /** Sends a signal that ends it. @returns how it ended. */
+  /** Sends a terminating signal and waits. @returns the exit code and signal. */
   async end(signal: NodeJS.Signals): Promise<Awaited<NodeProcess["exited"]>> {
     this.#process.kill(signal);
     return await this.exited;
   }
 
-  /** Sends a signal after which it goes on. */
+  /** Sends a signal that does not end the process. */
   poke(signal: NodeJS.Signals): void {
     this.#process.kill(signal);
   }
 
-  /** @returns the answer's JSON. Statements in the forms of the API. */
+  /** Takes statements in any form that the API accepts. @returns the response's JSON. */
   async transact(statements: readonly unknown[], query = ""): Promise<TransactionAnswer> {
     const answer = await this.post(`/v1/transactions${query}`, statements);
     return (await answer.json()) as TransactionAnswer;
   }
 
-  /** All rows. @throws Error with what the node said. */
+  /** Returns all rows of a query. @throws Error with the node's message. */
   async rows(statement: unknown): Promise<readonly (readonly unknown[])[]> {
     const answer = await this.post("/v1/queries", statement);
     const lines = (await answer.text()).trimEnd().split("\n");
@@ -160,11 +160,11 @@ export interface TransactionAnswer {
   readonly version: number | null;
   readonly actor_id: string;
   readonly time: number;
-  /** Asked for with `?wait=`. */
+  /** Present if requested with `?wait=`. */
   readonly peers?: { readonly wanted: number; readonly applied: number };
 }
 
-/** Without settings that are meant for another node. */
+/** This process's environment without the `PATINA__` settings, which are meant for another node. */
 function ownEnvironment(): NodeJS.ProcessEnv {
   const all = Object.entries(process.env);
   return Object.fromEntries(all.filter(([name]) => !name.startsWith("PATINA__")));

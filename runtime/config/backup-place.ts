@@ -7,7 +7,7 @@ export function isS3(place: string): boolean {
   return /^s3:/i.test(place);
 }
 
-/** Why it cannot be used, without showing it: it may hold a secret. Null: it can. */
+/** Why the S3 address is invalid, or null if it is valid. Never quotes the address, which may contain a secret. */
 export function whyNotS3(place: string): string | null {
   const url = URL.parse(place);
   if (url === null) return "is a folder or s3://BUCKET/PREFIX";

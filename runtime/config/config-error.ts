@@ -1,7 +1,7 @@
-/** A configuration that cannot be used: lines that name file, key and mend. */
+/** An invalid configuration. Each line names the file, the key and the fix. */
 export class ConfigError extends Error {
   override name = "ConfigError";
-  /** Everything that is wrong, a line each; the message is the first. */
+  /** All errors, one line each. `message` is the first. */
   readonly all: readonly string[];
 
   constructor(message: string, others: readonly string[] = []) {
@@ -10,18 +10,21 @@ export class ConfigError extends Error {
   }
 }
 
-/** Collects what is wrong, so that all of it is told at once. */
+/** Collects configuration errors, so that all are reported at once. */
 export class Complaints {
-  readonly #told: string[] = [];
-  readonly #doubtful = new Set<string>();
+  readonly #messages: string[] = [];
+  readonly #unknownKeys = new Set<string>();
 
-  /** @param keys settings of which nothing is known now: what is said of them together would only confuse. */
+  /** @param keys settings whose values are now unknown. Cross-checks skip them, to avoid confusing follow-on errors. */
   tell(message: string, ...keys: readonly string[]): void {
-    this.#told.push(message);
-    for (const key of keys) this.#doubtful.add(key);
+    this.#messages.push(message);
+    for (const key of keys) this.#unknownKeys.add(key);
   }
 
-  /** @param found whatever throws for the first thing wrong. @param fallback what to go on with then. */
+  /**
+   * @param found a function that throws at its first error.
+   * @param fallback the value to continue with if it throws.
+   */
   catching<T>(found: () => T, fallback: T, ...keys: readonly string[]): T {
     try {
       return found();
@@ -32,19 +35,19 @@ export class Complaints {
     }
   }
 
-  /** A section counts for all in it. */
+  /** Whether an earlier error left this setting, or a section that contains it, unknown. */
   doubts(key: string): boolean {
-    return [...this.#doubtful].some((one) => key === one || key.startsWith(`${one}.`));
+    return [...this.#unknownKeys].some((one) => key === one || key.startsWith(`${one}.`));
   }
 
-  /** In the order in which they were told. */
+  /** All errors, in the order they were reported. */
   get all(): readonly string[] {
-    return this.#told;
+    return this.#messages;
   }
 
-  /** @throws ConfigError where anything was told */
+  /** @throws ConfigError if any error was reported */
   check(): void {
-    const [first, ...others] = this.#told;
+    const [first, ...others] = this.#messages;
     if (first !== undefined) throw new ConfigError(first, others);
   }
 }

@@ -1,4 +1,4 @@
-/** What settings must be with regard to each other. */
+/** Checks that settings are consistent with each other. */
 import { isS3, whyNotS3 } from "./backup-place.ts";
 import { hostOf, isLoopback } from "./listen-guard.ts";
 import { isUnspecified } from "../transport/address.ts";
@@ -9,7 +9,7 @@ import { memoryOf, whyTooManyWorkers } from "./memory.ts";
 
 const tlsKeys = ["gossip.tls.ca_file", "gossip.tls.cert_file", "gossip.tls.key_file"];
 
-/** What stands in doubt already is left out: more of it would only confuse. */
+/** Skips settings that already have an error, because follow-on errors would only confuse. */
 export function crossCheck(all: readonly SettingInForce[], complaints: Complaints): void {
   const settings = new Map(all.map((setting) => [setting.key, setting]));
   const value = (key: string): unknown => settings.get(key)?.value ?? null;
@@ -58,7 +58,7 @@ export function crossCheck(all: readonly SettingInForce[], complaints: Complaint
   }
 }
 
-/** Why a group is not whole: all of it is given or nothing. */
+/** Checks an all-or-nothing group of settings. Returns an error if only some are given. */
 function missingOf(
   keys: readonly string[],
   value: (key: string) => unknown,
@@ -70,7 +70,7 @@ function missingOf(
   return `${origin(...said)}${said[0]} is given but ${missing.join(" and ")} not; give all`;
 }
 
-/** Why nobody could tell two tokens apart, or revoke one of them; null: each has a name of its own. */
+/** Returns an error if two tokens share a name, because they could not be told apart or revoked separately. */
 export function sameNames(tokens: readonly TokenConfig[]): string | null {
   const names = tokens.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);

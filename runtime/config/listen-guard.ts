@@ -1,4 +1,4 @@
-/** Where an API that asks nobody for a token may listen, and under what names it answers there. */
+/** Restricts an API without tokens: which addresses it may listen on, and which host names it answers to. */
 import { isIP } from "node:net";
 import type { ApiConfig } from "./node-config.ts";
 
@@ -25,9 +25,9 @@ export function whyNotListen(config: ApiConfig): string | null {
 }
 
 /**
- * Whether a request that shows no token may be answered under the name in its Host header. A page in a
- * browser on this machine can make its own host name resolve to 127.0.0.1 and then read and write
- * what loopback alone was to protect (DNS rebinding); addresses and localhost cannot be made so.
+ * Whether a request without a token may be served under its Host header. Guards against DNS rebinding: a web page on
+ * this machine can make its own host name resolve to 127.0.0.1, and then read and write data that only loopback
+ * protects. IP addresses and localhost cannot be rebound.
  */
 export function isOwnName(host: string | undefined, endpointName: string | null): boolean {
   if (host === undefined || host === lastAddress) return true;
@@ -38,5 +38,5 @@ export function isOwnName(host: string | undefined, endpointName: string | null)
   return true;
 }
 
-/** The last Host header with an address or localhost: nearly all requests bring the same. */
+/** Caches the last Host header that was an IP address or localhost. Nearly all requests send the same one. */
 let lastAddress = "";

@@ -1,7 +1,7 @@
 /**
- * The configuration of a node from all its sources, setting by setting: the command line, then the
- * environment, then the file that is named, then `./patina.toml`, then `/etc/patina/config.toml`,
- * then what is said in `settings.ts`. A source with `inherit = false` is the last that is asked.
+ * Merges a node's configuration from all sources, setting by setting. In order of precedence: the command line, the
+ * environment, the file given with -c, `./patina.toml`, `/etc/patina/config.toml`, and the defaults in `settings.ts`.
+ * After a source with `inherit = false`, the default files are not read.
  */
 import { existsSync } from "node:fs";
 import { isAbsolute, join, relative, resolve } from "node:path";
@@ -18,30 +18,30 @@ import { fromEnvironment, fromFile, fromFlags, type Given } from "./sources.ts";
 import { crossCheck } from "./cross-checks.ts";
 
 export interface ConfigSources {
-  /** As given with -c; null: where it usually is. */
+  /** The file given with -c; null to use only the default locations. */
   readonly file: string | null;
-  /** "KEY=VALUE", of the command line. */
+  /** "KEY=VALUE" pairs from the command line. */
   readonly set: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   /** The working directory. */
   readonly cwd: string;
-  /** Where files usually are, the first before the second; relative to `cwd`. */
+  /** Default file locations, highest precedence first; relative to `cwd`. */
   readonly usualFiles?: readonly string[];
 }
 
-/** A setting in force. */
+/** The effective value of a setting. */
 export interface SettingInForce {
   readonly key: string;
   readonly value: unknown;
-  /** "default" where nobody said anything. */
+  /** Where the value comes from; "default" if no source sets it. */
   readonly origin: string;
-  /** The file that says so; null: none does. */
+  /** The file that sets it, or null. */
   readonly file: string | null;
 }
 
 export interface LoadedConfig {
   readonly config: NodeConfig;
-  /** The files that were read, each before those after it. */
+  /** The files that were read, highest precedence first. */
   readonly files: readonly string[];
   /** Every setting, in the order of the documentation. */
   readonly settings: readonly SettingInForce[];
@@ -49,7 +49,7 @@ export interface LoadedConfig {
 
 export const usualFiles: readonly string[] = ["patina.toml", "/etc/patina/config.toml"];
 
-/** @throws ConfigError with everything that is wrong */
+/** @throws ConfigError listing all errors */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
   const complaints = new Complaints();
   const loaded = gatherConfig(sources, complaints);
@@ -58,14 +58,18 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
 }
 
 /**
- * As far as it can be understood, with defaults where it cannot.
- * @throws ConfigError for a file that cannot be read at all
+ * Loads as much of the configuration as is valid, and uses defaults for the rest.
+ * @throws ConfigError if a file cannot be read at all
  */
 export function gatherConfig(sources: ConfigSources, complaints: Complaints): LoadedConfig {
   const { cwd } = sources;
   const flags = fromFlags(sources.set, cwd, complaints);
   const environment = fromEnvironment(sources.env, cwd, complaints);
-  const layers = readFiles(sources, endsHere(environment) || endsHere(flags), complaints);
+  const layers = readFiles(
+    sources,
+    stopsInheriting(environment) || stopsInheriting(flags),
+    complaints,
+  );
   const given = [...layers.toReversed().flatMap((layer) => layer.given), ...environment, ...flags];
   const last = new Map<string, Given>(given.map((one) => [one.key, one]));
   const values = new Map<string, unknown>();
@@ -90,7 +94,7 @@ export function gatherConfig(sources: ConfigSources, complaints: Complaints): Lo
   return { config: assemble(values), files, settings: inForce };
 }
 
-/** For a value that was refused, so that the others can be looked at. */
+/** Substitutes the default for a rejected value, so that the other settings can still be checked. */
 function withDefault(key: string, cwd: string): unknown {
   const { initial } = settings[key] as Setting;
   if (initial === undefined) return undefined;
@@ -102,7 +106,7 @@ interface Layer {
   readonly given: readonly Given[];
 }
 
-/** The file that is named must be there, the usual ones may. @param namedOnly the usual ones are not asked. */
+/** The file given with -c must exist; the default files are optional. @param namedOnly skips the default files. */
 function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: Complaints): Layer[] {
   const { file, cwd, usualFiles: usual = usualFiles } = sources;
   const there = namedOnly ? [] : usual.filter((path) => existsSync(absolute(path, cwd)));
@@ -112,17 +116,17 @@ function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: Compl
     if (layers.some((layer) => layer.path === whole)) continue;
     const given = fromFile(whole, shownPath(path, cwd), complaints);
     layers.push({ path: whole, given });
-    if (endsHere(given)) break;
+    if (stopsInheriting(given)) break;
   }
   return layers;
 }
 
-/** Whether a source says that those after it are not asked. */
-function endsHere(given: readonly Given[]): boolean {
+/** Whether a source sets `inherit = false`. */
+function stopsInheriting(given: readonly Given[]): boolean {
   return given.some(({ key, value }) => key === "inherit" && value === false);
 }
 
-/** Checks a value and completes its paths. @throws ConfigError */
+/** Validates a value and makes its paths absolute. @throws ConfigError */
 function read({ key, value, origin, folder }: Given): unknown {
   const setting = ownValue(settings, key);
   if (setting === undefined) throw new ConfigError(`${origin}: there is no setting ${key}`);
@@ -156,7 +160,7 @@ function complaint(key: string, origin: string, issue: BaseIssue<unknown>): stri
   return `${origin}: ${where} ${isMissing ? "is missing" : issue.message}${shown}`;
 }
 
-/** Secrets may stand in files of their own. */
+/** Reads each token's `hash_file`, so that secrets can be kept in separate files. */
 function withHashFiles(value: unknown, folder: string, origin: string): unknown {
   if (!Array.isArray(value)) return value;
   return value.map((token: unknown) => {
@@ -173,7 +177,7 @@ function withHashFiles(value: unknown, folder: string, origin: string): unknown 
 }
 
 function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
-  // Each value has passed the schema of its setting, which says more than a type here could.
+  // Each value has passed its setting's schema, which is stricter than a type could be.
   const get = (key: string): never => values.get(key) as never;
   const orNull = (key: string): string | null => (values.get(key) as string | undefined) ?? null;
   const cert = orNull("gossip.tls.cert_file");

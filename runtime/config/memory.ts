@@ -1,28 +1,28 @@
 /**
- * How much memory a node may take, and what follows from that for its parts. Shares are of what an
- * idle node leaves; they may add up to more than all of it, as not everything happens at once: what does
- * all the same meets the guard (`node/memory-guard.ts`).
+ * A node's memory limit, and the budgets that its parts get from it. Each budget is a share of what an idle node leaves
+ * free. The shares may add up to more than 100%, because peaks rarely coincide. If they do, the memory guard steps in
+ * (`node/memory-guard.ts`).
  */
 import { totalmem } from "node:os";
 import type { ApiConfig } from "./node-config.ts";
 
 const mib = 1024 * 1024;
-/** An idle node: the program itself, which its processes share, and what they have of their own. */
+/** Memory of an idle node: the program, which its processes share, plus their private memory. */
 const idleBytes = 144 * mib;
-/** Below this a node can do its work, but not beside clients. */
+/** Below this, a node can do its own work but cannot also serve clients. */
 export const leastMemoryBytes = 256 * mib;
-/** Where nobody says more, the node leaves half of the memory to others, but takes this if it is there. */
+/** By default a node takes half of the machine's memory, but at least this much if the machine can spare it. */
 const usualBytes = 1024 * mib;
 
-/** Bodies and answers of all requests, where memory does not bound them. */
+/** Limit on the buffered bodies and responses of all requests, unless the memory limit is tighter. */
 const heldBytes = 256 * mib;
-/** A body is held as bytes and as text, and once more by the writer, with what it makes of it. */
+/** Memory per byte of a request body: it is held as bytes, as text, and again by the writer with its derived data. */
 const bodyCopies = 16;
-/** What is held has copies as well, and leaves garbage. */
+/** Memory per buffered byte, including copies and garbage. */
 const heldCopies = 18;
 const streamBytes = 16 * 1024;
 
-/** A reader process, and each query that it has open. */
+/** Memory of a reader process, and of each query it has open. */
 const readerBytes = 48 * mib;
 const openQueryBytes = 6 * mib;
 const mostOpen = 32;
@@ -32,7 +32,7 @@ const workerBytes = 128 * mib;
 /** An API worker under load, with one reader process. */
 const leastWorkerBytes = 64 * mib;
 
-/** Why a fixed number of API workers does not fit into the limit; null: it fits. */
+/** Why a fixed number of API workers does not fit in the memory limit, or null if it fits. */
 export function whyTooManyWorkers(workers: number, memoryBytes: number): string | null {
   const needed = leastMemoryBytes + workers * leastWorkerBytes;
   if (memoryBytes >= needed) return null;
@@ -40,20 +40,24 @@ export function whyTooManyWorkers(workers: number, memoryBytes: number): string 
   return `api.workers = ${workers} needs limits.memory of at least ${needed / mib} MB (${formula}), but the limit is ${Math.floor(memoryBytes / mib)} MB; raise it or use fewer workers`;
 }
 
-/** @param wanted as configured. @param machineBytes what the machine has, or the container. */
-export function memoryOf(wanted: number | "auto", machineBytes = ofMachine()): number {
+/**
+ * Returns the memory limit in bytes.
+ * @param wanted the configured value.
+ * @param machineBytes the memory of the machine or container.
+ */
+export function memoryOf(wanted: number | "auto", machineBytes = machineMemory()): number {
   if (wanted !== "auto") return wanted;
   const some = Math.min(usualBytes, (machineBytes / 4) * 3);
   return Math.max(leastMemoryBytes, Math.floor(Math.max(machineBytes / 2, some)));
 }
 
-/** A container may have less than its machine. */
-function ofMachine(): number {
+/** The machine's memory, or the container's limit if that is lower. */
+function machineMemory(): number {
   const allowed = process.constrainedMemory();
   return allowed > 0 ? Math.min(allowed, totalmem()) : totalmem();
 }
 
-/** What clients may send and leave lying, as far as the memory has room for it. */
+/** Lowers the limits on request bodies, buffered responses and streams to fit the memory limit. */
 export function fitClients(api: Omit<ApiConfig, "heldBytes">, memoryBytes: number): ApiConfig {
   const left = memoryBytes - idleBytes;
   const longest = Math.floor(left / bodyCopies);
@@ -65,12 +69,12 @@ export function fitClients(api: Omit<ApiConfig, "heldBytes">, memoryBytes: numbe
   };
 }
 
-/** A row of an answer may have so many bytes: its text is several times as long. */
+/** The largest result row allowed, in bytes. Its text form is several times longer. */
 export function longestRow({ heldBytes: held }: Pick<ApiConfig, "heldBytes">): number {
   return Math.floor(held / 3);
 }
 
-/** Pages that the writer keeps of the database; more than the most are of no use to it. */
+/** Bounds of the writer's page cache. More than the maximum does not help. */
 const pagesKiB = { least: 4096, most: 32_768 };
 
 export function fitPages(memoryBytes: number): number {
@@ -81,11 +85,14 @@ export function fitPages(memoryBytes: number): number {
 export interface ReaderRoom {
   /** Reader processes. */
   readonly maxReaders: number;
-  /** Queries open at one of them. */
+  /** Open queries per reader process. */
   readonly maxOpen: number;
 }
 
-/** Half of what is left is for queries that take long. @param most reader processes that the cores allow */
+/**
+ * Long-running queries get half of the memory that an idle node leaves.
+ * @param most the number of reader processes that the cores allow
+ */
 export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   const room = (memoryBytes - idleBytes) / 2;
   const one = readerBytes + leastOpen * openQueryBytes;
@@ -94,7 +101,7 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(mostOpen, open)) };
 }
 
-/** API workers that a node starts by itself. @param cores as many as it would go by */
+/** Caps the core count that sets the automatic number of API workers. @param cores the count if memory were no limit */
 export function fitCores(memoryBytes: number, cores: number): number {
   return Math.min(cores, 1 + Math.floor((memoryBytes - idleBytes) / 2 / workerBytes));
 }

@@ -1,4 +1,4 @@
-/** The configuration of a node, as it is after all sources were read, checked and completed. Paths are absolute. */
+/** A node's configuration after all sources are merged and validated, with defaults filled in. Paths are absolute. */
 
 export interface NodeConfig {
   readonly db: {
@@ -8,42 +8,42 @@ export interface NodeConfig {
     readonly synchronous: "full" | "normal";
     readonly scrubHours: number;
     readonly idempotencyHours: number;
-    /** A node that is away for longer does not keep the others from forgetting deleted rows; 0: they stay for ever. */
+    /** A node that is away for longer no longer stops the others from purging tombstones. 0 keeps them forever. */
     readonly forgetAfterMinutes: number;
   };
   readonly gossip: {
     readonly addr: string;
-    /** What peers dial; null: `addr`. */
+    /** The address that peers dial; null to use `addr`. */
     readonly externalAddr: string | null;
     readonly bootstrap: readonly string[];
     readonly clusterId: number;
-    /** Under which the cluster was brought back to a snapshot; null: nobody said so. */
+    /** The id of the reseed that reset the cluster to a snapshot; null if not set. */
     readonly reseedId: number | null;
     readonly region: string;
     readonly profile: "lan" | "wan" | "fast";
     readonly broadcast: "tree" | "flood";
     readonly transport: "auto" | "quic" | "tcp";
-    /** `force`: also off loopback. */
+    /** `force` allows plaintext on non-loopback addresses too. */
     readonly plaintext: boolean | "force";
     readonly tls: TlsFiles | null;
     /** Versions carry their author's signature and are checked before they are applied. */
     readonly sign: boolean;
   };
   readonly api: ApiConfig;
-  /** Where the admin socket is; null: there is none. */
+  /** The path of the admin socket; null for none. */
   readonly adminPath: string | null;
   readonly backup: BackupConfig;
   readonly subscriptions: {
-    /** One that nobody follows is kept for so long. */
+    /** How long a subscription without listeners is kept. */
     readonly keepMinutes: number;
-    /** What their log may take on disk, about. */
+    /** Approximate limit on the disk space of the subscription log. */
     readonly logMb: number;
   };
-  /** What all processes of the node may take together, in bytes. */
+  /** Memory limit for all of the node's processes together, in bytes. */
   readonly memoryBytes: number;
   readonly telemetry: {
     readonly prometheusAddr: string | null;
-    /** Where OpenTelemetry spans go (OTLP over HTTP); null: nowhere. */
+    /** The endpoint for OpenTelemetry spans (OTLP over HTTP); null for none. */
     readonly otlpEndpoint: string | null;
   };
   readonly log: {
@@ -51,12 +51,12 @@ export interface NodeConfig {
     readonly level: LogLevel;
   };
   readonly watchdog: {
-    /** A loop that stands still for this long is reported… */
+    /** An event loop that stalls for this long is reported. */
     readonly stuckMs: number;
-    /** …and, where this is set, the process is restarted. */
+    /** Whether a stalled process is also restarted. */
     readonly restart: boolean;
   };
-  /** For people; the host's name where left out. */
+  /** A display name. Default: the host name. */
   readonly name: string;
 }
 
@@ -65,7 +65,7 @@ export interface BackupConfig {
   readonly target: string | null;
   readonly intervalMinutes: number;
   readonly keepDays: number;
-  /** Null: what the environment says. */
+  /** Null to take the credentials from the environment. */
   readonly credentialsFile: string | null;
 }
 
@@ -82,19 +82,19 @@ export interface ApiConfig {
   readonly addrs: readonly string[];
   readonly endpointName: string | null;
   readonly bodyLimitBytes: number;
-  /** Bodies of all requests, and answers that their clients have not taken: past it 503 is answered. */
+  /** Limit on all request bodies plus responses that clients have not read yet. Beyond it, the API answers 503. */
   readonly heldBytes: number;
-  /** A non-loopback address without tokens is meant. */
+  /** Whether the API may listen on a non-loopback address without tokens. */
   readonly open: boolean;
   readonly tls: { readonly certFile: string; readonly keyFile: string } | null;
   readonly tokens: readonly TokenConfig[];
-  /** Requests in flight past which 503 is answered. */
+  /** Limit on requests in flight. Beyond it, the API answers 503. */
   readonly maxConcurrent: number;
-  /** Live streams open at once, past which 503 is answered. */
+  /** Limit on open live streams. Beyond it, the API answers 503. */
   readonly maxStreams: number;
-  /** Whose web pages may use the API from a browser; "*" for all. */
+  /** Origins whose web pages may use the API; "*" for all. */
   readonly corsOrigins: readonly string[];
-  /** Processes that answer requests beside the main one; `auto`: as the cores and the requests have it. */
+  /** Processes that serve requests besides the main one. `auto` scales with the cores and the load. */
   readonly workers: number | "auto";
 }
 

@@ -1,4 +1,4 @@
-/** Text files as people's editors save them: UTF-8 or UTF-16, with a byte-order mark or without. */
+/** Reads text files however an editor saved them: UTF-8 or UTF-16, with or without a byte-order mark. */
 import { readFileSync } from "node:fs";
 
 /** The file can be read, but not as text. */
@@ -6,7 +6,7 @@ export class NotTextError extends Error {
   override name = "NotTextError";
 }
 
-/** @throws NotTextError, which says what to do; the system's error where the file cannot be read */
+/** @throws NotTextError, whose message says what to do; or the system's error if the file cannot be read */
 export function readText(path: string): string {
   return textOf(readFileSync(path));
 }
@@ -15,14 +15,14 @@ export function readText(path: string): string {
 export function textOf(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
   try {
-    // Takes a byte-order mark away.
+    // Strips a byte-order mark.
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    // Lines that end with a carriage return alone would all be one, and one comment hide the rest.
+    // With CR-only line endings the file would be a single line, and the first comment would hide the rest.
     return text.includes("\n") ? text : text.replaceAll("\r", "\n");
   } catch {
     throw new NotTextError(
       encoding === "utf-8"
-        ? `is not UTF-8 (${firstWrong(bytes)}): save it as UTF-8`
+        ? `is not UTF-8 (${firstInvalidLine(bytes)}): save it as UTF-8`
         : `begins as ${encoding.toUpperCase()} and is broken further on: save it as UTF-8`,
     );
   }
@@ -31,14 +31,14 @@ export function textOf(bytes: Uint8Array): string {
 function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
-  // Without a mark: such files begin with signs of ASCII, each beside a zero.
+  // No byte-order mark: such files start with ASCII characters, which UTF-16 pairs with a zero byte.
   if (first !== 0 && second === 0 && third !== 0 && fourth === 0) return "utf-16le";
   if (first === 0 && second !== 0 && third === 0 && fourth !== 0) return "utf-16be";
   return "utf-8";
 }
 
-/** Where the first line is that no UTF-8 is: mostly a letter with an accent in an old code page. */
-function firstWrong(bytes: Uint8Array): string {
+/** Locates the first line that is not valid UTF-8. Usually it has an accented letter in a legacy code page. */
+function firstInvalidLine(bytes: Uint8Array): string {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let line = 1;
   for (let from = 0; from < bytes.length; line++) {

@@ -5,7 +5,7 @@ import type { SchemaSource } from "../store/sql/schema-source.ts";
 import { ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 
-/** Files as they are named, folders in the order of their files' names. @throws ConfigError */
+/** Reads the paths in the order given, and a folder's `.sql` files in name order. @throws ConfigError */
 export function readSchemaFiles(paths: readonly string[]): SchemaSource[] {
   return paths.flatMap((path) => {
     try {

@@ -1,20 +1,20 @@
 /**
- * Every setting: its name, what it may be, what it is when nobody says, and a line for people.
- * `docs/configuration.md` tells the same at length; a test holds the two together.
+ * Every setting: its name, allowed values, default and a one-line description. `docs/configuration.md` covers them in
+ * full, and a test keeps the two in sync.
  */
 import { hostname } from "node:os";
 import * as v from "valibot";
 import { leastMemoryBytes } from "./memory.ts";
 
-/** How a setting is written where there is only text: in the environment and on the command line. */
+/** How a setting is parsed from plain text, in the environment and on the command line. */
 type Form = "text" | "number" | "flag" | "list" | "tables";
 
 export interface Setting {
   readonly form: Form;
   readonly schema: v.GenericSchema;
-  /** Undefined: there is none, and it may be left out. */
+  /** The default value. Undefined if the setting is optional and has none. */
   readonly initial?: unknown;
-  /** A file or folder: relative to the file that names it. `place`: or the address of a bucket. */
+  /** Set if the value is a path, relative to the file that sets it. `place` also allows a bucket address. */
   readonly path?: true | "place";
   readonly about: string;
 }
@@ -47,7 +47,7 @@ const choice = (...values: readonly string[]): v.GenericSchema =>
   v.picklist(values, `is one of ${values.map((value) => JSON.stringify(value)).join(", ")}`);
 const names = v.array(v.string("is a table name"), "is a list of table names");
 
-/** One alone may stand for a list of one. */
+/** Accepts a single value in place of a list of one. */
 const oneOrMore = (one: v.GenericSchema, many: v.GenericSchema): v.GenericSchema =>
   v.lazy((given) =>
     Array.isArray(given)
@@ -62,7 +62,7 @@ const originForm =
   'is "*" or origins as browsers send them, without a path: "https://app.example.org"';
 const origin = v.pipe(v.string(originForm), v.check(isOrigin, originForm));
 
-/** Apps bring schemes of their own, which no URL parser knows an origin of. */
+/** Also accepts the custom schemes of apps, for which a URL parser gives no origin. */
 function isOrigin(text: string): boolean {
   if (text === "*") return true;
   if (!/^[a-z][a-z0-9+.-]*:\/\/[^\s/?#@,]+$/.test(text)) return false;
@@ -86,7 +86,7 @@ function bytesOf(text: string): number {
   const unit = /[a-z]/i.exec(text)?.[0].toLowerCase() ?? "";
   return Math.floor(Number.parseFloat(text) * (units[unit] ?? 1));
 }
-/** A number alone is bytes. */
+/** A plain number means bytes. */
 const memorySize = v.union(
   [
     v.literal("auto"),

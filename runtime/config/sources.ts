@@ -1,4 +1,4 @@
-/** Where settings come from: files, the environment, the command line. Each gives names and values as they are. */
+/** Reads settings from files, the environment and the command line. Values are not validated here. */
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { ownValue } from "../../core/base/own-value.ts";
@@ -12,17 +12,17 @@ import { sections, type Setting, settings } from "./settings.ts";
 export interface Given {
   readonly key: string;
   readonly value: unknown;
-  /** For people: "node.toml:7", "PATINA__GOSSIP__ADDR", "--set". */
+  /** For messages: "node.toml:7", "PATINA__GOSSIP__ADDR", "--set". */
   readonly origin: string;
   /** What relative paths are relative to. */
   readonly folder: string;
-  /** The file that says so; null: none. */
+  /** The file that sets it, or null. */
   readonly file: string | null;
 }
 
 const envPrefix = "PATINA__";
 
-/** @throws ConfigError for a file that cannot be read; what is wrong in it is told to `complaints`. */
+/** Errors in individual settings go to `complaints`. @throws ConfigError if the file cannot be read or parsed. */
 export function fromFile(path: string, shown: string, complaints: Complaints): Given[] {
   let text: string;
   try {
@@ -100,13 +100,13 @@ function settingOf(key: string, origin: string, complaints: Complaints): Setting
   return null;
 }
 
-/** What may have been meant: nothing is known of the section then. */
+/** The section of an unknown key. The key may be a typo of any setting there, so cross-checks skip the section. */
 function sectionOf(key: string): string {
   const at = key.lastIndexOf(".");
   return at < 0 ? key : key.slice(0, at);
 }
 
-/** What cannot be read as the setting's kind stays text, and is refused with the others. */
+/** Text that does not parse as the setting's type stays text, and validation rejects it later. */
 function fromText({ form }: Setting, text: string): unknown {
   switch (form) {
     case "number":
@@ -137,7 +137,7 @@ function unknown(key: string, origin: string, isSection: boolean): string {
   return `${origin}: there is no setting ${key}; ${mend}`;
 }
 
-/** The right name in the wrong section. */
+/** Finds a setting whose name was put in the wrong section. */
 function nearestByLastPart(key: string): string | null {
   const last = key.slice(key.lastIndexOf(".") + 1);
   const known = Object.keys(settings);
@@ -150,7 +150,7 @@ function isTable(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The line on which a key stands in a TOML text, from 1; null where it is written in some other way. */
+/** The 1-based line of a key in TOML text; null if the key is written in a form not recognized here. */
 export function lineOf(text: string, key: string): number | null {
   let section = "";
   let found: number | null = null;

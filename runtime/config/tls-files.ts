@@ -15,7 +15,10 @@ export function readTls({ caFile, certFile, keyFile }: TlsFiles): TransportTls {
   };
 }
 
-/** Files that belong together and would convince peers now. @throws ConfigError naming the one that does not */
+/**
+ * Reads the files, and checks that they match and that peers would accept them now.
+ * @throws ConfigError naming the file at fault
+ */
 export function checkedTls(files: TlsFiles): TransportTls {
   const tls = readTls(files);
   try {

@@ -1,4 +1,4 @@
-/** Who may come in, told from the headers alone, before anything else of a request is looked at. */
+/** Admits or refuses a request from its headers alone, before any other part of it is read. */
 import { asServiceError } from "./api-error.ts";
 import { ServiceError } from "../service/node-service.ts";
 import type { IncomingHttpHeaders } from "node:http";
@@ -11,8 +11,8 @@ import type { QueryString } from "./request-options.ts";
 import { protocol } from "./websockets.ts";
 
 /**
- * An EventSource and a WebSocket send no headers of a page's own. Their token comes in the URL (RFC 6750,
- * section 2.3), or as the second subprotocol of a WebSocket, which nobody on the way writes down.
+ * A page cannot set headers on an EventSource or a WebSocket. So the token comes in the URL (RFC 6750, section 2.3), or
+ * as the WebSocket's second subprotocol, which proxies do not log.
  */
 export function readBrowserToken(headers: IncomingHttpHeaders, query: QueryString): void {
   if (headers.authorization !== undefined) return;
@@ -21,7 +21,7 @@ export function readBrowserToken(headers: IncomingHttpHeaders, query: QueryStrin
   if (typeof token === "string") headers.authorization = `Bearer ${token}`;
 }
 
-/** @returns who it is; null: anybody, on an open route; or why it may not. */
+/** @returns the caller's principal; null on an open route; or the error that refuses the request. */
 export function admit(
   ctx: ApiContext,
   access: Access,

@@ -26,23 +26,23 @@ export interface ApiContext {
   readonly streams: ConcurrencyLimit;
   /** The live streams that are open, to end them when the node stops. */
   readonly live: Set<Ending>;
-  /** For what is written to all of them. */
+  /** Spreads writes to many live streams over several turns of the event loop. */
   readonly turns: Turns;
   readonly metrics: NodeMetrics;
   readonly spans: Spans;
   readonly log: Logger;
-  /** For a connection that has left its server: it is ended with all others when the node stops. */
+  /** Registers a socket that was detached from its HTTP server, so that it is closed when the node stops. */
   readonly keep: (socket: Socket) => void;
-  /** A client that takes nothing for so long is given up. */
+  /** A client that reads nothing for this long is disconnected. */
   readonly takesNothingMs: number;
   /** The node is being stopped. */
   stopping: boolean;
 }
 
 export interface Ending {
-  /** What it has not taken yet. */
+  /** Bytes that the client has not read yet. */
   readonly queuedBytes: number;
-  /** Tells why, as far as its client can bear it. Nothing when it has ended already. */
+  /** Ends the stream, with the reason if the client can handle one. Does nothing if it has already ended. */
   end(why: ServiceError): void;
 }
 
@@ -50,12 +50,12 @@ declare module "fastify" {
   interface FastifyRequest {
     /** Null on open routes. */
     principal: Principal | null;
-    /** For its body, which is held until this is through. */
+    /** For the body reader: the body counts against the memory limit until this response closes. */
     response: ServerResponse | null;
   }
   interface FastifyContextConfig {
     access?: Access;
-    /** Browsers follow it too, by means that send no headers: their tokens come otherwise. */
+    /** Browsers use this route through EventSource or WebSocket, so the token may come without its header. */
     browser?: boolean;
   }
 }

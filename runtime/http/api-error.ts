@@ -1,4 +1,4 @@
-/** What an answer says when it is no: a status, a stable code, a sentence, and where there is one a hint. */
+/** Error responses: a status, a stable code, a message and an optional hint. */
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
 import { JsonShapeError, JsonSyntaxError } from "./json-text.ts";
 
@@ -58,7 +58,7 @@ export function errorBody({ message, code, hint, sqlite }: ServiceError): ErrorB
   };
 }
 
-/** Anything thrown, as what the caller is told. What nobody foresaw is not told in detail. */
+/** Converts anything thrown into the error for the caller. Details of unexpected errors are withheld. */
 export function asServiceError(error: unknown): ServiceError {
   if (error instanceof ServiceError) return error;
   if (error instanceof JsonSyntaxError) return new ServiceError("bad_json", error.message);

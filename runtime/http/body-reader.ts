@@ -1,7 +1,6 @@
 /**
- * Reads the bodies of requests, over HTTP/1.1 and HTTP/2 alike. What is on its way counts as a request
- * under way, and what all bodies hold together is bounded, until their requests are answered: with the
- * answers that their clients have not taken.
+ * Reads request bodies over HTTP/1.1 and HTTP/2. A body that is still arriving counts as a request in flight. One
+ * memory limit covers all bodies, until their requests are answered, and all responses that clients have not read yet.
  */
 import { ServiceError } from "../service/node-service.ts";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -9,23 +8,23 @@ import type { ApiConfig } from "../config/node-config.ts";
 import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 import type { ClientTimeouts } from "./client-timeouts.ts";
 
-/** A shorter answer is not counted. */
+/** Responses shorter than this do not count against the memory limit. */
 const longAnswer = 16 * 1024;
-/** Where there is no room, one of which nothing came for so long makes it. */
+/** At the request limit, a body that has been idle for this long is dropped to admit a new one. */
 const stalledMs = 1_000;
-/** So often it is looked for those who send nothing more, in the time that they have. */
+/** How many times per `bodyByteMs` the timer checks for stalled bodies. */
 const looks = 10;
-/** An eighth of a limit is near. */
+/** From an eighth of a limit on, usage counts as near the limit. */
 const nearPart = 8;
 
 export interface BodyReaderOptions {
   readonly config: Pick<ApiConfig, "maxConcurrent" | "bodyLimitBytes" | "heldBytes">;
-  /** Requests whose bodies are whole. */
+  /** Requests whose bodies have fully arrived. */
   readonly running: ConcurrencyLimit;
   readonly patience: ClientTimeouts;
 }
 
-/** Calls back once; never for a client that goes away before its end. */
+/** Called once; never if the client disconnects before the end of the body. */
 type Done = (error: ServiceError | null, body?: Buffer) => void;
 
 interface Arriving {
@@ -34,7 +33,7 @@ interface Arriving {
   lastMs: number;
   pieces: Buffer[];
   received: number;
-  /** What was declared, or what has come where that is more. */
+  /** The declared length, or the bytes received if that is more. */
   held: number;
 }
 
@@ -44,30 +43,30 @@ export class BodyReader {
   readonly #maxRequests: number;
   readonly #running: ConcurrencyLimit;
   readonly #arriving = new Set<Arriving>();
-  readonly #patience: ClientTimeouts;
+  readonly #timeouts: ClientTimeouts;
   #heldBytes = 0;
-  #watching: NodeJS.Timeout | null = null;
+  #stallTimer: NodeJS.Timeout | null = null;
   /** The node is close to its memory limit: new bodies are refused. */
   isShort = false;
-  /** With other processes of the node. */
+  /** Usage in the node's other processes. */
   elsewhere = { bodies: 0, bytes: 0 };
-  /** Called when a body begins, ends or is let go of. */
+  /** Called when a body starts, ends or is released. */
   changed: () => void = () => {};
 
   constructor({ config, running, patience }: BodyReaderOptions) {
-    this.#patience = patience;
+    this.#timeouts = patience;
     this.#limit = config.bodyLimitBytes;
     this.#maxBytes = config.heldBytes;
     this.#maxRequests = config.maxConcurrent;
     this.#running = running;
   }
 
-  /** Bodies on their way. */
+  /** The number of bodies still arriving. */
   get arriving(): number {
     return this.#arriving.size;
   }
 
-  /** Of them, those of which something came a moment ago: others keep nobody out. */
+  /** The number of arriving bodies that received data recently. Stalled ones must not block other requests. */
   get moving(): number {
     if (this.#arriving.size === 0) return 0;
     const before = performance.now() - stalledMs;
@@ -76,7 +75,7 @@ export class BodyReader {
     return moving;
   }
 
-  /** So near to a limit that the other processes are to know at once. */
+  /** Whether usage is so near a limit that the other processes must be notified at once. */
   get isNear(): boolean {
     const { bodies, bytes } = this.elsewhere;
     return (
@@ -85,12 +84,12 @@ export class BodyReader {
     );
   }
 
-  /** What all bodies and long answers hold; Infinity: there is no memory for more. */
+  /** Bytes held by all bodies and long responses; Infinity if the node is short of memory. */
   get heldBytes(): number {
     return this.isShort ? Infinity : this.#heldBytes;
   }
 
-  /** An answer, or what is in memory of it, counts until its client has taken it. */
+  /** Counts a response, or its buffered part, against the memory limit until the client has read it. */
   holdAnswer(response: ServerResponse, bytes: number): void {
     if (bytes < longAnswer || response.destroyed || response.writableFinished) return;
     this.#heldBytes += bytes;
@@ -103,7 +102,7 @@ export class BodyReader {
 
   read(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const declared = Number(request.headers["content-length"] ?? 0);
-    const refusal = this.#whyNot(declared);
+    const refusal = this.#refusalFor(declared);
     if (refusal !== null) {
       done(refusal);
       return;
@@ -119,14 +118,14 @@ export class BodyReader {
     };
     this.#heldBytes += declared;
     this.#arriving.add(arriving);
-    this.#watch();
+    this.#startStallTimer();
     this.changed();
     response.on("close", () => {
       this.#heldBytes -= arriving.held;
       this.#arriving.delete(arriving);
       this.changed();
     });
-    request.on("data", (piece: Buffer) => this.#take(arriving, piece));
+    request.on("data", (piece: Buffer) => this.#receive(arriving, piece));
     request.on("end", () => {
       const { pieces, received } = arriving;
       if (!this.#arriving.delete(arriving)) return;
@@ -134,20 +133,20 @@ export class BodyReader {
     });
   }
 
-  #take(arriving: Arriving, piece: Buffer): void {
-    // What comes after a refusal is nobody's.
+  #receive(arriving: Arriving, piece: Buffer): void {
+    // Discard data that arrives after a refusal.
     if (!this.#arriving.has(arriving)) return;
     arriving.received += piece.length;
     arriving.lastMs = performance.now();
     arriving.pieces.push(piece);
     const { received, lastMs, beganMs } = arriving;
     if (received > this.#limit) this.#fail(arriving, this.#tooLong());
-    else if (lastMs - beganMs > this.#patience.requestMs) this.#fail(arriving, tooSlow());
+    else if (lastMs - beganMs > this.#timeouts.requestMs) this.#fail(arriving, tooSlow());
     else if (received > arriving.held) {
       this.#heldBytes += received - arriving.held;
       arriving.held = received;
       const all = this.heldBytes + this.elsewhere.bytes;
-      if (all > this.#maxBytes) this.#fail(arriving, this.#full(all));
+      if (all > this.#maxBytes) this.#fail(arriving, this.#outOfMemory(all));
     }
   }
 
@@ -157,28 +156,28 @@ export class BodyReader {
     arriving.done(error);
   }
 
-  /** One timer for all: most bodies are whole long before one of their own would be due. */
-  #watch(): void {
-    if (this.#watching !== null) return;
-    const { bodyByteMs } = this.#patience;
-    this.#watching = setInterval(() => {
+  /** One timer for all bodies: most are complete long before a timer of their own would fire. */
+  #startStallTimer(): void {
+    if (this.#stallTimer !== null) return;
+    const { bodyByteMs } = this.#timeouts;
+    this.#stallTimer = setInterval(() => {
       const before = performance.now() - bodyByteMs;
       for (const arriving of this.#arriving) {
         if (arriving.lastMs < before) this.#fail(arriving, tooSlow());
       }
-      if (this.#arriving.size > 0 || this.#watching === null) return;
-      clearInterval(this.#watching);
-      this.#watching = null;
+      if (this.#arriving.size > 0 || this.#stallTimer === null) return;
+      clearInterval(this.#stallTimer);
+      this.#stallTimer = null;
     }, bodyByteMs / looks);
-    this.#watching.unref();
+    this.#stallTimer.unref();
   }
 
-  /** @param declared length; 0 where it is not told. */
-  #whyNot(declared: number): ServiceError | null {
+  /** @param declared the content length; 0 if the request gives none. */
+  #refusalFor(declared: number): ServiceError | null {
     if (declared > this.#limit) return this.#tooLong();
     const { bodies, bytes } = this.elsewhere;
     const held = this.heldBytes + bytes;
-    if (held + declared > this.#maxBytes && held > 0) return this.#full(held);
+    if (held + declared > this.#maxBytes && held > 0) return this.#outOfMemory(held);
     const max = this.#maxRequests;
     const underWay = this.#running.inside + this.#running.elsewhere + bodies;
     if (this.#arriving.size + underWay < max || this.#dropStalled()) return null;
@@ -187,7 +186,7 @@ export class BodyReader {
     });
   }
 
-  /** Who sends half a body and waits keeps nobody else out. */
+  /** Drops one stalled body, so that a client that sends half a body and waits cannot block others. */
   #dropStalled(): boolean {
     const before = performance.now() - stalledMs;
     for (const arriving of this.#arriving) {
@@ -198,7 +197,7 @@ export class BodyReader {
     return false;
   }
 
-  #full(held: number): ServiceError {
+  #outOfMemory(held: number): ServiceError {
     const megabytes = Math.round(this.#maxBytes / 1024 / 1024);
     const why =
       held === Infinity

@@ -10,11 +10,11 @@ export interface ClientTimeouts {
   readonly requestMs: number;
   /** For the next request on a connection. */
   readonly keepAliveMs: number;
-  /** For a client to take something of an answer that waits for it. */
+  /** For a client to read any of a pending response. */
   readonly takesNothingMs: number;
-  /** For a client that has its answer to go on sending what was not wanted. */
+  /** For more of an unwanted body, from a client that has already been answered. */
   readonly lingerMs: number;
-  /** How often it looks for headers and requests that take too long over HTTP/1.1. */
+  /** How often to check for HTTP/1.1 headers and requests that have timed out. */
   readonly lookEveryMs: number;
 }
 

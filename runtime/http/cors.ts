@@ -2,7 +2,7 @@
 import type { RequestListener } from "node:http";
 import { createRequire } from "node:module";
 
-/** Of the package `cors`, what is used here. */
+/** The part of the `cors` package that is used here. */
 type Cors = (options: {
   readonly origin: string | readonly string[];
   readonly methods: readonly string[];
@@ -10,12 +10,12 @@ type Cors = (options: {
   readonly maxAge: number;
 }) => (...exchange: [...Parameters<RequestListener>, next: () => void]) => void;
 
-/** What a page may read of an answer beside its body. */
+/** Response headers that a page may read. */
 const exposedHeaders = ["corro-query-id", "corro-query-hash", "retry-after", "allow"];
-/** Chromium asks again after two hours whatever is said. */
+/** Chromium caches a preflight for two hours at most, whatever the header says. */
 const maxAgeSeconds = 7200;
 
-/** Before all else, because every answer needs it, errors too, and browsers ask beforehand without a token. */
+/** Runs before all else: every response needs CORS headers, errors too, and preflights carry no token. */
 export function letOrigins(origins: readonly string[], handler: RequestListener): RequestListener {
   if (origins.length === 0) return handler;
   const cors = createRequire(import.meta.url)("cors") as Cors;
@@ -32,8 +32,9 @@ export function letOrigins(origins: readonly string[], handler: RequestListener)
 }
 
 /**
- * Whether a page may open a WebSocket. Browsers leave that to the server: without this any page could
- * read what loopback alone protects. @param origin undefined: no browser asks.
+ * Whether a page may open a WebSocket. Browsers leave this check to the server: without it, any page could read an API
+ * that only loopback protects.
+ * @param origin undefined if the client is not a browser.
  */
 export function mayConnect(
   origin: string | undefined,

@@ -1,18 +1,18 @@
 /**
- * Answers that are given before the request is whole: its body is too long, there is no room for it, or
- * nobody reads it because there is no token. Many clients write a body to its end before they read. A
- * connection that is closed on them, or an HTTP/2 stream that is reset (Node.js does so as soon as the
- * answer has ended, with NO_ERROR, RFC 9113, section 8.1), loses the answer with the rest of the body. So what comes is read for a while and thrown away.
+ * Responses sent before the request is complete: the body is too long, the node has no capacity for it, or the token is
+ * missing. Many clients write the whole body before they read. They lose the response if the connection is closed or
+ * the HTTP/2 stream is reset (Node.js resets it with NO_ERROR as soon as the response ends; RFC 9113, section 8.1). So
+ * the rest of the body is read for a while and discarded.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, type Http2ServerRequest } from "node:http2";
 
-/** A client that goes on for so long has no interest in it… */
+/** Stop discarding after this long: a client that still sends is not interested in the response. */
 const longestMs = 60_000;
-/** …nor has one that sends as many times the longest body that is allowed. */
+/** Also stop after this many times the body size limit. */
 const mostBodies = 16;
 
-/** Whether a body was announced that is not here yet. */
+/** Whether the request announced a body that has not fully arrived. */
 export function isUnderWay(request: IncomingMessage): boolean {
   if (request.complete) return false;
   const { "content-length": length, "transfer-encoding": encoding } = request.headers;
@@ -26,9 +26,9 @@ export interface EarlyAnswer {
 }
 
 export interface Lingering {
-  /** What a body may be long. */
+  /** The largest allowed body. */
   readonly bodyLimitBytes: number;
-  /** A client that sends nothing for so long waits for its answer, or has it. */
+  /** A client that sends nothing for this long is waiting for its response, or already has it. */
   readonly lingerMs: number;
 }
 
@@ -39,7 +39,7 @@ export function answerEarly(
   { bodyLimitBytes, lingerMs }: Lingering,
 ): void {
   request.resume();
-  // What was sent along with the headers is here in a moment, and the connection can stay.
+  // Wait a turn: a body sent along with the headers is complete by then, and the connection can stay open.
   setImmediate(() => {
     if (response.destroyed) return;
     const isWhole = request.complete || request.httpVersionMajor >= 2;
@@ -51,7 +51,7 @@ export function answerEarly(
     if (isWhole) response.end(text);
     else response.write(text);
     if (request.complete) return;
-    readOn(request, bodyLimitBytes * mostBodies, lingerMs, (ended) => {
+    discardBody(request, bodyLimitBytes * mostBodies, lingerMs, (ended) => {
       if (request.httpVersionMajor < 2) response.end();
       else if (!ended) {
         (request as unknown as Http2ServerRequest).stream.close(constants.NGHTTP2_NO_ERROR);
@@ -60,8 +60,8 @@ export function answerEarly(
   });
 }
 
-/** @param over called once. `ended`: all of the request has come, or its client is gone. */
-function readOn(
+/** @param over called once. `ended` is true if the whole request arrived or the client disconnected. */
+function discardBody(
   request: IncomingMessage,
   mostBytes: number,
   pauseMs: number,

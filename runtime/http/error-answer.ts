@@ -1,4 +1,4 @@
-/** What a route has thrown, as it is told to the client. */
+/** Turns errors thrown by routes into responses. */
 import { asServiceError, errorBody, statusOf } from "./api-error.ts";
 import { ServiceError } from "../service/node-service.ts";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
@@ -6,10 +6,10 @@ import type { Socket } from "node:net";
 import { STATUS_CODES } from "../process/node-http.ts";
 import type { ApiContext } from "./api-context.ts";
 
-/** Of these routes Corrosion's clients read errors as they read lines: objects with one key. */
+/** On these routes Corrosion's clients parse errors like stream lines: as objects with a single key. */
 const streamRoutes = /^\/v1\/(subscriptions|updates)(?![\w-])/;
 
-/** The body of an error. It ends its line: some clients lose the last byte of one that does not end. */
+/** The body of an error response. It ends in a newline, because some clients lose the last byte otherwise. */
 export function errorText(
   error: ServiceError,
   { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
@@ -18,19 +18,19 @@ export function errorText(
   return `${isPlain ? streamErrorJson(error, false) : JSON.stringify(errorBody(error))}\n`;
 }
 
-/** @param full with code and hint by themselves. */
+/** @param full whether code and hint get fields of their own. */
 export function streamErrorJson(error: ServiceError, full: boolean): string {
   if (full) return JSON.stringify(errorBody(error));
   const { message, hint } = error;
   return JSON.stringify({ error: hint === null ? message : `${message} (${hint})` });
 }
 
-/** By a header, or by a parameter for those who cannot send one. */
+/** Whether full errors were requested: by a header, or by a parameter for clients that cannot send headers. */
 export function wantsFullErrors(headers: IncomingHttpHeaders, url: string): boolean {
   return headers["x-patina-errors"] === "full" || /[?&]errors=full(&|$)/.test(url);
 }
 
-/** What a route, or Fastify before it, has thrown. */
+/** Converts an error thrown by a route or by Fastify into the error for the client. */
 export function asTold(ctx: ApiContext, error: unknown): ServiceError {
   const { code, statusCode, message } = error as {
     code?: string;
@@ -67,13 +67,13 @@ export function errorHeaders(error: ServiceError, httpVersion: number): Record<s
   return headers;
 }
 
-/** Ends a connection on which something came that is no HTTP/1.1 request. */
+/** Answers with an error and closes a connection that sent no valid HTTP/1.1 request. */
 export function refuseBroken(error: { readonly code?: string }, socket: Socket): void {
   if (!socket.writable || error.code === "ECONNRESET") {
     socket.destroy();
     return;
   }
-  const told = ofBroken(error.code);
+  const told = protocolError(error.code);
   const body = `${JSON.stringify(errorBody(told))}\n`;
   const head = `HTTP/1.1 ${statusOf(told)} ${STATUS_CODES[statusOf(told)]}\r\ncontent-type: application/json; charset=utf-8`;
   socket.end(
@@ -82,7 +82,7 @@ export function refuseBroken(error: { readonly code?: string }, socket: Socket):
   );
 }
 
-function ofBroken(code: string | undefined): ServiceError {
+function protocolError(code: string | undefined): ServiceError {
   if (code === "HPE_HEADER_OVERFLOW") {
     return new ServiceError("headers_too_large", "the headers are longer than 16 KiB");
   }

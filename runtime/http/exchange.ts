@@ -1,15 +1,15 @@
-/** One request and its answer, whoever has read it: Fastify, or the fast path (`fast-path.ts`). */
+/** One request and its response, the same for Fastify and for the fast path (`fast-path.ts`). */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Principal } from "../rights/authenticator.ts";
 import type { Caller } from "../service/permissions.ts";
 
-/** What was asked. */
+/** The request. */
 export interface Asked {
   readonly headers: IncomingHttpHeaders;
   /** The parameters of the query string, as an object. */
   readonly query: unknown;
-  /** A Buffer where there was a body. */
+  /** A Buffer if there was a body. */
   readonly body: unknown;
   /** Null on open routes. */
   readonly principal: Principal | null;
@@ -17,7 +17,7 @@ export interface Asked {
 
 export interface Exchange extends Asked {
   readonly response: ServerResponse;
-  /** From here on the route itself answers; what it threw before that is answered for it. */
+  /** From this call on, the route writes the response itself. Errors thrown earlier are answered for it. */
   takeOver(): void;
 }
 
@@ -28,7 +28,7 @@ export function exchangeOf(request: FastifyRequest, reply: FastifyReply): Exchan
 
 export const jsonType = "application/json; charset=utf-8";
 
-/** Who asks, as the service wants to know it. */
+/** The caller, in the form that the service needs. */
 export function callerOf({ headers, principal }: Pick<Asked, "headers" | "principal">): Caller {
   return new Asker(principal, headers.authorization);
 }
@@ -42,19 +42,19 @@ class Asker implements Caller {
     this.#authorization = authorization;
   }
 
-  /** Read where it is needed: seldom. */
+  /** Parsed on demand, because it is seldom needed. */
   get token(): string | null {
     return bearerToken(this.#authorization);
   }
 }
 
-/** The scheme's name is the same in capitals and small letters (RFC 9110, section 11.1). */
+/** The scheme name is case-insensitive (RFC 9110, section 11.1). */
 export function bearerToken(header: string | undefined): string | null {
   const match = header === undefined ? null : /^bearer +(\S+) *$/i.exec(header);
   return match === null ? null : (match[1] as string);
 }
 
-/** A whole answer of JSON, written at once. */
+/** Writes a complete JSON response in one go. */
 export function answerJson(
   response: ServerResponse,
   status: number,

@@ -1,7 +1,7 @@
 /**
- * The fast path of plain requests to the routes that are asked most: what a framework does for every
- * request takes longer than a small query. Whatever is out of the ordinary (parameters in the URL, a
- * long body or one in chunks, a stranger) takes the way through Fastify, which has the same routes.
+ * A fast path for simple requests to the busiest routes: a framework's overhead per request exceeds the cost of a small
+ * query. Anything unusual (URL parameters, a long or chunked body, a caller who is not admitted) goes through Fastify,
+ * which has the same routes.
  */
 import { statusOf } from "./api-error.ts";
 import { ServiceError } from "../service/node-service.ts";
@@ -14,13 +14,13 @@ import { answerJson, type Exchange, jsonType } from "./exchange.ts";
 
 export type ExchangeHandler = (ctx: ApiContext, exchange: Exchange) => Promise<void>;
 
-/** Longer bodies are read by Fastify, which holds them against the configured limit as they come. */
+/** Longer bodies go through Fastify, where they are checked against the configured limit as they arrive. */
 const maxBodyBytes = 65_536;
 const noQuery = {};
 
 /**
- * @param routes by path; POST alone, for whoever shows a token.
- * @param otherwise takes what does not take the fast path, untouched.
+ * @param routes by path; only POST routes that any valid token may use.
+ * @param otherwise receives all other requests, untouched.
  */
 export function fastPath(
   ctx: ApiContext,
@@ -30,7 +30,8 @@ export function fastPath(
   const longest = Math.min(maxBodyBytes, ctx.config.bodyLimitBytes);
   return (request, response) => {
     const handler = request.method === "POST" ? routes.get(request.url ?? "") : undefined;
-    if (handler === undefined || !isPlain(request, longest)) return otherwise(request, response);
+    if (handler === undefined || !isShortJson(request, longest))
+      return otherwise(request, response);
     const principal = admit(ctx, "token", request.headers);
     if (principal === null || principal instanceof ServiceError)
       return otherwise(request, response);
@@ -82,9 +83,9 @@ class ShortExchange implements Exchange {
   }
 }
 
-/** JSON of a length that is known and not great. */
-function isPlain({ headers }: IncomingMessage, longest: number): boolean {
-  // A length that is no number is not plain either.
+/** Whether the body is JSON with a declared length of at most `longest`. */
+function isShortJson({ headers }: IncomingMessage, longest: number): boolean {
+  // A missing or invalid length is NaN, and fails the comparison too.
   return (
     headers["content-type"] === "application/json" && Number(headers["content-length"]) <= longest
   );

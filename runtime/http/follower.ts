@@ -1,4 +1,4 @@
-/** One client that follows a live query or a table, until it has enough, loses its right, or the node stops. */
+/** One client that follows a live query or a table, until it disconnects, loses access, or the node stops. */
 import { asServiceError } from "./api-error.ts";
 import type { Writable } from "node:stream";
 import type { LiveSubscription } from "../service/live.ts";
@@ -8,15 +8,15 @@ import { streamErrorJson } from "./error-answer.ts";
 import { bytesOf, chunkOf, type Form, plain } from "./live-lines.ts";
 import type { Outlet } from "./outlets.ts";
 
-/** Proxies take a connection on which nothing comes for dead. Browsers say nothing of these to their pages. */
+/** Proxies close idle connections. Browsers do not pass these keep-alives on to the page. */
 const browserBeatMs = 15_000;
 const comment = ":\n\n";
 const ping = Buffer.from([0x89, 0]);
 
 export interface FollowerOptions {
-  /** Errors have code and hint, and the client is told why a stream breaks. */
+  /** Whether errors include code and hint, and the client gets the reason when a stream is aborted. */
   readonly fullErrors: boolean;
-  /** After so much silence the client is told that all is well; null: it is not. */
+  /** A heartbeat is sent after this much silence; null for no heartbeats. */
   readonly heartbeatMs: number | null;
 }
 
@@ -25,16 +25,16 @@ export class Follower implements Ending {
   readonly #options: FollowerOptions;
   #outlet: Outlet | null = null;
   #followed: LiveSubscription | null = null;
-  /** Waits for its turn. */
+  /** Output that waits for a later turn of the event loop. */
   #waiting: Buffer[] | null = null;
-  #beat: NodeJS.Timeout | null = null;
+  #heartbeat: NodeJS.Timeout | null = null;
   #isOver = false;
-  /** Why it was ended before it was open. */
-  #early: ServiceError | null = null;
-  /** The number of the last change that it was told. */
+  /** The reason, if `end` was called before `open`. */
+  #earlyError: ServiceError | null = null;
+  /** The number of the last change sent to the client. */
   last = 0;
 
-  /** @throws ServiceError when there are too many. */
+  /** @throws ServiceError if there are too many live streams. */
   constructor(ctx: Pick<ApiContext, "streams" | "live" | "turns">, options: FollowerOptions) {
     ctx.streams.enter();
     ctx.live.add(this);
@@ -42,12 +42,12 @@ export class Follower implements Ending {
     this.#options = options;
   }
 
-  /** Null before it is open and once it is over. */
+  /** Null before the stream opens and after it ends. */
   get form(): Form | null {
     return this.#isOver || this.#outlet === null ? null : this.#outlet.form;
   }
 
-  /** Of what it follows. */
+  /** The id of the subscription. */
   get id(): string {
     return this.#followed?.id ?? "";
   }
@@ -60,7 +60,7 @@ export class Follower implements Ending {
     return this.#isOver;
   }
 
-  /** From now on it can be told something. */
+  /** Attaches the outlet. Writes before this call are dropped. */
   open(outlet: Outlet, followed: LiveSubscription): void {
     this.#outlet = outlet;
     this.#followed = followed;
@@ -69,24 +69,24 @@ export class Follower implements Ending {
     if (heartbeatMs !== null || framing !== "lines") {
       const silent =
         framing === "messages" ? ping : Buffer.from(chunked ? chunkOf(comment) : comment);
-      this.#beat = setTimeout(() => {
-        // Something is on its way already.
-        if (outlet.out.writableNeedDrain) this.#beat?.refresh();
+      this.#heartbeat = setTimeout(() => {
+        // No heartbeat is needed while output is pending.
+        if (outlet.out.writableNeedDrain) this.#heartbeat?.refresh();
         else if (heartbeatMs === null) void this.write(silent);
         else void this.write(bytesOf([plain(`{"alive":${this.last}}`)], outlet.form));
       }, heartbeatMs ?? browserBeatMs);
     }
-    if (this.#early !== null) this.end(this.#early);
+    if (this.#earlyError !== null) this.end(this.#earlyError);
   }
 
   /**
-   * @param most that may be on its way before the client is behind.
-   * @returns a promise where it is, settled once it has caught up or is gone.
+   * @param most how many bytes may be buffered before the client counts as behind.
+   * @returns a promise if the client is behind; it resolves once the client catches up or disconnects.
    */
   write(bytes: Buffer, most = 0): void | Promise<void> {
     const outlet = this.#outlet;
     if (outlet === null || this.#isOver) return;
-    this.#beat?.refresh();
+    this.#heartbeat?.refresh();
     if (this.#waiting !== null) this.#waiting.push(bytes);
     else if (this.#ctx.turns.take()) outlet.out.write(bytes);
     else {
@@ -97,7 +97,7 @@ export class Follower implements Ending {
     if (out.writableNeedDrain && out.writableLength > most) return drained(out);
   }
 
-  /** What is told from now on, until others have their turn, leaves in one go. */
+  /** Corks the output until the next tick, so that the following writes are sent together. */
   gather(): void {
     const out = this.#outlet?.out;
     out?.cork();
@@ -109,26 +109,26 @@ export class Follower implements Ending {
     const outlet = this.#outlet;
     this.#waiting = null;
     if (waiting === null || outlet === null) return;
-    // What has gathered leaves in one go: so it takes no longer the more there is.
+    // Send the backlog in one write, so that a longer backlog takes no more time.
     outlet.out.cork();
     for (const bytes of waiting) outlet.out.write(bytes);
     outlet.out.uncork();
   }
 
-  /** Nothing more comes. */
+  /** Ends the stream with an error. */
   end(why: ServiceError): void {
     if (this.#isOver) return;
     const outlet = this.#outlet;
     if (outlet === null) {
-      this.#early ??= why;
+      this.#earlyError ??= why;
       return;
     }
     const told = asServiceError(why);
     const comesBack = told.code === "shutting_down" || told.code === "slow_consumer";
     const { fullErrors } = this.#options;
-    // What waits was for somebody with the right.
+    // Drop pending output: the client may have lost the right to see it.
     this.#waiting = null;
-    // An EventSource comes back after an end too: without an id all is told anew, or refused.
+    // An EventSource reconnects even after a clean end. With its id cleared, it starts over or is refused.
     const id = comesBack ? null : "";
     const json = streamErrorJson(told, fullErrors);
     const last = comesBack && !fullErrors ? null : bytesOf([{ json, id }], outlet.form);
@@ -137,12 +137,12 @@ export class Follower implements Ending {
     else if (last !== null) outlet.end(last);
   }
 
-  /** Its client is gone, or has all. */
+  /** Cleans up after the client has disconnected or the stream has ended. */
   close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#waiting = null;
-    if (this.#beat !== null) clearTimeout(this.#beat);
+    if (this.#heartbeat !== null) clearTimeout(this.#heartbeat);
     this.#followed?.stop();
     this.#ctx.live.delete(this);
     this.#ctx.streams.leave();

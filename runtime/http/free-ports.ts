@@ -1,6 +1,6 @@
 /**
- * Whether the API will be able to listen, found out before the node joins: one that only then ends
- * for a busy port is a member that comes and goes for all others.
+ * Checks that the API's ports are free before the node joins the cluster. A node that joined and then exited on a busy
+ * port would be a flapping member for all others.
  */
 import { createServer } from "node:net";
 import { hostOf } from "../config/listen-guard.ts";

@@ -1,12 +1,13 @@
-/** `/v1/health`, `/livez`, `/readyz`: is the node well, does it live, does it take requests. */
+/** `/v1/health`, `/livez`, `/readyz`: the health, liveness and readiness checks. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ApiContext } from "./api-context.ts";
 import { badParameter, numberOf, queryOf } from "./request-options.ts";
 import { realText } from "../service/value-text.ts";
 
 /**
- * Unwell is a node that is past a bound that the caller names, or that cannot store what is written:
- * its figures are as if nothing were sent. Otherwise it is well as long as it answers. A node without peers, or to which nothing was written, has no gaps, no lag and no queue.
+ * A node is unhealthy if it exceeds a bound that the caller gives, or if it cannot store writes (its figures then look
+ * like those of an idle node). Otherwise it is healthy as long as it answers. A node without peers or without writes
+ * has no gaps, no lag and no queue.
  */
 export async function health(
   ctx: ApiContext,
@@ -17,7 +18,7 @@ export async function health(
   const maxGaps = numberOf(query, "gaps");
   const maxLag = numberOf(query, "p99_lag");
   const maxQueue = numberOf(query, "max_queue");
-  // Lag alone may be the fault of who sent late: with this bound it counts only while changes wait here.
+  // Lag alone may be a late sender's fault. With this bound, lag counts only while changes are queued here.
   const lagQueue = numberOf(query, "queue_size");
   const failure = numberOf(query, "failure_status") ?? 503;
   if (!Number.isInteger(failure) || failure < 200 || failure > 599) {
@@ -39,7 +40,7 @@ export async function health(
     );
 }
 
-/** The process answers. How it compares with its peers, in clock and schema, is for `patina doctor`. */
+/** The process responds. Clock and schema differences from its peers are included for `patina doctor`. */
 export function livez(ctx: ApiContext, reply: FastifyReply): unknown {
   const { clockOffSeconds: off, schemaDifferingPeers: differing = 0 } = ctx.service.node;
   return reply.send({
@@ -49,7 +50,7 @@ export function livez(ctx: ApiContext, reply: FastifyReply): unknown {
   });
 }
 
-/** Requests make sense now: the database is open, takes what is written, and the node is not being stopped. */
+/** Ready means that the database is open and accepts writes, and the node is not stopping. */
 export function readyz(ctx: ApiContext, reply: FastifyReply): unknown {
   const why = ctx.stopping ? "the node is being stopped" : ctx.service.node.unready;
   if (why !== null) return reply.code(503).send({ ready: false, why });

@@ -1,4 +1,4 @@
-/** Bodies that are no statements: plain JSON, held against a schema. Not for what must be fast. */
+/** Parses bodies other than statements: plain JSON, validated against a schema. Not for hot paths. */
 import type { FastifyRequest } from "fastify";
 import { type GenericSchema, getDotPath, safeParse } from "valibot";
 import { JsonShapeError, JsonSyntaxError } from "./json-text.ts";

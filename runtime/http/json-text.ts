@@ -1,11 +1,11 @@
 /**
- * Reads JSON without losing what JavaScript's numbers lose: 9223372036854775807 stays what it is,
- * and 1.0 stays apart from 1. Every byte is held against the grammar of RFC 8259. The reader is
- * handed from one expectation to the next, so that a body becomes statements in one pass.
+ * A JSON parser that keeps what JavaScript numbers lose: 9223372036854775807 stays exact, and 1.0 stays distinct from
+ * 1. Every byte is checked against the grammar of RFC 8259. It is a pull parser, so a body becomes statements in one
+ * pass.
  */
 import { integerValue, isInt64, realValue, type Value } from "../../core/crdt/value.ts";
 
-/** The text is no JSON. */
+/** The text is not valid JSON. */
 export class JsonSyntaxError extends Error {
   override name = "JsonSyntaxError";
 }
@@ -15,10 +15,10 @@ export class JsonShapeError extends Error {
   override name = "JsonShapeError";
 }
 
-/** Brackets within brackets past this are refused, as other readers of JSON do. */
+/** Deeper nesting is refused, as in other JSON parsers. */
 const maxDepth = 128;
 
-/** An integer of 64 bits has no more characters. */
+/** The most characters that a 64-bit integer has. */
 const longestInt64 = 20;
 
 const numberForm = /-?(?:0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?/y;
@@ -31,7 +31,7 @@ export class JsonText {
     this.#text = text;
   }
 
-  /** The next character that is no space; "" at the end. */
+  /** The next character that is not whitespace; "" at the end. */
   peek(): string {
     for (; this.#at < this.#text.length; this.#at++) {
       const next = this.#text[this.#at] as string;
@@ -40,7 +40,7 @@ export class JsonText {
     return "";
   }
 
-  /** Takes `mark` if it comes next. */
+  /** Consumes `mark` if it comes next. */
   takes(mark: string): boolean {
     if (this.peek() !== mark) return false;
     this.#at++;
@@ -51,12 +51,12 @@ export class JsonText {
     if (!this.takes(mark)) throw this.#unexpected(`"${mark}"`);
   }
 
-  /** Nothing but space may follow. */
+  /** Throws unless only whitespace remains. */
   end(): void {
     if (this.peek() !== "") throw this.#unexpected("the end");
   }
 
-  /** After an item of a list or object: true when another follows, false when `close` was taken. */
+  /** Call after an item of a list or object: true if another follows, false if `close` was consumed. */
   more(close: "]" | "}"): boolean {
     if (this.takes(",")) return true;
     if (this.takes(close)) return false;
@@ -99,14 +99,14 @@ export class JsonText {
     this.#at += text.length;
     if (fraction !== undefined || exponent !== undefined) return realValue(Number(text));
     const number = Number(text);
-    // Rounding never brings an integer into the range in which all of them are exact.
+    // Safe: an integer that had to be rounded never lands in the safe range.
     if (Number.isSafeInteger(number)) return number + 0;
     if (text.length > longestInt64) return realValue(number);
     const long = BigInt(text);
     return isInt64(long) ? integerValue(long) : realValue(number);
   }
 
-  /** Takes `word` (true, false or null) if it comes next. */
+  /** Consumes `word` (true, false or null) if it comes next. */
   takesWord(word: string): boolean {
     this.peek();
     if (!this.#text.startsWith(word, this.#at)) return false;
@@ -114,14 +114,14 @@ export class JsonText {
     return true;
   }
 
-  /** Any value, passed over; its text as it stands there. */
+  /** Skips any value and returns its source text. */
   skip(): string {
     this.peek();
     const from = this.#at;
     const open: ("]" | "}")[] = [];
     do {
       if (this.#begin(open)) continue;
-      // A value has ended: so may what it is in.
+      // A value has ended, so the lists and objects around it may end too.
       while (open.length > 0) {
         const close = open[open.length - 1] as "]" | "}";
         if (this.more(close)) {
@@ -134,7 +134,7 @@ export class JsonText {
     return this.#text.slice(from, this.#at);
   }
 
-  /** @returns true when a list or object was begun that holds something. */
+  /** @returns true if it opened a non-empty list or object. */
   #begin(open: ("]" | "}")[]): boolean {
     switch (this.peek()) {
       case "[":
@@ -153,13 +153,13 @@ export class JsonText {
         return false;
       default:
         if (!this.takesWord("true") && !this.takesWord("false") && !this.takesWord("null")) {
-          this.#passNumber();
+          this.#skipNumber();
         }
         return false;
     }
   }
 
-  #passNumber(): void {
+  #skipNumber(): void {
     numberForm.lastIndex = this.#at;
     if (!numberForm.test(this.#text)) throw this.#unexpected("a value");
     this.#at = numberForm.lastIndex;
@@ -170,7 +170,7 @@ export class JsonText {
     this.expect(":");
   }
 
-  /** The bytes of a list of whole numbers from 0 to 255; null, with nothing taken, when it is another list. */
+  /** Reads a list of integers from 0 to 255 as bytes. For any other list, returns null and consumes nothing. */
   bytes(): Uint8Array | null {
     this.peek();
     const from = this.#at;
@@ -195,7 +195,7 @@ export class JsonText {
     return null;
   }
 
-  /** A whole number from 0 to 255, without the detour by its text; -1 when another thing comes next. */
+  /** Reads an integer from 0 to 255 without building a string; -1 if something else comes next. */
   #byte(): number {
     this.peek();
     const text = this.#text;
@@ -217,7 +217,7 @@ export class JsonText {
   }
 }
 
-/** Where the string that begins at `from`, after its quote, is closed; -1: nowhere. */
+/** The index of the closing quote of the string whose content starts at `from`; -1 if there is none. */
 function endOfString(text: string, from: number): number {
   let to = text.indexOf('"', from);
   while (to > 0 && isEscaped(text, from, to)) to = text.indexOf('"', to + 1);
@@ -232,8 +232,9 @@ function isEscaped(text: string, from: number, at: number): boolean {
 }
 
 /**
- * The same JSON without white space and needless escapes: what clients wrote differently is equal.
- * Numbers keep their digits. @param json has been held against the grammar.
+ * Removes whitespace and needless escapes, so that JSON that clients formatted differently compares equal. Numbers keep
+ * their digits.
+ * @param json must already be validated.
  */
 export function compactJson(json: string): string {
   const pieces: string[] = [];

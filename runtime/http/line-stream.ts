@@ -1,6 +1,6 @@
 /**
- * An answer of lines (NDJSON) that is written as fast as its reader takes it. What the reader does
- * not take stays with the source: `drained` is to be waited for when `write` says so.
+ * An NDJSON response with backpressure. When `write` returns false, the caller must await `drained`, so that unread
+ * data stays at the source.
  */
 import type { ServerResponse } from "node:http";
 
@@ -38,7 +38,7 @@ export class LineStream {
     });
   }
 
-  /** Ended, or the reader is gone. */
+  /** Whether the response has ended or the reader has disconnected. */
   get closed(): boolean {
     return this.#closed;
   }
@@ -47,7 +47,7 @@ export class LineStream {
     return this.#response.headersSent;
   }
 
-  /** Bytes that the reader has not taken. */
+  /** Bytes that the reader has not read yet. */
   get queuedBytes(): number {
     return this.#response.writableLength;
   }
@@ -68,7 +68,7 @@ export class LineStream {
     this.#gone = null;
     this.#wakeUp();
     if (!this.#response.headersSent) {
-      // All there is: one write, and no chunks.
+      // This is the whole response: send it in one write, without chunked encoding.
       this.#response.writeHead(200, {
         "content-type": ndjson,
         ...this.#headers,
@@ -78,14 +78,14 @@ export class LineStream {
     this.#response.end(text);
   }
 
-  /** Cuts off a reader that does not take the end of its answer in time. */
+  /** Disconnects a reader that does not read the rest of the response in time. */
   destroyAfter(ms: number): void {
     const timer = setTimeout(() => this.#response.destroy(), ms);
     timer.unref();
     this.#response.on("close", () => clearTimeout(timer));
   }
 
-  /** Ends when the reader has caught up, or is gone. @returns false when it took nothing for so long. */
+  /** Resolves when the reader has caught up or disconnected. @returns false if `patienceMs` passed first. */
   drained(patienceMs: number): Promise<boolean> {
     if (this.#closed || !this.#behind) return Promise.resolve(true);
     return new Promise((resolve) => {

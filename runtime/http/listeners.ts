@@ -1,8 +1,7 @@
 /**
- * One port, three ways in: HTTP/1.1 and cleartext HTTP/2 are told apart by how a connection begins
- * (RFC 9113, section 3.3: a client with prior knowledge opens with a preface that is no HTTP/1.1
- * request); with TLS the client and the server agree by ALPN. From there both go the same way, so
- * that limits and errors are the same with TLS and without.
+ * Serves HTTP/1.1, cleartext HTTP/2 and TLS. Without TLS, the first bytes of a connection select the protocol (RFC
+ * 9113, section 3.3: a client with prior knowledge opens with a preface that is not an HTTP/1.1 request); with TLS,
+ * ALPN selects it. After that both take the same path, so limits and errors are the same with and without TLS.
  */
 import type { RequestListener, Server as Http1Server } from "node:http";
 import {
@@ -20,19 +19,19 @@ import { createServer as createHttp1 } from "../process/node-http.ts";
 import { isUpgrade, takeUpgrades } from "./websockets.ts";
 import type { ClientTimeouts } from "./client-timeouts.ts";
 
-/** The preface goes on, but these letters begin no HTTP/1.1 request. */
+/** The start of the HTTP/2 preface. No HTTP/1.1 request begins with these letters. */
 const prefaceStart = Buffer.from("PRI");
 
-/** When a node is back, thousands may come at once; what finds no room tries again a second later. */
+/** Thousands may connect at once after a restart. A client that overflows the backlog retries a second later. */
 const backlog = 4096;
-/** Of one address, beside live streams; more are closed at once. */
+/** Per listening address, in addition to live streams. Further connections are closed at once. */
 const maxConnections = 4096;
 
-/** On a stream nothing may happen for days: this finds clients that are gone without a word. */
+/** A stream may be idle for days. TCP keep-alive detects clients that vanished without closing. */
 const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 };
 
 const http2Options = {
-  // Live streams stay: past this a client would wait for ever with its next request.
+  // Live streams stay open: at this limit, a client's next request would wait forever.
   settings: { maxConcurrentStreams: 100_000, initialWindowSize: 1_048_576 },
   /** Megabytes that one connection may hold in memory: bodies are bounded elsewhere. */
   maxSessionMemory: 64,
@@ -40,12 +39,12 @@ const http2Options = {
 
 type Http2Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
-/** Connections of a node at one time, whichever process answers them. */
+/** The node's connection limit, across all its processes. */
 export function mostConnections(maxStreams: number): number {
   return maxStreams + maxConnections;
 }
 
-/** Takes a connection off this process. @returns false: it is to be answered here. */
+/** Passes a connection to another process. @returns false if this process must serve it. */
 export type HandOver = (socket: Socket) => boolean;
 
 /** PEM texts. */
@@ -58,14 +57,14 @@ export class Listeners {
   readonly http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tls: TlsServer | null;
-  readonly #patience: ClientTimeouts;
+  readonly #timeouts: ClientTimeouts;
   readonly #maxConnections: number;
   readonly #ports: TcpServer[] = [];
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<ServerHttp2Session>();
   readonly #handOver: HandOver | null;
-  /** Connections that end with their next answer. */
-  #leaving = 0;
+  /** How many connections are still to be closed after their next response. */
+  #closesPending = 0;
 
   constructor(
     handler: RequestListener,
@@ -74,7 +73,7 @@ export class Listeners {
     maxStreams: number,
     handOver: HandOver | null = null,
   ) {
-    this.#patience = patience;
+    this.#timeouts = patience;
     this.#maxConnections = mostConnections(maxStreams);
     this.#handOver = handOver;
     this.http1 = createHttp1(
@@ -87,10 +86,10 @@ export class Listeners {
         shouldUpgradeCallback: isUpgrade,
       },
       (request, response) => {
-        // Without this a live stream on which nothing happens would be closed too.
-        response.on("timeout", closeUntaken);
-        if (this.#leaving > 0) {
-          this.#leaving--;
+        // Without this listener, an idle live stream would time out too.
+        response.on("timeout", closeIfStalled);
+        if (this.#closesPending > 0) {
+          this.#closesPending--;
           response.setHeader("connection", "close");
         }
         handler(request, response);
@@ -98,20 +97,20 @@ export class Listeners {
     );
     takeUpgrades(this.http1, handler);
     this.http1.timeout = patience.takesNothingMs;
-    // It never listens itself; this starts its check of requests that are sent too slowly.
+    // This server never listens itself. The event starts its check for slow requests.
     this.http1.emit("listening");
     this.#http2 = createHttp2(http2Options, handler as unknown as Http2Listener);
     this.#http2.on("session", (session: ServerHttp2Session) => this.#watch(session));
     this.#http2.on("sessionError", ignore);
-    this.#tls = tls === null ? null : this.#secure(tls);
+    this.#tls = tls === null ? null : this.#createTlsServer(tls);
   }
 
-  #secure(tls: ListenerTls): TlsServer {
+  #createTlsServer(tls: ListenerTls): TlsServer {
     const options = {
       ...tls,
       ALPNProtocols: ["h2", "http/1.1"],
       minVersion: "TLSv1.2" as const,
-      handshakeTimeout: this.#patience.firstByteMs,
+      handshakeTimeout: this.#timeouts.firstByteMs,
     };
     const server = createTls(options, (socket: TLSSocket) => {
       this.keep(socket);
@@ -121,13 +120,13 @@ export class Listeners {
     return server;
   }
 
-  /** @param address "host:port". @returns where it listens. @throws NodeJS.ErrnoException */
+  /** @param address "host:port". @returns the bound address. @throws NodeJS.ErrnoException */
   async listen(address: string): Promise<string> {
     const host = hostOf(address);
     const port = Number(address.slice(address.lastIndexOf(":") + 1));
-    // A client may close its side once it has asked; its answer is sent all the same.
+    // A client may half-close after its request and still gets the response.
     const options = { noDelay: true, allowHalfOpen: true, ...keepAlive };
-    // What is given away must not have been read from.
+    // A socket that is handed over must not have been read from.
     const pauseOnConnect = this.#handOver !== null;
     const server = createTcp({ ...options, pauseOnConnect }, (socket) => {
       if (this.#handOver?.(socket) !== true) this.#accept(socket);
@@ -147,7 +146,7 @@ export class Listeners {
     return `${host.includes(":") ? `[${host}]` : host}:${boundPort}`;
   }
 
-  /** New connections show the new certificate. */
+  /** New connections use the new certificate. */
   rotate(tls: ListenerTls): void {
     this.#tls?.setSecureContext(tls);
   }
@@ -159,11 +158,11 @@ export class Listeners {
   }
 
   /**
-   * So many connections end with their next answer: their clients come again, and then to the process that
-   * has least to do. HTTP/2 has no end that a request on its way cannot run into, so those stay.
+   * Closes this many connections after their next response, so that their clients reconnect to the least busy process.
+   * HTTP/2 connections stay: closing one could race with a request in flight.
    */
   closeAfterAnswer(connections: number): void {
-    this.#leaving = connections;
+    this.#closesPending = connections;
   }
 
   #accept(socket: Socket): void {
@@ -172,13 +171,13 @@ export class Listeners {
     else this.#tls.emit("connection", socket);
   }
 
-  /** Those that are open. */
+  /** The number of open connections. */
   get connections(): number {
-    // With TLS each is here twice: as it was accepted, and as it is read.
+    // With TLS each connection has two entries: the TCP socket and the TLS socket.
     return this.#tls === null ? this.#sockets.size : Math.ceil(this.#sockets.size / 2);
   }
 
-  /** It is to be ended with all others. */
+  /** Tracks a socket so that `destroy` closes it. */
   keep(socket: Socket): void {
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
@@ -187,7 +186,7 @@ export class Listeners {
 
   #sniff(socket: Socket): void {
     const stop = (): void => void socket.destroy();
-    socket.setTimeout(this.#patience.firstByteMs, stop);
+    socket.setTimeout(this.#timeouts.firstByteMs, stop);
     socket.once("end", stop);
     let held: Buffer = Buffer.alloc(0);
     const look = (): void => {
@@ -209,23 +208,23 @@ export class Listeners {
   }
 
   /**
-   * A connection on which no request is under way is closed after a while, as with HTTP/1.1; one that
-   * has begun a request and does not go on with its headers looks the same.
+   * Closes a session that has had no request in flight for a while, as with HTTP/1.1. A session that stalls in the
+   * middle of a request's headers counts as idle too.
    */
   #watch(session: ServerHttp2Session): void {
     let streams = 0;
     const idle = setTimeout(() => {
       if (streams > 0) return;
       session.close();
-      // Half a block of headers keeps it open.
+      // An incomplete header block would keep the session open.
       setTimeout(() => session.destroy(), 1_000).unref();
-    }, this.#patience.keepAliveMs);
+    }, this.#timeouts.keepAliveMs);
     idle.unref();
     this.#sessions.add(session);
     session.on("stream", (stream) => {
       streams++;
-      stream.setTimeout(this.#patience.takesNothingMs, () => {
-        // Clients in Rust take CANCEL for an end like any other.
+      stream.setTimeout(this.#timeouts.takesNothingMs, () => {
+        // Rust clients treat CANCEL as a normal end.
         if (stream.writableLength > 0) stream.close(constants.NGHTTP2_INTERNAL_ERROR);
       });
       stream.on("close", () => {
@@ -240,26 +239,26 @@ export class Listeners {
     session.on("error", ignore);
   }
 
-  /** Takes no more connections, and closes those on which nothing is under way. */
+  /** Stops accepting connections and closes the idle ones. */
   stopListening(): void {
     for (const port of this.#ports) port.close();
     this.http1.closeIdleConnections();
     for (const session of this.#sessions) session.close();
   }
 
-  /** Cuts off whoever is left. */
+  /** Closes all remaining connections. */
   destroy(): void {
     for (const session of this.#sessions) session.destroy();
     for (const socket of this.#sockets) socket.destroy();
-    // Ends its checks; it never listened, which close would complain of.
+    // Stops its timeout checks. `close` reports an error because the server never listened.
     this.http1.close(ignore);
   }
 }
 
-function closeUntaken(socket: Socket): void {
+function closeIfStalled(socket: Socket): void {
   if (socket.writableLength > 0) socket.destroy();
 }
 
 function ignore(): void {
-  // A connection that fails is the client's affair; its requests end with it.
+  // A failed connection is the client's problem; its requests end with it.
 }

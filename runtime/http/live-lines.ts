@@ -1,27 +1,27 @@
-/** What is told of live queries, as the bytes that travel: made once for everybody who is told the same. */
+/** Encodes live query events for the wire, once for all clients that get the same event. */
 import type { LiveEvent, RowUpdate } from "../service/live.ts";
 import { realText } from "../service/value-text.ts";
 
 export interface Form {
-  /** `lines`: NDJSON; `events`: server-sent events; `messages`: of a WebSocket, one for each line. */
+  /** `lines`: NDJSON; `events`: server-sent events; `messages`: one WebSocket message per line. */
   readonly framing: "lines" | "events" | "messages";
-  /** HTTP/1.1 sends a body of unknown length in chunks; here they are made along with the lines. */
+  /** Whether to add HTTP/1.1 chunk framing, which is encoded here together with the lines. */
   readonly chunked: boolean;
 }
 
 export interface Line {
   /** One JSON object, without the end of the line. */
   readonly json: string;
-  /** Where an EventSource goes on behind this line; null: where it did before. */
+  /** The event id from which an EventSource resumes after this line; null keeps the previous id. */
   readonly id: string | null;
 }
 
-/** Some clients take each chunk for whole lines, and look at one chunk at a time. */
+/** Some clients parse one chunk at a time and expect it to hold whole lines. */
 const chunkLength = 16_384;
 
 const made = new WeakMap<object, Map<string, Buffer>>();
 
-/** @param what is the same object for everybody who is told the same; `lines` makes it readable. */
+/** @param what the cache key: the same object for all clients that get this event. `lines` renders it. */
 export function sharedBytes(
   what: object,
   form: Form,
@@ -67,7 +67,7 @@ export function linesOf(event: LiveEvent, id: string): Line[] {
   }
 }
 
-/** Corrosion's clients know no inserts and no numbers; those who ask for them get them. */
+/** Corrosion's clients know neither inserts nor change numbers, so both are opt-in. */
 export interface UpdatesAsked {
   readonly inserts: boolean;
   readonly ids: boolean;

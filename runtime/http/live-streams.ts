@@ -1,4 +1,4 @@
-/** Streams that go on until the client has enough: members as they change, and the live trace. */
+/** Streams that run until the client disconnects: membership changes and the live trace. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { asServiceError } from "./api-error.ts";
 import type { HeldRight } from "../service/held-rights.ts";
@@ -10,10 +10,10 @@ import { LineStream } from "./line-stream.ts";
 import { badParameter, queryOf } from "./request-options.ts";
 import { memberBody } from "./status.ts";
 
-/** What may wait for a client that reads slowly; past it the stream ends with an error that says so. */
+/** The most that is buffered for a slow client. Beyond it the stream ends with an error that says so. */
 const maxQueuedBytes = 8 * 1024 * 1024;
 
-/** How long the last line of such a client is kept for it. */
+/** How long such a client has to read its last line. */
 const lingerMs = 30_000;
 
 const planes = new Set(["swim", "gossip", "sync"]);
@@ -54,7 +54,7 @@ export function followTrace(ctx: ApiContext, request: FastifyRequest, reply: Fas
   );
 }
 
-/** Of a trace's line; its header has none. */
+/** The time of a trace line; 0 for the header, which has none. */
 function timeOf(line: string): number {
   return Number(/^\{"t":(\d+),/.exec(line)?.[1] ?? "0");
 }
@@ -79,8 +79,9 @@ class LiveStream implements Ending {
   readonly #held: HeldRight;
 
   /**
-   * @param access what its client must hold for as long as it goes on.
-   * @param head begins the last line, where that is an error. @throws ServiceError when there are too many.
+   * @param access the right that the client must hold for as long as the stream runs.
+   * @param head the first fields of the final error line.
+   * @throws ServiceError if there are too many live streams.
    */
   constructor(
     ctx: ApiContext,
@@ -97,7 +98,7 @@ class LiveStream implements Ending {
     ctx.live.add(this);
     this.#held = ctx.service.hold(callerOf(request), access);
     this.#held.signal.addEventListener("abort", () => {
-      // What has not left yet was for somebody with the right.
+      // Drop unsent output: the client has lost the right to see it.
       this.#text = "";
       this.end(this.#held.signal.reason as ServiceError);
       this.#lines.destroyAfter(lingerMs);
@@ -108,7 +109,7 @@ class LiveStream implements Ending {
     return this.#lines.queuedBytes;
   }
 
-  /** @param begin tells what there is, and subscribes to what comes; returns how to stop. */
+  /** @param begin sends the current state and subscribes to changes; returns a function that unsubscribes. */
   follow(begin: () => () => void): void {
     const stop = begin();
     this.#flush();

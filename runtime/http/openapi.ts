@@ -1,9 +1,9 @@
-/** What `/v1/openapi.json` says: of the API as a whole, and of each route. Shown, never run: the routes check by themselves. */
+/** The content of `/v1/openapi.json`. These schemas are only documentation: routes validate their own input. */
 import fastify, { type FastifySchema, type FastifyServerOptions, type RouteOptions } from "fastify";
 import { errorStatus } from "./api-error.ts";
 import packageJson from "../../package.json" with { type: "json" };
 
-/** What takes the place of compilers of schemas, which are shown and never run. Those of Fastify are not even loaded. */
+/** Stub schema compilers. The schemas are never run, so Fastify's compilers are not even loaded. */
 export const noCompilers = {
   compilersFactory: {
     buildValidator: () => () => () => true,
@@ -11,7 +11,7 @@ export const noCompilers = {
   },
 } as unknown as NonNullable<FastifyServerOptions["schemaController"]>;
 
-/** The document, which few ever ask for: what makes it is loaded then. */
+/** Builds the OpenAPI document. It is seldom requested, so the generator is loaded on demand. */
 export async function describeApi(routes: readonly RouteOptions[]): Promise<object> {
   const { default: swagger } = await import("@fastify/swagger");
   const app = fastify({ schemaController: noCompilers, exposeHeadRoutes: false });

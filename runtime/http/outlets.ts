@@ -1,6 +1,6 @@
 /**
- * The way out to one who follows something: an answer over HTTP/1.1 or HTTP/2, or a WebSocket. What is
- * written goes straight to the connection, so that one Buffer serves thousands.
+ * The output to a subscriber: an HTTP/1.1 or HTTP/2 response, or a WebSocket. Writes go straight to the connection, so
+ * that one Buffer can serve thousands of clients.
  */
 import type { ServerResponse } from "node:http";
 import { constants, type Http2ServerResponse } from "node:http2";
@@ -11,13 +11,13 @@ import { takeSocket } from "./taken-socket.ts";
 
 export interface Outlet {
   readonly form: Form;
-  /** Takes bytes of that form. */
+  /** Accepts bytes encoded for `form`. */
   readonly out: Writable;
-  /** Nothing more comes, and the client is not to come back. */
+  /** Ends the stream cleanly: the client should not reconnect. */
   end(last: Buffer): void;
   /**
-   * Breaks off like a connection that is lost: Corrosion's clients come back after that, and never after
-   * an end. @param last for those who understand it; null: nothing.
+   * Aborts like a lost connection: Corrosion's clients reconnect after that, but never after a clean end.
+   * @param last a final line for clients that understand it; null for none.
    */
   break(last: Buffer | null): void;
 }
@@ -27,11 +27,11 @@ export interface AnswerOptions {
   readonly framing: Form["framing"];
   /** Called when the client is gone. */
   readonly closed: () => void;
-  /** Called with a connection that the server has let go of. */
+  /** Called with the socket if it was detached from the HTTP server. */
   readonly taken: (socket: Socket) => void;
 }
 
-/** Sends the headers at once: with nothing to tell, clients wait for them. */
+/** Sends the headers at once, because clients wait for them even when there is no data yet. */
 export function openAnswer(
   response: ServerResponse,
   { headers, framing, closed, taken }: AnswerOptions,
@@ -42,7 +42,7 @@ export function openAnswer(
     response.on("close", closed);
     return new StreamOutlet(response as unknown as Http2ServerResponse, framing);
   }
-  // Who asks on it again would have to wait for the end of this.
+  // No keep-alive: another request on this connection would have to wait for the stream to end.
   response.writeHead(200, { ...headers, connection: "close" });
   response.flushHeaders();
   const { chunkedEncoding: chunked, socket } = response;
@@ -53,10 +53,10 @@ export function openAnswer(
 }
 
 const lastChunk = Buffer.from("0\r\n\r\n");
-/** A client that does not take its last line in that time is left. */
+/** A client that does not read its last line within this time is disconnected. */
 const lastLineMs = 2000;
 
-/** HTTP/1.1, past the response: it would make the head of each chunk anew for everybody. */
+/** HTTP/1.1. Bypasses the response object, which would rebuild each chunk header for every client. */
 class SocketOutlet implements Outlet {
   readonly form: Form;
   readonly out: Socket;
@@ -93,7 +93,7 @@ class StreamOutlet implements Outlet {
     this.out.end(last);
   }
 
-  /** Clients in Rust take CANCEL and NO_ERROR for an end. */
+  /** Rust clients treat CANCEL and NO_ERROR as a clean end. */
   break(last: Buffer | null): void {
     const reset = (): void => this.out.close(constants.NGHTTP2_INTERNAL_ERROR);
     if (last === null) reset();

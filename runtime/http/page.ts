@@ -1,4 +1,4 @@
-/** `GET /ui/`: the visualizer, showing this node's live trace. The page itself tells nothing of the node. */
+/** `GET /ui/`: the visualizer, showing this node's live trace. The page itself reveals nothing about the node. */
 import { ServiceError } from "../service/node-service.ts";
 import type { FastifyInstance } from "fastify";
 import { BundleError } from "../replay/bundle.ts";
@@ -12,7 +12,7 @@ export async function addPage(app: FastifyInstance): Promise<void> {
   app.get("/ui", options, (_request, reply) => reply.redirect("/ui/"));
   app.get("/ui/*", options, async (request, reply) => {
     const path = (request.params as { readonly "*": string })["*"];
-    // In a clone the page is built when it is asked for the first time.
+    // In a source checkout, the page is built on the first request.
     ui ??= openUi();
     try {
       const { status, headers, body } = (await ui).answer(path, request.headers["if-none-match"]);

@@ -1,4 +1,4 @@
-/** `POST /v1/queries`: one statement that reads; its rows as lines, as fast as the client takes them. */
+/** `POST /v1/queries`: runs one read-only statement and streams its rows as lines, at the client's pace. */
 import { longestRow } from "../config/memory.ts";
 import { asServiceError, errorBody } from "./api-error.ts";
 import { type OpenAnswer, type ReadRequest, usualMs } from "../service/client-service.ts";
@@ -15,11 +15,11 @@ import { realText, rowLine } from "../service/value-text.ts";
 
 type Row = WholeResult["rows"][0];
 
-/** A client that takes nothing for so long is cut off: its query keeps a reader of the database busy. */
+/** A client that reads nothing for this long is disconnected, because its query occupies a database reader. */
 const patienceMs = 30_000;
 /** Text gathered before it is handed to the connection. */
 const pieceLength = 65_536;
-/** What an answer that comes in pieces has in memory: rows that were read ahead, and their text. */
+/** The memory counted for a streamed response: rows that were read ahead, and their text. */
 const aheadBytes = 512 * 1024;
 
 export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void> {
@@ -52,7 +52,7 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
   }
 }
 
-/** What was there at once leaves at once. */
+/** Sends an already complete result in one write. */
 function sendWhole(
   ctx: ApiContext,
   { columns, rows }: WholeResult,
@@ -72,7 +72,7 @@ function sendWhole(
   exchange.response.end(text);
 }
 
-/** @throws ServiceError for a row that there is no memory for */
+/** @throws ServiceError if the row is too large for the node's memory. */
 function lineOf({ config }: ApiContext, number: number, row: Row): string {
   let bytes = 0;
   for (let i = 0; i < row.length; i++) bytes += sizeOf(row[i] as Row[0]);
@@ -89,8 +89,8 @@ function eoqLine(began: number): string {
 }
 
 /**
- * The first batch decides whether the answer is rows or an error, so nothing is sent before it. What
- * comes in one go leaves in one go: what is gathered is handed over when the source makes us wait.
+ * Streams a result. The first batch decides between rows and an error, so nothing is sent before it. Batches that are
+ * ready together are written together: the buffer is flushed when the source makes us wait.
  */
 async function send(
   ctx: ApiContext,
@@ -149,7 +149,7 @@ async function send(
   }
 }
 
-/** Corrosion's clients read an object with one key; code and hint go to those who ask for them. */
+/** Corrosion's clients expect an object with one key, so code and hint are opt-in. */
 function errorLine(request: Asked, error: unknown): string {
   const { error: message, ...more } = errorBody(asServiceError(error));
   const told = wantsFullErrors(request.headers, "")

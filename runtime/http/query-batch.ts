@@ -1,11 +1,11 @@
 /**
- * A fast path: queries that arrive in one turn of the event loop wait for its end, and then go on together. All are read,
- * then all are run, then all are answered. That takes far less CPU for each than one after the other does: the code of each
- * step stays in the processor's caches, and one read transaction serves all. A lone query waits for nobody.
+ * A fast path: queries that arrive in one turn of the event loop wait for its end and then proceed together. All are
+ * parsed, then all are run, then all are answered. This takes far less CPU per query than one at a time: the code of
+ * each step stays in the CPU caches, and one read transaction serves all. A lone query waits for no other.
  */
 import { setImmediate as endOfTurn } from "node:timers/promises";
 
-/** Their rows are in memory at the same time. More form a batch of their own. */
+/** Bounded because a batch's rows are all in memory at once. Further queries start a new batch. */
 const maxQueries = 64;
 
 let open: { readonly begins: Promise<void>; size: number } | null = null;

@@ -1,4 +1,4 @@
-/** What a request asks for beside its body: parameters of the query string, and headers. */
+/** Reads a request's options from its query string and headers. */
 import { ServiceError } from "../service/node-service.ts";
 import { isUtf8 } from "node:buffer";
 import { isHexId } from "../../core/base/ids.ts";
@@ -51,7 +51,7 @@ export function numberOf(query: QueryString, name: string): number | null {
   return number;
 }
 
-/** Seconds as milliseconds; 0 is no limit at all, told as null. @throws ServiceError */
+/** Reads seconds and returns milliseconds; 0 means no limit and returns null. @throws ServiceError */
 export function timeoutMsOf(query: QueryString, name: string, defaultMs: number): number | null {
   const seconds = numberOf(query, name);
   if (seconds === null) return defaultMs;
@@ -70,8 +70,8 @@ export function flagOf(query: QueryString, name: string): boolean {
 }
 
 /**
- * A parameter that there is not, where it looks like one of the known ones mistyped. Others are passed
- * over, as Corrosion does: its clients may send what nobody asked for.
+ * Returns an error for an unknown parameter that looks like a typo of a known one. Other unknown parameters are
+ * ignored, as in Corrosion, whose clients may send extra ones.
  */
 export function mistyped(query: QueryString, known: readonly string[]): ServiceError | null {
   for (const name of Object.keys(query)) {
@@ -124,6 +124,6 @@ export function minVersionOf(request: Asked): MinVersion | null {
       "ACTOR:VERSION, as in actor_id and version of an answer to /v1/transactions",
     );
   }
-  // Versions count from 1: who has seen none yet waits for none.
+  // Versions start at 1, so 0 means there is nothing to wait for.
   return Number(version) === 0 ? null : { actorId, version: Number(version) };
 }

@@ -1,4 +1,4 @@
-/** Every route of the API, with what is said of it in `/v1/openapi.json`. */
+/** Every route of the API, with its description for `/v1/openapi.json`. */
 import { ServiceError } from "../service/node-service.ts";
 import { isAbsolute } from "node:path";
 import type {
@@ -26,7 +26,7 @@ import { textParameters } from "./text-parameters.ts";
 import { transactions } from "./transactions.ts";
 import { addPage } from "./page.ts";
 
-/** What is asked most. These routes are reached by the fast path too. */
+/** The busiest routes. The fast path serves them too. */
 export const shortRoutes: ReadonlyMap<string, ExchangeHandler> = new Map([
   ["/v1/transactions", transactions],
   ["/v1/queries", queries],

@@ -1,4 +1,4 @@
-/** The HTTP server of a node: which connections it accepts, which route answers, and how it ends. */
+/** A node's HTTP server: listening, routing and shutdown. */
 import { statusOf } from "./api-error.ts";
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -40,9 +40,9 @@ export interface ApiOptions {
   readonly metricsAddr?: string | null;
   readonly spans?: Spans;
   readonly patience?: Partial<ClientTimeouts>;
-  /** Takes connections off this process; false for one that is to be answered here. */
+  /** Passes connections to other processes; returns false for one that this process must serve. */
   readonly handOver?: HandOver;
-  /** Connections come from another process (`take`), which has read the certificate: it listens nowhere. */
+  /** If set, the server does not listen. Another process supplies the certificate and the connections (`take`). */
   readonly handed?: { readonly tls: ListenerTls | null };
 }
 
@@ -51,21 +51,21 @@ export interface ApiServer {
   readonly addresses: readonly string[];
   /** Where /metrics is served without tokens; null: nowhere. */
   readonly metricsAddress: string | null;
-  /** Requests whose bodies are on their way. */
+  /** The number of requests whose bodies are still arriving. */
   readonly bodiesArriving: number;
   readonly limits: SharedLimits;
-  /** Nobody is let in for lack of memory, or everybody again. */
+  /** Starts or stops refusing request bodies for lack of memory. */
   short(isShort: boolean): void;
   /** A connection that another process has accepted. */
   take(socket: Socket): void;
-  /** So many connections end with their next answer, for their clients to come again. */
+  /** Closes this many connections after their next response, so that their clients reconnect. */
   closeAfterAnswer(connections: number): void;
   /** New connections see the certificate that is in the files now. @throws ListenError */
   reloadTls(files: { readonly certFile: string; readonly keyFile: string }): void;
   takeTls(next: ListenerTls): void;
-  /** What new connections see; null: the API is plain HTTP. */
+  /** The certificate and key for new connections; null for plain HTTP. */
   readonly tls: ListenerTls | null;
-  /** Takes no new requests, ends the live streams with a last line, and waits for what is under way, at most `graceMs`. */
+  /** Refuses new requests, ends live streams with a last line, and waits up to `graceMs` for running requests. */
   close(graceMs: number): Promise<void>;
 }
 
@@ -74,7 +74,7 @@ export class ListenError extends Error {
   override name = "ListenError";
 }
 
-/** How often a closing server looks whether all is answered. */
+/** How often a closing server checks whether all requests are answered. */
 const closingEveryMs = 20;
 
 /** @throws ListenError */
@@ -165,7 +165,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
       listeners.stopListening();
       const why = new ServiceError("shutting_down", "the node is being stopped");
       for (const stream of ctx.live) stream.end(why);
-      // A reset leaves in the next turn, and never once its connection is closed.
+      // Stream resets are sent in the next turn, and are lost if the connection closes first.
       await sleep(closingEveryMs);
       const until = performance.now() + graceMs;
       while (service.running.inside > 0 && performance.now() < until) {
@@ -223,7 +223,7 @@ function readTls({ certFile, keyFile }: { certFile: string; keyFile: string }): 
 }
 
 async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void> {
-  // Bodies are read by the routes, exactly and once; schemas are there to be shown, not to be run.
+  // Routes parse bodies themselves, losslessly and once. The schemas are only documentation.
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(/^application\/([a-z0-9.-]+\+)?json\b/i, (request, payload, done) => {
     const { response } = request;
@@ -254,8 +254,8 @@ async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void>
 }
 
 /**
- * Whoever comes is admitted or not, and what was answered is counted. The hooks belong to the routes,
- * because a request tells its route only through a getter that makes a copy each time.
+ * Adds the hooks for admission and response metrics. They are set per route, because a request exposes its route only
+ * through a getter that makes a copy each time.
  */
 function watch(app: FastifyInstance, ctx: ApiContext): void {
   app.addHook("onRoute", (route) => {
@@ -281,7 +281,7 @@ function watch(app: FastifyInstance, ctx: ApiContext): void {
       done();
     };
   });
-  // What has no route has these.
+  // The same hooks for requests that match no route.
   app.addHook("onRequest", (request, reply, done) => {
     if (!request.is404 || isAdmitted(ctx, "token", request, reply)) done();
   });
@@ -312,7 +312,7 @@ function isAdmitted(
 
 function sendError(ctx: ApiContext, reply: FastifyReply, error: ServiceError): FastifyReply {
   const { raw } = reply.request;
-  // Fastify asks for the connection to be closed after a body that it did not take to its end.
+  // Fastify sets `connection: close` after a body that it did not read to the end.
   if (reply.hasHeader("connection")) reply.removeHeader("connection");
   reply.headers(errorHeaders(error, raw.httpVersionMajor));
   const text = errorText(error, raw);

@@ -1,17 +1,17 @@
 /**
- * Limits hold for a node, however many processes answer its clients: each tells the others how much is
- * under way with it. Near a limit it does so in the same turn of the event loop, else a little later,
- * so that small queries cost nothing more. In the turn in which many come at once to several processes,
- * each may let in what the others do not know of yet.
+ * Limits apply to the whole node, however many processes serve its clients, so each process reports its usage to the
+ * others. Near a limit it reports in the same turn of the event loop; otherwise a little later, so that small queries
+ * pay nothing extra. A burst that hits several processes in one turn can exceed a limit, because each admits requests
+ * that the others do not know of yet.
  */
 import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 import type { BodyReader } from "./body-reader.ts";
 
-/** What is under way with one process, or with several together. */
+/** The usage of one process, or the sum over several. */
 export interface Counts {
   readonly requests: number;
   readonly streams: number;
-  /** Bodies on their way, and what all bodies hold. */
+  /** Bodies still arriving, and the bytes that all bodies hold. */
   readonly bodies: number;
   readonly bodyBytes: number;
   readonly connections: number;
@@ -58,10 +58,10 @@ export interface LimitedParts {
 
 export class SharedLimits {
   readonly #parts: LimitedParts;
-  #tell: ((own: Counts) => void) | null = null;
-  #told = noCounts;
-  #isSoon = false;
-  #later: NodeJS.Timeout | null = null;
+  #report: ((own: Counts) => void) | null = null;
+  #reported = noCounts;
+  #isReportScheduled = false;
+  #reportTimer: NodeJS.Timeout | null = null;
 
   constructor(parts: LimitedParts) {
     this.#parts = parts;
@@ -78,10 +78,10 @@ export class SharedLimits {
     };
   }
 
-  /** @param tell is called with what is under way here when that has changed; null: nobody wants to know. */
+  /** @param tell called with this process's usage whenever it changes; null stops the reports. */
   share(tell: ((own: Counts) => void) | null): void {
-    this.#tell = tell;
-    this.#told = noCounts;
+    this.#report = tell;
+    this.#reported = noCounts;
     const changed = tell === null ? (): void => {} : (): void => this.#changed();
     const { running, streams, bodies } = this.#parts;
     running.changed = changed;
@@ -90,13 +90,13 @@ export class SharedLimits {
     if (tell !== null) this.tellNow();
   }
 
-  /** The node has no memory for more requests, or has it again: whichever process is asked. */
+  /** Sets whether the node is short of memory for more requests. It applies to all of the node's processes. */
   short(isShort: boolean): void {
     this.#parts.bodies.isShort = isShort;
     this.tellNow();
   }
 
-  /** What is under way with the other processes. */
+  /** Records the usage of the other processes. */
   takeElsewhere({ requests, streams, bodies, bodyBytes }: Counts): void {
     this.#parts.running.elsewhere = requests;
     this.#parts.streams.elsewhere = streams;
@@ -104,24 +104,24 @@ export class SharedLimits {
   }
 
   tellNow(): void {
-    this.#isSoon = false;
-    if (this.#later !== null) clearTimeout(this.#later);
-    this.#later = null;
+    this.#isReportScheduled = false;
+    if (this.#reportTimer !== null) clearTimeout(this.#reportTimer);
+    this.#reportTimer = null;
     const { own } = this;
-    if (this.#tell === null || areSame(own, this.#told)) return;
-    this.#told = own;
-    this.#tell(own);
+    if (this.#report === null || areSame(own, this.#reported)) return;
+    this.#reported = own;
+    this.#report(own);
   }
 
   #changed(): void {
-    if (this.#isSoon) return;
+    if (this.#isReportScheduled) return;
     const { running, streams, bodies } = this.#parts;
     if (running.isNear || streams.isNear || bodies.isNear) {
-      this.#isSoon = true;
+      this.#isReportScheduled = true;
       setImmediate(() => this.tellNow());
-    } else if (this.#later === null) {
-      this.#later = setTimeout(() => this.tellNow(), laterMs);
-      this.#later.unref();
+    } else if (this.#reportTimer === null) {
+      this.#reportTimer = setTimeout(() => this.tellNow(), laterMs);
+      this.#reportTimer.unref();
     }
   }
 }

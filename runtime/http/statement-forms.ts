@@ -1,3 +1,3 @@
-/** How a statement may be written: for whoever writes it otherwise. */
+/** The accepted forms of a statement, for error messages. */
 export const statementForms =
   'a statement is "sql", ["sql", [params]], ["sql", {":name": value}], {"query": "sql", "params": […]} or {"query": "sql", "named_params": {…}}';

@@ -1,6 +1,6 @@
 /**
- * The statements in the body of a request. To read a body of megabytes takes seconds, so a long one goes to
- * a thread of its own, and comes back in portions.
+ * Parses the statements in a request body. A body of megabytes takes seconds to parse, so long bodies go to a worker
+ * thread, which returns the statements in batches.
  */
 import { Worker } from "node:worker_threads";
 import { type Statement, ServiceError } from "../service/node-service.ts";
@@ -9,7 +9,7 @@ import { bodyOf, utf8Text } from "./request-options.ts";
 import type { BodyRead, BodyToRead } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
 
-/** Read here within some milliseconds. */
+/** Bodies up to this size are parsed on this thread, within a few milliseconds. */
 const maxNearBytes = 262_144;
 const idleMs = 60_000;
 
@@ -29,7 +29,7 @@ export class StatementReader {
   async one(request: Asked): Promise<Statement> {
     const body = bodyOf(request);
     if (body.length <= maxNearBytes) return parseStatement(utf8Text(body));
-    const [statement] = await this.#far(body, false);
+    const [statement] = await this.#parseInWorker(body, false);
     return statement as Statement;
   }
 
@@ -38,10 +38,10 @@ export class StatementReader {
     const body = bodyOf(request);
     return body.length <= maxNearBytes
       ? await parseStatements(utf8Text(body))
-      : await this.#far(body, true);
+      : await this.#parseInWorker(body, true);
   }
 
-  /** For want of memory: its thread is started again when it is needed. */
+  /** Stops an idle worker to free memory. It is restarted when needed. */
   endIdle(): void {
     if (this.#pending.size === 0) this.close();
   }
@@ -54,7 +54,7 @@ export class StatementReader {
     this.#failAll(new ServiceError("shutting_down", "the node is being stopped"));
   }
 
-  #far(body: Buffer, list: boolean): Promise<Statement[]> {
+  #parseInWorker(body: Buffer, list: boolean): Promise<Statement[]> {
     const id = ++this.#lastId;
     const worker = (this.#worker ??= this.#start());
     if (this.#idle !== null) clearTimeout(this.#idle);
@@ -67,17 +67,17 @@ export class StatementReader {
   #start(): Worker {
     const worker = new Worker(new URL("./statement-worker.ts", import.meta.url));
     worker.unref();
-    worker.on("message", (answer: BodyRead) => this.#answer(answer));
+    worker.on("message", (answer: BodyRead) => this.#onMessage(answer));
     worker.on("error", () => {
       if (this.#worker === worker) this.#worker = null;
-      // What it holds is many times as long as the body where that is of small values.
+      // A body of small values takes many times its own size in memory once parsed.
       const hint = "send less at once";
       this.#failAll(new ServiceError("body_too_large", "the body takes too much memory", { hint }));
     });
     return worker;
   }
 
-  #answer(answer: BodyRead): void {
+  #onMessage(answer: BodyRead): void {
     const pending = this.#pending.get(answer.id);
     if (pending === undefined) return;
     if (answer.type === "some") {

@@ -23,7 +23,7 @@ export function parseStatement(text: string): Statement {
   }
 }
 
-/** A long list is read in pieces, so that others are answered between them. @throws JsonSyntaxError, JsonShapeError */
+/** Yields to the event loop during a long list, so that others are served. @throws JsonSyntaxError, JsonShapeError */
 export async function parseStatements(text: string): Promise<Statement[]> {
   const json = new JsonText(text);
   const slice = new TimeSlice();
@@ -44,7 +44,7 @@ export async function parseStatements(text: string): Promise<Statement[]> {
   }
 }
 
-/** Of a text that is no JSON at all that is what is said, however far the shape was right. */
+/** Invalid JSON is reported as a syntax error, even if a shape error came first. */
 function syntaxFirst(text: string, error: unknown): unknown {
   if (!(error instanceof JsonShapeError)) return error;
   try {

@@ -1,4 +1,4 @@
-/** The thread that reads long bodies. */
+/** The worker thread that parses long bodies. */
 import type { PlainError } from "../service/result.ts";
 import { asServiceError } from "./api-error.ts";
 import { parentPort } from "node:worker_threads";
@@ -9,7 +9,7 @@ import { utf8Text } from "./request-options.ts";
 import type { BodyRead, BodyToRead } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
 
-/** What is handed over at once. */
+/** Limits for one message to the API's thread. */
 const maxStatements = 1_000;
 const maxBytes = 1024 * 1024;
 
@@ -22,10 +22,10 @@ async function read({ id, body, list }: BodyToRead): Promise<void> {
   try {
     const text = utf8Text(Buffer.from(body.buffer, body.byteOffset, body.byteLength));
     const statements = list ? await parseStatements(text) : [parseStatement(text)];
-    for (const some of portions(statements)) tell({ type: "some", id, statements: some });
-    tell({ type: "done", id });
+    for (const some of portions(statements)) post({ type: "some", id, statements: some });
+    post({ type: "done", id });
   } catch (error) {
-    tell({ type: "failed", id, error: plain(error) });
+    post({ type: "failed", id, error: toPlainError(error) });
   }
 }
 
@@ -42,11 +42,11 @@ function* portions(statements: readonly Statement[]): Generator<readonly Stateme
   if (portion.length > 0) yield portion;
 }
 
-function plain(error: unknown): PlainError {
+function toPlainError(error: unknown): PlainError {
   const { code, message, hint, sqlite } = asServiceError(error);
   return { code, message, hint, sqlite };
 }
 
-function tell(answer: BodyRead): void {
+function post(answer: BodyRead): void {
   port?.postMessage(answer);
 }

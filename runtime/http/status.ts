@@ -1,7 +1,7 @@
 /** `GET /v1/status` and `GET /v1/members`: what the node knows of itself and of the others. */
 import type { MemberInfo, NodeStatus } from "../service/node-service.ts";
 
-/** As it is answered: names as everywhere in this API. */
+/** The response body, with snake_case names like the rest of the API. */
 export function statusBody(status: NodeStatus): object {
   const { db, schema, lag } = status;
   return {

@@ -1,4 +1,4 @@
-/** `/v1/subscriptions` and `/v1/updates`: what Corrosion's clients read, and more for those who ask. */
+/** `/v1/subscriptions` and `/v1/updates`: compatible with Corrosion's clients, with opt-in extensions. */
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type {
   LiveEvent,
@@ -31,7 +31,7 @@ import { badParameter, flagOf, headerOf, queryOf, type QueryString } from "./req
 import { parseStatement } from "./statement-text.ts";
 import { openWebSocket, wantsWebSocket } from "./websockets.ts";
 
-/** With more than this on its way to a client, it is behind: changes wait for it where they come from. */
+/** A client with more than this buffered is behind: further changes wait at their source. */
 const maxOnWayBytes = 262_144;
 
 /** `POST /v1/subscriptions` */
@@ -47,7 +47,7 @@ export async function subscribe(
   );
 }
 
-/** `GET /v1/subscriptions?query=SQL&params=JSON`, for those who cannot post. */
+/** `GET /v1/subscriptions?query=SQL&params=JSON`, for clients that cannot POST. */
 export async function subscribeByUrl(
   ctx: ApiContext,
   request: FastifyRequest,
@@ -63,7 +63,7 @@ export async function subscribeByUrl(
       try {
         return await ctx.service.resume(caller, last.id, { ...start, from: last.change }, sink);
       } catch (error) {
-        // It is not known any more, or its changes are not: then all is told anew.
+        // If the subscription or its changes are gone, start over with a new subscription.
         const { code } = error as ServiceError;
         if (code !== "not_found" && code !== "bad_parameter") throw error;
       }
@@ -148,7 +148,7 @@ function startOf(query: QueryString): LiveStart {
   };
 }
 
-/** What an EventSource had last when it comes back by itself. */
+/** The last event that an EventSource received, which it sends when it reconnects. */
 function lastEventOf(
   request: FastifyRequest,
 ): { readonly id: string; readonly change: number } | null {
@@ -174,7 +174,7 @@ function heartbeatOf({ heartbeat: given = "" }: QueryString): number | null {
   return seconds * 1000;
 }
 
-/** Opens the way to a client, and keeps little of its request: there may be thousands. */
+/** Opens a stream to a client. Keeps little of the request in memory, because there may be thousands. */
 async function follow(
   ctx: ApiContext,
   request: FastifyRequest,
@@ -182,7 +182,7 @@ async function follow(
   begin: (caller: Caller, follower: Follower) => Promise<LiveSubscription>,
 ): Promise<void> {
   const { headers, url = "" } = request.raw;
-  // There may be no body, but its end is to be read.
+  // Read the request to its end, even if it has no body.
   request.raw.resume();
   const byWebSocket = wantsWebSocket(request.raw);
   if (byWebSocket && !mayConnect(headers.origin, headers.host, ctx.config.corsOrigins)) {
@@ -208,7 +208,7 @@ async function follow(
   }
   reply.hijack();
   response.off("close", leave);
-  // Its body and all else that is held for a request are not needed any more, and it counts as answered now.
+  // Release the body and all else held for the request, which now counts as answered.
   response.emit("close");
   response.removeAllListeners("finish");
   let outlet: Outlet | null = null;
@@ -224,13 +224,13 @@ async function follow(
     }
     ctx.metrics.answered(request.routeOptions.url ?? "", 200, reply.elapsedTime / 1000);
   }
-  // The client went away meanwhile, or asked wrongly.
+  // The client disconnected meanwhile, or its WebSocket handshake was invalid.
   if (outlet === null) {
     follower.close();
     found.stop();
     return;
   }
-  // Who cannot read headers is told here what to come back with.
+  // These clients cannot read headers, so the id to resume with goes in the stream.
   if (byEvents || byWebSocket) {
     outlet.out.write(bytesOf([plain(JSON.stringify({ subscription: found.id }))], outlet.form));
   }
@@ -241,16 +241,16 @@ function headersOf({ id, hash }: LiveSubscription, byEvents: boolean): Record<st
   return {
     "corro-query-id": id,
     ...(hash === "" ? {} : { "corro-query-hash": hash }),
-    // For nginx, which otherwise gathers what it passes on.
+    // Stops nginx from buffering the stream.
     "x-accel-buffering": "no",
     ...(byEvents ? { "content-type": "text/event-stream", "cache-control": "no-store" } : {}),
   };
 }
 
-/** Tells a client what a live query tells. */
+/** Forwards a live query's events to a client. */
 class QuerySink implements LiveSink {
   readonly #follower: Follower;
-  /** What writes are in the changes is told right behind them. */
+  /** Whether changes are followed by an event that lists the versions they include. */
   readonly #versions: boolean;
 
   constructor(follower: Follower, { versions }: LiveStart) {
@@ -279,7 +279,7 @@ class QuerySink implements LiveSink {
   }
 }
 
-/** Tells a client which rows of a table are written. */
+/** Notifies a client of the rows that are written in a table. */
 class TableSink implements UpdateSink {
   readonly #follower: Follower;
   readonly #asked: UpdatesAsked;

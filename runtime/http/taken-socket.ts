@@ -1,26 +1,26 @@
 /**
- * Takes a connection out of Node's HTTP/1.1 server once the headers of an endless answer are sent. The server keeps
- * some 10 KB for each: a parser, the request, the response, and what a framework has hung on them.
+ * Detaches a connection from Node's HTTP/1.1 server once the headers of an endless response are sent. This saves about
+ * 10 KB per connection: the parser, the request, the response, and what the framework attached to them.
  */
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 
-/** @returns null where the server has to keep it. */
+/** @returns null if the socket cannot be detached. */
 export function takeSocket(response: ServerResponse): Socket | null {
   const { socket, req } = response;
-  // With less of its request read, the server would end the connection along; a TLS socket ends by itself.
+  // The server would close the connection if the request is not fully read. A TLS socket would close itself.
   if (socket === null || socket instanceof TLSSocket || !req.complete || !req.readableEnded) {
     return null;
   }
   response.detachSocket(socket);
-  // That is when it lets go of all that it has.
+  // This event makes the server release everything it holds for the socket.
   socket.emit("close", false);
   socket.removeAllListeners();
   socket.on("error", leave);
   socket.on("end", leave);
-  socket.on("timeout", leaveUntaken);
-  // What the client says now is passed over, but for its end.
+  socket.on("timeout", closeIfStalled);
+  // Discard further input, but still notice when the client closes.
   socket.resume();
   return socket;
 }
@@ -29,6 +29,6 @@ function leave(this: Socket): void {
   this.destroy();
 }
 
-function leaveUntaken(this: Socket): void {
+function closeIfStalled(this: Socket): void {
   if (this.writableLength > 0) this.destroy();
 }

@@ -1,6 +1,6 @@
 /**
- * `POST /v1/parameters`: which parameters of a statement meet TEXT. Whoever takes parameters as people type
- * them asks it, so that 1.10 stays 1.10 where the column says so.
+ * `POST /v1/parameters`: which parameters of a statement are stored in or compared with TEXT columns. Tools that take
+ * parameters as typed by a person use it, so that 1.10 stays 1.10 in a TEXT column.
  */
 import type { FastifyRequest } from "fastify";
 import type { ApiContext } from "./api-context.ts";

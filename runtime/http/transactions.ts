@@ -15,7 +15,7 @@ import {
 } from "./request-options.ts";
 import { realText, rowText } from "../service/value-text.ts";
 
-/** Errors for which the statement that was being run is at fault, as far as anybody can say. */
+/** Errors that are attributed to the statement that was running. */
 const blamesStatement: ReadonlySet<ErrorCode> = new Set([
   "sql",
   "refused",
@@ -92,8 +92,8 @@ function answerText({ columns, rows }: WholeResult): string {
 }
 
 /**
- * The body that Corrosion's clients read: one result, which is the error. What is not the fault of a
- * statement is told beside it as well, as everywhere in this API.
+ * Sends the error as Corrosion's clients expect it: as the only result. Errors other than 400 are also given at the top
+ * level, as elsewhere in this API.
  */
 function fail(
   ctx: ApiContext,

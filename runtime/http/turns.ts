@@ -1,9 +1,9 @@
 /**
- * What is to be written to thousands at once: after some milliseconds the rest waits for the next turn
- * of the event loop, so that others are answered between.
+ * Time-slices writes to thousands of clients. After a few milliseconds the rest wait for the next turn of the event
+ * loop, so that other requests are served in between.
  */
 const turnMs = 4;
-/** So many are written to before the clock is looked at. */
+/** The number of writes between checks of the clock. */
 const atOnce = 16;
 
 export class Turns {
@@ -13,7 +13,7 @@ export class Turns {
   #count = 0;
   #begun = false;
 
-  /** Whether this turn has time left for one more. */
+  /** Whether this turn has time left for another write. */
   take(): boolean {
     if (!this.#begun) this.#begin();
     return this.#waiting.length === 0 && this.#hasTime();

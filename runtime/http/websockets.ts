@@ -1,6 +1,6 @@
 /**
- * WebSockets, for browsers. A request for one goes the way of all requests, through admission and routes, so
- * that what is refused is answered as ever; a route that may be followed then opens the socket.
+ * WebSockets, for browsers. An upgrade request goes through admission and routing like any other, so a refusal is a
+ * normal HTTP response. A streaming route then opens the socket.
  */
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { createRequire } from "node:module";
@@ -9,7 +9,7 @@ import { ServerResponse } from "../process/node-http.ts";
 import type { Form } from "./live-lines.ts";
 import type { Outlet } from "./outlets.ts";
 
-/** Of the package `ws`, what is used here. */
+/** The part of the `ws` package that is used here. */
 interface WebSocket {
   on(event: "error", heard: () => void): void;
   close(code: number): void;
@@ -28,16 +28,16 @@ type WebSocketPackage = {
 
 /** The subprotocol; a browser that names it may name its token as a second one. */
 export const protocol = "patina";
-/** Clients have nothing to say here. */
+/** Small, because clients have no reason to send messages. */
 const maxPayload = 4096;
-/** Of the closing message (RFC 6455, section 7.4.1): do not come back as you are; come back in a moment. */
+/** Close codes (RFC 6455, section 7.4.1): 1008 means do not retry unchanged, 1012 means reconnect shortly. */
 const refused = 1008;
 const restarting = 1012;
 
 const upgrades = new WeakMap<IncomingMessage, { readonly socket: Socket; readonly head: Buffer }>();
 let server: WebSocketServer | null = null;
 
-/** Others ask for an upgrade too, to HTTP/2 for instance, and are answered as if they did not. */
+/** Only WebSocket upgrades count. Others, such as to HTTP/2, are served as ordinary requests. */
 export function isUpgrade({ headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket";
 }
@@ -60,9 +60,9 @@ export function wantsWebSocket(request: IncomingMessage): boolean {
 }
 
 /**
- * @param takesNothingMs past it a client is given up.
+ * @param takesNothingMs a client that reads nothing for this long is disconnected.
  * @param closed called when the client is gone.
- * @returns null where the client asked wrongly: it has been told.
+ * @returns null if the handshake was invalid; the client has already been sent an error.
  */
 export function openWebSocket(
   response: ServerResponse,

@@ -47,7 +47,7 @@ export function* computedConstants(
   }
 }
 
-/** Null: it is not a known constant. */
+/** Returns null if the result is not a known constant. */
 function evaluate({ opcode, p1, p2, p4 }: Step, registers: ReadonlyMap<number, Constant>): unknown {
   if (opcode === "Concat") {
     const parts = [registers.get(p2), registers.get(p1)];

@@ -1,4 +1,4 @@
-/** What something takes of a core: as a part of the last minute, from 0 to 1. */
+/** Measures CPU use as a fraction of one core over the last minute, from 0 to 1. */
 const spanMs = 60_000;
 
 export class CostMeter {
@@ -15,7 +15,7 @@ export class CostMeter {
   part(runningMs = 0): number {
     this.#roll();
     const pastMs = performance.now() - this.#beganMs;
-    // Of the span before, as much as is still within a minute.
+    // Count the share of the previous window that still falls within the last minute.
     return Math.min(1, (runningMs + this.#ms + this.#msBefore * (1 - pastMs / spanMs)) / spanMs);
   }
 

@@ -1,4 +1,4 @@
-/** One who follows a live query, on the main thread: told one thing after another, and nothing while it is behind. */
+/** A live query's subscriber, on the main thread. It gets events in order, and none while it is behind. */
 import type { LiveEvent, LiveSink, LiveStart } from "../service/live.ts";
 import type { ServiceError } from "../service/node-service.ts";
 
@@ -6,16 +6,16 @@ import type { ServiceError } from "../service/node-service.ts";
 export type Followers = Map<number, Set<Follower>>;
 
 interface Ways {
-  /** Asks for the next page: of rows, or of changes after that one. */
+  /** Requests the next page: of rows, or of the changes after `after`. */
   read(after: number | null): void;
-  /** It is told nothing more. */
+  /** Called when the follower has stopped. */
   over(): void;
 }
 
-/** What came of one run of a query. */
+/** The result of one run of a query. */
 export interface Moment {
   readonly changes: LiveEvent | null;
-  /** Null: nobody wants to know, or nothing is new. */
+  /** Null if no subscriber wants versions, or none are new. */
   readonly applied: LiveEvent | null;
   /** The number of the last change; null: there is none. */
   readonly last: number | null;
@@ -26,7 +26,7 @@ interface Joining {
   readonly subscription: number;
   readonly id: string;
   readonly sink: LiveSink;
-  /** How it began. */
+  /** The options that it subscribed with. */
   readonly start: LiveStart;
 }
 
@@ -35,15 +35,15 @@ export class Follower {
   readonly id: string;
   readonly start: LiveStart;
   readonly #sink: LiveSink;
-  readonly #ways: Ways;
+  readonly #callbacks: Ways;
   subscription: number;
-  /** The last change that it was told; null: it has not all rows yet. */
+  /** The last change sent to the sink; null until all initial rows are sent. */
   last: number | null = null;
-  /** It takes its time with what it was told. */
-  #telling = false;
-  /** A page is on its way. */
+  /** Whether the sink is still busy with earlier events. */
+  #delivering = false;
+  /** Whether a page has been requested and has not arrived. */
   #reading = true;
-  /** Something was told to all meanwhile. */
+  /** Whether a broadcast was skipped while the follower was busy. */
   #missed = false;
   /** The process that keeps the subscription has ended, and none has taken over yet. */
   #isCutOff = false;
@@ -55,14 +55,17 @@ export class Follower {
     this.id = id;
     this.start = start;
     this.#sink = sink;
-    this.#ways = ways;
+    this.#callbacks = ways;
   }
 
-  /** What it asked for, with all that was told to others so far. @param joined not null: it hears the rest. */
+  /**
+   * Delivers a requested page, which covers all broadcasts so far.
+   * @param joined if not null, the change that the follower has caught up to; it receives broadcasts from now on.
+   */
   async page(events: readonly LiveEvent[], joined: number | null): Promise<void> {
     this.#reading = false;
     this.#missed = false;
-    this.#telling = true;
+    this.#delivering = true;
     for (const event of events) {
       const taken = this.#sink.take(event);
       if (taken !== undefined) await taken;
@@ -70,49 +73,49 @@ export class Follower {
       if (event.type === "ready") this.last = event.change;
       if (event.type === "changes") this.last = event.changes.at(-1)?.change ?? this.last;
     }
-    this.#telling = false;
+    this.#delivering = false;
     if (joined !== null) this.last = joined;
     if (joined === null || this.#missed) this.#read();
   }
 
-  /** What is told to all who have joined. */
+  /** Delivers a broadcast, which goes to all followers that have caught up. */
   hear({ changes, applied, last }: Moment): void {
-    if (this.#telling || this.#reading) {
+    if (this.#delivering || this.#reading) {
       this.#missed = true;
       return;
     }
     const taken = changes === null ? undefined : this.#sink.take(changes);
     this.last = last ?? this.last;
     const also = applied !== null && this.start.versions ? this.#sink.take(applied) : undefined;
-    if (taken !== undefined || also !== undefined) void this.#await([taken, also]);
+    if (taken !== undefined || also !== undefined) void this.#awaitSink([taken, also]);
   }
 
-  async #await(taken: readonly (void | Promise<void>)[]): Promise<void> {
-    this.#telling = true;
+  async #awaitSink(taken: readonly (void | Promise<void>)[]): Promise<void> {
+    this.#delivering = true;
     for (const one of taken) await one;
-    this.#telling = false;
+    this.#delivering = false;
     if (this.#missed && !this.#over) this.#read();
   }
 
-  /** @returns false: it was cut off already, and is about to rejoin. */
+  /** @returns false if it was already cut off and is about to rejoin. */
   cutOff(): boolean {
     const isNews = !this.#isCutOff;
     this.#isCutOff = true;
     return isNews;
   }
 
-  /** Another process keeps the subscription. */
+  /** Resumes after a new process has taken over the subscription. */
   rejoin(subscription: number): void {
     this.#isCutOff = false;
     this.subscription = subscription;
-    if (this.#telling) this.#missed = true;
+    if (this.#delivering) this.#missed = true;
     else this.#read();
   }
 
   #read(): void {
     this.#reading = true;
-    // Two answers to one question would tell the same twice.
-    if (!this.#isCutOff) this.#ways.read(this.last);
+    // `rejoin` reads again, and two replies would deliver the same events twice.
+    if (!this.#isCutOff) this.#callbacks.read(this.last);
   }
 
   end(why: ServiceError): void {
@@ -124,6 +127,6 @@ export class Follower {
   stop(): void {
     if (this.#over) return;
     this.#over = true;
-    this.#ways.over();
+    this.#callbacks.over();
   }
 }

@@ -1,9 +1,9 @@
-/** Live queries kept by the thread that asks: for nodes that are nothing but a database, and for tests. */
+/** Runs the live query engine on the calling thread: for nodes that are only a database, and for tests. */
 import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer } from "./messages.ts";
 import type { StartLive } from "./live-process.ts";
 
-/** @param readers processes for what takes long; 0: all is run here. */
+/** @param readers the number of reader processes for slow queries; with 0, all run on this thread. */
 export function inThread(readers = 0): StartLive {
   return (answer, ended) => {
     let engine: LiveEngine | null = null;

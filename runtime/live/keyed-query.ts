@@ -1,11 +1,11 @@
 /**
- * Queries of which single rows can be asked for: what a written row has to do with the answer is known by its primary
- * key alone. That holds for rows that come straight from tables, or from inner joins of them: each row of the answer
- * stems from one row of each. Where rows are put together or left out by others (aggregates, DISTINCT, LIMIT, outer
- * joins, subqueries, windows), only all of them can be asked for.
+ * Recognizes queries that can be re-run for single rows: a written row's effect on the result follows from its primary
+ * key alone. That holds for plain tables and inner joins, where each result row comes from one row of each table.
+ * Queries that combine rows, or drop rows because of others (aggregates, DISTINCT, LIMIT, outer joins, subqueries,
+ * windows), must be re-run in full.
  *
- * To ask for what stems from one row, a common table with the name of its table stands in its place: it has that
- * row alone. So nothing of the query has to be understood but what tables it names behind FROM.
+ * To get the results of one row, the table is shadowed by a CTE of the same name that holds only that row. So the only
+ * part of the query that must be understood is the list of tables after FROM.
  */
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import { affinityOf, normalise } from "../../core/crdt/affinity.ts";
@@ -21,27 +21,27 @@ export interface KeyedSource {
   /** In lower case. */
   readonly table: string;
   readonly keyWidth: number;
-  /** Gives what stems from the row with the key `patina_0`, `patina_1`… */
+  /** SQL for the result rows that come from the row with the key `patina_0`, `patina_1`… */
   readonly byKey: string;
-  /** The only value that this column has in rows of the answer; null: none is known. */
+  /** A column that the query fixes to one value, with that value; null if none is known. */
   readonly constant: Constant | null;
 }
 
 export interface Constant {
   readonly column: string;
-  /** The column is the whole key. */
+  /** Whether the column is the whole primary key. */
   readonly isKey: boolean;
   /** As `encodeKeyText` writes it. */
   readonly value: string;
 }
 
 export interface KeyedQuery {
-  /** The query; behind its columns what rows are sorted by, and the keys of all its tables. */
+  /** The query with extra columns at the end: the sort expressions, then the keys of all its tables. */
   readonly full: string;
   readonly sources: readonly KeyedSource[];
-  /** In which order its rows are. Null: that is SQLite's to tell, from all of them. */
+  /** The sort order. Null if only SQLite can determine it, by running the full query. */
   readonly sort: readonly SortTerm[] | null;
-  /** Columns of its own, and those behind them. */
+  /** The number of the query's own columns, and of the sort columns added after them. */
   readonly width: number;
   readonly more: number;
 }
@@ -52,7 +52,7 @@ export interface SortTerm {
   readonly isDescending: boolean;
 }
 
-/** Whoever stands in a query makes it one of the others. */
+/** Any of these keywords means that the query cannot be re-run by key. */
 const others: ReadonlySet<string> = new Set(
   (
     "SELECT DISTINCT UNION EXCEPT INTERSECT VALUES WITH GROUP HAVING LIMIT OVER WINDOW " +
@@ -67,13 +67,13 @@ const endsTable = new Set([...joins, ...endsTables, "ON", "USING"]);
 interface Asked {
   readonly statement: Statement;
   readonly reads: readonly string[] | null;
-  /** What it gives. */
+  /** The names of the result columns. */
   readonly columns: readonly string[];
-  /** SQLite's. */
+  /** SQLite's bytecode for the query. */
   readonly program: readonly Instruction[];
 }
 
-/** Null: it is not one of them. */
+/** Returns null if the query cannot be re-run by key. */
 export function keyedQuery(
   { statement: { sql: asked, parameters }, reads, columns, program }: Asked,
   schema: LiveSchema,
@@ -87,7 +87,7 @@ export function keyedQuery(
     throw error;
   }
   while (isPunctuation(tokens.at(-1), ";")) tokens = tokens.slice(0, -1);
-  if (!isWord(tokens[0], "SELECT") || tokens.slice(1).some(isOther)) return null;
+  if (!isWord(tokens[0], "SELECT") || tokens.slice(1).some(preventsKeying)) return null;
   const clauses = clausesOf(tokens);
   if (clauses === null) return null;
   const sql = withNames(asked, tokens);
@@ -123,13 +123,13 @@ export function keyedQuery(
     sources: found.map(({ known, name }) => ({
       table: foldCase(known.name),
       keyWidth: known.keyColumns.length,
-      byKey: `${oneRow(known)} ${full}`,
+      byKey: `${oneRowCte(known)} ${full}`,
       constant: constantOf(clauses, known, found.length === 1 ? null : name, parameters),
     })),
   };
 }
 
-function isOther(token: Token, i: number, rest: readonly Token[]): boolean {
+function preventsKeying(token: Token, i: number, rest: readonly Token[]): boolean {
   if (token.kind !== "name") return false;
   if (rowids.has(foldCase(token.name))) return true;
   if (token.quote !== "") return false;
@@ -140,8 +140,8 @@ function isOther(token: Token, i: number, rest: readonly Token[]): boolean {
 }
 
 /**
- * `:1` in place of `?1`: it is bound by the same name, and is not the first variable of the text, which is that of a
- * key once a common table stands before it.
+ * Rewrites `?1` as `:1`, which binds by the same name. `?1` would mean the first variable in the text, and that is a
+ * key variable once the CTE is prepended.
  */
 function withNames(sql: string, tokens: readonly Token[]): string {
   let text = sql;
@@ -154,21 +154,21 @@ function withNames(sql: string, tokens: readonly Token[]): string {
   return text;
 }
 
-/** A common table in place of one that has its name, with one row of it. */
-function oneRow({ name, keyColumns }: LiveTable): string {
+/** A CTE that shadows the table and holds only one of its rows. */
+function oneRowCte({ name, keyColumns }: LiveTable): string {
   const is = keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`);
   const table = quoteName(name);
   return `WITH ${table} AS (SELECT * FROM main.${table} WHERE ${is.join(" AND ")})`;
 }
 
 interface Clauses {
-  /** Where FROM stands in the text. */
+  /** The offset of FROM in the text. */
   readonly fromAt: number;
   readonly from: readonly Token[];
   readonly where: readonly Token[];
-  /** How many variables without a name stand before that. */
+  /** The number of `?` variables before WHERE. */
   readonly variables: number;
-  /** What stands behind ORDER BY. */
+  /** The tokens after ORDER BY. */
   readonly order: readonly Token[];
 }
 
@@ -193,13 +193,13 @@ function clausesOf(tokens: readonly Token[]): Clauses | null {
 
 interface Sorting {
   readonly terms: readonly SortTerm[];
-  /** Expressions that are to stand behind the columns: from where to where in the text. */
+  /** The text ranges of sort expressions that must be added as extra columns. */
   readonly more: readonly (readonly [from: number, to: number])[];
 }
 
 const unsortable = new Set(["COLLATE", "NULLS"]);
 
-/** Null: by something that cannot be told from single rows here. */
+/** Returns null if the order cannot be computed here from single rows. */
 function sortOf(order: readonly Token[], columns: readonly string[]): Sorting | null {
   if (order.some((token) => isKeyword(token, unsortable) || isVariable(token))) return null;
   if (order.some((token) => token.kind === "punctuation" && /[:@$]/.test(token.text))) return null;
@@ -224,7 +224,7 @@ function sortOf(order: readonly Token[], columns: readonly string[]): Sorting | 
   return { terms, more };
 }
 
-/** A column of the query by its number or name; -1: it is none of them. Null: it may be several. */
+/** Finds a result column by number or name; -1 if no column has the name, null if ambiguous or unsupported. */
 function columnOf(token: Token, columns: readonly string[]): number | null {
   if (token.kind === "number") {
     const column = Number(token.text) - 1;
@@ -240,7 +240,7 @@ function isVariable(token: Token): boolean {
   return isPunctuation(token, "?");
 }
 
-/** Which tokens stand in no parentheses. */
+/** For each token, whether it is outside all parentheses. */
 function topLevel(tokens: readonly Token[]): boolean[] {
   let depth = 0;
   return tokens.map((token) => {
@@ -253,14 +253,14 @@ function topLevel(tokens: readonly Token[]): boolean[] {
 
 type Name = Extract<Token, { kind: "name" }>;
 
-/** What stands behind FROM; null: it is more than tables that are joined. */
+/** The tables after FROM; null if the clause is more than a join of plain tables. */
 function tablesOf(from: readonly Token[]): { readonly table: Name; readonly alias: Name }[] | null {
   const top = topLevel(from);
   const found: { readonly table: Name; readonly alias: Name }[] = [];
   for (let at = 0; at < from.length; ) {
     const table = from[at];
     if (table?.kind !== "name") return null;
-    // `main.t` is not what a common table stands in for; `t(…)` is a function.
+    // A CTE cannot shadow `main.t`, and `t(…)` is a table-valued function.
     if (isPunctuation(from[at + 1], ".") || isPunctuation(from[at + 1], "(")) return null;
     at++;
     if (isWord(from[at], "AS")) at++;
@@ -268,7 +268,7 @@ function tablesOf(from: readonly Token[]): { readonly table: Name; readonly alia
     const isAlias = next?.kind === "name" && !isKeyword(next, endsTable);
     found.push({ table, alias: isAlias ? next : table });
     if (isAlias) at++;
-    // What they are joined by.
+    // Skip the join condition.
     while (at < from.length && !(top[at] === true && isNextTable(from[at] as Token))) at++;
     while (isKeyword(from[at], joins)) at++;
     if (isPunctuation(from[at], ",")) at++;
@@ -284,7 +284,10 @@ function isNextTable(token: Token): boolean {
   return isPunctuation(token, ",") || isKeyword(token, joins);
 }
 
-/** `column = value`, where all else is only needed besides. @param alias null: columns need none. */
+/**
+ * Finds a `column = value` term that is ANDed with the rest of WHERE.
+ * @param alias null if columns need no qualifier.
+ */
 function constantOf(
   { where, variables: before }: Clauses,
   table: LiveTable,
@@ -311,7 +314,7 @@ function constantOf(
 
 const ambiguous = new Set(["OR", "BETWEEN", "CASE", "NOT", "COLLATE"]);
 
-/** @param variables how many `?` stand before it. */
+/** @param variables the number of `?` before the term. */
 function readTerm(
   term: readonly Token[],
   table: LiveTable,
@@ -329,10 +332,10 @@ function readTerm(
   const [name, equals] = rest;
   if (name?.kind !== "name" || !isPunctuation(equals, "=")) return null;
   const column = table.columns.find((one) => foldCase(one.name) === foldCase(name.name));
-  // In a STRICT table ANY keeps what it gets, elsewhere it is a number.
+  // ANY has no affinity in a STRICT table, and numeric affinity elsewhere.
   if (column === undefined || /^any$/i.test(column.type)) return null;
   const isKey = table.keyColumns.length === 1 && table.keyColumns[0] === column.name;
-  // Texts that a collation calls equal are several values.
+  // With a collation, several different texts can equal the value.
   if (table.hasCollations && !table.keyColumns.includes(column.name)) return null;
   const value = readValue(rest.slice(2), parameters, variables);
   if (value === null) return null;

@@ -1,35 +1,34 @@
 /**
- * The rows of a query with the keys of the table rows that each stems from (`keyed-query.ts`), so that those of one
- * table row can be found. They stand in the order that the query asks for; where it leaves that open, a row keeps
- * its place and new ones come last.
+ * A query's result rows, indexed by the keys of the table rows that they come from (`keyed-query.ts`). They are kept in
+ * the query's order. Among rows that sort equal, existing rows keep their position and new ones come last.
  */
 import type { LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
 import { matchRows, plainChanges, type RowChange } from "./result-list.ts";
 
-/** A row as it is now. */
+/** A result row from the latest run. */
 export interface FreshRow {
   readonly cells: string;
   /** One for each table. */
   readonly keys: readonly string[];
-  /** What it is sorted by: texts that compare as the values do. */
+  /** The sort values, encoded as strings that compare in the same order. */
   readonly sort: readonly string[];
 }
 
-/** By table of the query: keys of rows that were written. */
+/** For each table of the query, the keys of the rows that were written. */
 export type WrittenKeys = readonly ReadonlySet<string>[];
 
-/** Told when the answer begins or ceases to have something of a table row. */
+/** Called when a table row starts or stops contributing to the result. */
 export type Holding = (table: number, key: string, holds: boolean) => void;
 
 export interface KeyedRowsOptions {
-  /** How many the query reads. */
+  /** The number of tables that the query reads. */
   readonly tables: number;
   /** For each value that rows are sorted by. */
   readonly descending: readonly boolean[];
-  /** Changes tell places. */
+  /** Whether changes include row positions. */
   readonly ordered: boolean;
-  /** The highest number that a row ever had. */
+  /** The highest row number assigned so far. */
   readonly lastRow: number;
   readonly holding: Holding;
 }
@@ -43,7 +42,7 @@ export class KeyedRows {
   readonly #known = new Map<number, Known>();
   /** Rows by key, for each table. */
   readonly #byKey: readonly Map<string, Set<number>>[];
-  #shown: readonly LiveRow[] | null = null;
+  #snapshot: readonly LiveRow[] | null = null;
 
   constructor(options: KeyedRowsOptions) {
     this.#options = options;
@@ -51,17 +50,17 @@ export class KeyedRows {
     this.#lastRow = options.lastRow;
   }
 
-  /** Never changed. */
+  /** An immutable snapshot. */
   get rows(): readonly LiveRow[] {
-    this.#shown ??= this.#rows.slice();
-    return this.#shown;
+    this.#snapshot ??= this.#rows.slice();
+    return this.#snapshot;
   }
 
   get lastRow(): number {
     return this.#lastRow;
   }
 
-  /** Something in the answer stems from a row that was written. */
+  /** Whether any result row comes from one of the written rows. */
   hasAny(written: WrittenKeys): boolean {
     return written.some((keys, table) => {
       for (const key of keys) if (this.#byKey[table]?.has(key) === true) return true;
@@ -69,13 +68,13 @@ export class KeyedRows {
     });
   }
 
-  /** Only to know which rows matter: others keep them. @param fresh the same rows, with their keys. */
+  /** Only indexes the keys, for a result whose rows are kept elsewhere. @param fresh the same rows, with their keys. */
   note(rows: readonly LiveRow[], fresh: readonly FreshRow[]): void {
     this.clear();
     rows.forEach((row, i) => this.#remember(row.row, fresh[i] as FreshRow));
   }
 
-  /** @param before what was told so far, without keys. @returns what makes the rows of now of it. */
+  /** @param before the rows sent so far, without keys. @returns the changes that turn them into `fresh`. */
   begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): readonly RowChange[] {
     this.clear();
     const match = matchRows(
@@ -103,15 +102,15 @@ export class KeyedRows {
   clear(): void {
     for (const row of this.#known.keys()) this.#forget(row);
     this.#rows = [];
-    this.#shown = null;
+    this.#snapshot = null;
   }
 
-  /** @param fresh all that there is now. */
+  /** @param fresh the whole current result. */
   replaceAll(fresh: readonly FreshRow[]): readonly RowChange[] {
     return this.#replace(this.rows, fresh);
   }
 
-  /** @param fresh all that stems from the written rows now. */
+  /** @param fresh all current result rows that come from the written rows. */
   replace(written: WrittenKeys, fresh: readonly FreshRow[]): readonly RowChange[] {
     const numbers = new Set<number>();
     written.forEach((keys, table) => {
@@ -119,7 +118,7 @@ export class KeyedRows {
         for (const row of this.#byKey[table]?.get(key) ?? []) numbers.add(row);
       }
     });
-    const before = Array.from(numbers, (row) => this.#rows[this.#placeOf(row)] as LiveRow);
+    const before = Array.from(numbers, (row) => this.#rows[this.#positionOf(row)] as LiveRow);
     return this.#replace(before, fresh);
   }
 
@@ -136,7 +135,7 @@ export class KeyedRows {
       { before: known.map(identity), now: fresh.map(identity) },
     );
     if (from === null) return [];
-    this.#shown = null;
+    this.#snapshot = null;
     const stays = new Set(from);
     const changes: RowChange[] = [];
     const tell = (type: RowChange["type"], row: LiveRow, place: number): void => {
@@ -144,7 +143,7 @@ export class KeyedRows {
     };
     before.forEach((gone, i) => {
       if (stays.has(i)) return;
-      const place = this.#placeOf(gone.row);
+      const place = this.#positionOf(gone.row);
       this.#rows.splice(place, 1);
       this.#forget(gone.row);
       tell("delete", gone, place);
@@ -153,31 +152,31 @@ export class KeyedRows {
       const was = before[from[i] as number];
       if (was === undefined) {
         const row = { row: ++this.#lastRow, cells: one.cells };
-        tell("insert", row, this.#put(row, one));
+        tell("insert", row, this.#insert(row, one));
         return;
       }
       const { sort } = this.#known.get(was.row) as Known;
       const isSame = was.cells === one.cells;
       if (isSame && sort.every((value, n) => value === one.sort[n])) return;
       const row = isSame ? was : { row: was.row, cells: one.cells };
-      const old = this.#placeOf(was.row);
+      const old = this.#positionOf(was.row);
       this.#rows.splice(old, 1);
-      const place = this.#put(row, one);
+      const place = this.#insert(row, one);
       if (!isSame || (ordered && place !== old)) tell("update", row, place);
     });
     return changes;
   }
 
-  /** @returns its place. */
-  #put(row: LiveRow, one: Known): number {
+  /** Inserts the row in sort order. @returns its position. */
+  #insert(row: LiveRow, one: Known): number {
     this.#remember(row.row, one);
-    const place = this.#placeOf(row.row);
+    const place = this.#positionOf(row.row);
     this.#rows.splice(place, 0, row);
     return place;
   }
 
-  /** Where a row stands, or belongs. */
-  #placeOf(row: number): number {
+  /** The position that a row has, or should be inserted at. */
+  #positionOf(row: number): number {
     const one = this.#known.get(row) as Known;
     let [low, high] = [0, this.#rows.length];
     while (low < high) {

@@ -1,6 +1,6 @@
 /**
- * Those who follow, as the process knows them that keeps the queries: what each still has to read before it joins
- * the others. It reads in pages, the next when it has taken the last.
+ * Subscribers as the live query process sees them: what each must still read before it has caught up and can receive
+ * broadcasts. A subscriber reads page by page, at its own pace.
  */
 import type { LiveEvent, LiveRow, LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
@@ -9,17 +9,17 @@ import type { LiveLog } from "./live-log.ts";
 import type { LiveAnswer } from "./messages.ts";
 import type { Subscription } from "./subscription.ts";
 
-/** A page has so many rows or changes at the most… */
+/** The most rows or changes in a page. */
 const pageRows = 1000;
-/** …and ends with the row that makes it longer than this. */
+/** A page also ends with the row that takes it past this many characters. */
 const pageLength = 256 * 1024;
 
 interface Listener {
   readonly live: Subscription;
   readonly versions: boolean;
-  /** What it has to read before it can join; null: nothing. */
+  /** The initial rows that it must still read; null if none are left. */
   rows: { readonly all: readonly LiveRow[]; at: number; readonly change: number } | null;
-  /** It has all up to this change. */
+  /** The listener has everything up to this change. */
   after: number;
 }
 
@@ -40,7 +40,7 @@ export class Listeners {
     if (versions) live.wantVersions = true;
   }
 
-  /** The subscription has ended. */
+  /** Drops the listeners of a subscription that has ended. */
   forget(live: Subscription): void {
     for (const number of live.listeners) this.#all.delete(number);
   }
@@ -57,7 +57,7 @@ export class Listeners {
     this.#log.flush();
   }
 
-  /** @param after not null: the listener had joined, and has fallen behind. */
+  /** @param after set if the listener had caught up and has fallen behind again: its last change. */
   read(number: number, after: number | null): void {
     const listener = this.#all.get(number);
     if (listener === undefined) return;
@@ -71,7 +71,7 @@ export class Listeners {
     this.#send({ ...answer, joined: joined ? live.lastChange : null });
   }
 
-  /** Null: it was ended, as they are not there any more. */
+  /** Returns null, and ends the listener, if the changes that it needs have been purged. */
   #changesFor(number: number, listener: Listener): LiveEvent[] | null {
     const { live, after } = listener;
     if (after === live.lastChange) return [];
@@ -94,7 +94,7 @@ export class Listeners {
   }
 }
 
-/** The next page of rows; with the last one the listener is at the change after which they were so. */
+/** The next page of initial rows. The last page ends with `ready` and the change that the rows reflect. */
 function rowsFor(listener: Listener, rows: NonNullable<Listener["rows"]>): LiveEvent[] {
   const { columns, tookMs } = listener.live.query;
   const events: LiveEvent[] = rows.at < 0 ? [{ type: "columns", columns }] : [];
@@ -118,7 +118,7 @@ function rowsFor(listener: Listener, rows: NonNullable<Listener["rows"]>): LiveE
   return events;
 }
 
-/** @throws ServiceError where somebody cannot begin so. */
+/** @throws ServiceError if the start options do not fit the subscription. */
 export function checkStart(live: Subscription, { from, ordered }: LiveStart): void {
   if (ordered !== live.query.request.ordered) {
     const why = `subscription ${live.id} tells ${ordered ? "no places" : "the place of each change"}`;

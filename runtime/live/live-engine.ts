@@ -1,7 +1,7 @@
 /**
- * Keeps the answers to queries. When a table changes, the queries that read it are run again (`turns.ts`), and what is
- * another row than before is told: first written to the log, then sent. Whoever begins to follow reads rows and old changes
- * in pages, at its own pace, and joins the others when it has all.
+ * Keeps the results of live queries up to date. When a table changes, the queries that read it are re-run (`turns.ts`),
+ * and the differences are written to the log and then sent. A new subscriber reads rows and past changes in pages, at
+ * its own pace, and receives broadcasts once it has caught up.
  */
 import { randomUUID } from "node:crypto";
 import type { LiveChange, LiveInfo, LiveRequest, LiveRow, LiveStart } from "../service/live.ts";
@@ -18,7 +18,7 @@ import { ResultList, type RowChange } from "./result-list.ts";
 import { Turns } from "./turns.ts";
 
 const lookMs = 30_000;
-/** Characters of all rows together, which are kept in memory. */
+/** The limit on all result rows together, in characters. They are kept in memory. */
 const maxLength = 512 * 2 ** 20;
 export class LiveEngine {
   readonly #send: (answer: LiveAnswer) => void;
@@ -30,15 +30,15 @@ export class LiveEngine {
   readonly #turns: Turns;
   /** To be sent once the log is written. */
   #unsent: LiveAnswer[] = [];
-  /** By actor: all of its versions up to this one are in what is read from now on. */
+  /** For each actor, the version up to which all writes are visible to reads from now on. */
   #versions: Versions = {};
   #watched = "";
-  /** The subscription whose query was begun last of those that may take long. */
-  #begun = "";
-  readonly #looking: NodeJS.Timeout;
+  /** The subscription whose potentially slow query was started last. */
+  #lastStartedId = "";
+  readonly #cleanupTimer: NodeJS.Timeout;
   #closed = false;
 
-  /** @param readers at the most; 0: every query runs here, however long it takes. */
+  /** @param readers the most reader processes to use; with 0, every query runs here, however long it takes. */
   constructor(options: LiveOptions, readers: number, send: (answer: LiveAnswer) => void) {
     this.#options = options;
     this.#send = send;
@@ -57,10 +57,10 @@ export class LiveEngine {
       ended: () => this.#flush(),
     });
     this.#restore();
-    this.#looking = setInterval(() => this.#look(), lookMs);
-    this.#looking.unref();
-    this.#tellCount();
-    this.#tellTables();
+    this.#cleanupTimer = setInterval(() => this.#cleanUp(), lookMs);
+    this.#cleanupTimer.unref();
+    this.#reportCount();
+    this.#reportTables();
   }
 
   #restore(): void {
@@ -132,7 +132,7 @@ export class LiveEngine {
 
   #stop(): void {
     this.#closed = true;
-    clearInterval(this.#looking);
+    clearInterval(this.#cleanupTimer);
     this.#turns.stop();
     this.#runner.close();
   }
@@ -149,7 +149,7 @@ export class LiveEngine {
       let live =
         typeof asked === "string" ? this.#subscriptions.withId(asked) : this.#find(asked, start);
       if (live === undefined) throw notFound(asked as string);
-      const why = await this.#whyOver(live, listener);
+      const why = await this.#catchUp(live, listener);
       if (why !== null) {
         if (typeof asked === "string") throw notFound(asked, why);
         live = this.#find(asked, start);
@@ -171,8 +171,11 @@ export class LiveEngine {
     }
   }
 
-  /** What nobody followed was not run meanwhile. @returns why it cannot go on: perhaps the schema has changed. */
-  async #whyOver(live: Subscription, listener: number): Promise<string | null> {
+  /**
+   * Catches up a subscription that was not re-run while it had no listeners.
+   * @returns why it cannot continue (the schema may have changed), or null.
+   */
+  async #catchUp(live: Subscription, listener: number): Promise<string | null> {
     const isAsleep = live.listeners.size === 0 && live.opening === null && live.staleMs !== null;
     live.listeners.add(listener);
     if (!isAsleep && live.waiting.length === 0) return null;
@@ -195,10 +198,10 @@ export class LiveEngine {
       id: randomUUID(),
       heardMs: Date.now(),
     });
-    this.#tellCount();
+    this.#reportCount();
     made.busy = true;
     made.opening = this.#open(made);
-    this.#tellTables();
+    this.#reportTables();
     return made;
   }
 
@@ -232,35 +235,35 @@ export class LiveEngine {
     live.length = lengthOf(query.rows);
     if (this.#subscriptions.length > maxLength) {
       this.#remove(live);
-      throw tooMuch();
+      throw rowsTooLarge();
     }
     const { request, columns } = query;
     this.#log.begin({ n, id, request, columns, heardMs: live.heardMs });
     this.#log.keepRows(n, query, 0);
     this.#log.flush();
-    // What it depends on is known better by now.
+    // The first run has worked out more exactly what the query depends on.
     this.#turns.relevance.add(query);
     live.opening = null;
     live.busy = false;
-    this.#tellTables();
+    this.#reportTables();
     this.#turns.soon();
   }
 
-  // Runs, and what they bring
+  // Runs and their results
 
   #runNow(live: Subscription): void {
     const { query } = live;
     const sinceMs = live.staleMs;
     live.staleMs = null;
     try {
-      if (!query.isSurelyShort && this.#begun !== live.id) {
-        this.#begun = live.id;
+      if (!query.isSurelyShort && this.#lastStartedId !== live.id) {
+        this.#lastStartedId = live.id;
         this.#send({ type: "begun", id: live.id });
       }
       const changes = query.runNow();
       this.#turns.ran(live);
       if (changes === null) this.#turns.mark(live);
-      else this.#tell(live, changes, this.#versions);
+      else this.#publish(live, changes, this.#versions);
     } catch (error) {
       this.#failed(live, error, sinceMs);
     }
@@ -277,7 +280,7 @@ export class LiveEngine {
       if (this.#closed || !this.#subscriptions.has(live)) return;
       const changes = replace();
       this.#turns.ran(live);
-      this.#tell(live, changes, versions);
+      this.#publish(live, changes, versions);
       this.#flush();
     } catch (error) {
       if (!this.#closed) this.#failed(live, error, sinceMs);
@@ -288,9 +291,9 @@ export class LiveEngine {
     }
   }
 
-  #tell(live: Subscription, found: readonly RowChange[], versions: Versions): void {
+  #publish(live: Subscription, found: readonly RowChange[], versions: Versions): void {
     const { n: subscription } = live;
-    const news = live.wantVersions ? newsOf(live.versions, versions) : null;
+    const news = live.wantVersions ? changedVersions(live.versions, versions) : null;
     live.versions = versions;
     wake(live, null);
     if (found.length === 0) {
@@ -301,14 +304,14 @@ export class LiveEngine {
     const changes = found.map((one): LiveChange => ({ ...one, change: ++live.lastChange }));
     this.#log.add(live.n, changes, Date.now());
     const { rows } = live.query;
-    // So that what a start has to go through stays in proportion.
-    if (live.lastChange - live.keptChange > leastKept + 2 * rows.length) this.#keepRows(live);
-    // Whoever begins to follow reads them from the log.
+    // Snapshot the rows, so that the replay at startup stays proportional to their number.
+    if (live.lastChange - live.keptChange > leastKept + 2 * rows.length) this.#snapshotRows(live);
+    // Later subscribers read these changes from the log.
     if (live.listeners.size > 0)
       this.#unsent.push({ type: "changes", subscription, changes, versions: news });
   }
 
-  #keepRows(live: Subscription): void {
+  #snapshotRows(live: Subscription): void {
     this.#log.keepRows(live.n, live.query, live.lastChange);
     live.keptChange = live.lastChange;
   }
@@ -320,7 +323,7 @@ export class LiveEngine {
     for (const answer of unsent) this.#send(answer);
   }
 
-  /** Where another program has the file locked it is tried again; any other error ends this subscription alone. */
+  /** Retries if another program has the file locked. Any other error ends only this subscription. */
   #failed(live: Subscription, error: unknown, sinceMs: number | null): void {
     if (!this.#subscriptions.has(live)) return;
     const { code } = plainError(error);
@@ -348,11 +351,11 @@ export class LiveEngine {
     live.query.close();
     this.#log.forget(live.n);
     this.#log.flush();
-    this.#tellTables();
-    this.#tellCount();
+    this.#reportTables();
+    this.#reportCount();
   }
 
-  #tellCount(): void {
+  #reportCount(): void {
     this.#send({ type: "count", subscriptions: this.#subscriptions.size });
   }
 
@@ -365,7 +368,7 @@ export class LiveEngine {
     return false;
   }
 
-  /** Every query is prepared anew, and may read other tables by now. */
+  /** Prepares every query again for the new schema, in which it may read different tables. */
   #adoptSchema(): void {
     const lives = [...this.#subscriptions].filter(({ opening }) => opening === null);
     const { schema } = this.#runner;
@@ -375,10 +378,10 @@ export class LiveEngine {
       this.#turns.relevance.add(live.query);
       this.#turns.mark(live);
     });
-    this.#tellTables();
+    this.#reportTables();
   }
 
-  #tellTables(): void {
+  #reportTables(): void {
     const list = this.#turns.relevance.tables?.toSorted() ?? null;
     const text = JSON.stringify(list);
     if (text === this.#watched) return;
@@ -386,14 +389,14 @@ export class LiveEngine {
     this.#send({ type: "tables", tables: list });
   }
 
-  /** Forgets subscriptions without listeners, and old changes. */
-  #look(): void {
+  /** Periodic cleanup: enforces the memory limit, and drops unused subscriptions and old changes. */
+  #cleanUp(): void {
     for (const live of this.#subscriptions) live.length = lengthOf(live.query.rows);
     while (this.#subscriptions.length > maxLength) {
       const all = [...this.#subscriptions];
       this.#end(
         all.reduce((a, b) => (a.length > b.length ? a : b)),
-        tooMuch(),
+        rowsTooLarge(),
       );
     }
     const nowMs = Date.now();
@@ -406,7 +409,7 @@ export class LiveEngine {
     }
     const isFull = this.#log.bytes > logBytes;
     for (const live of this.#subscriptions) {
-      if (live.lastChange - live.keptChange > leastKept) this.#keepRows(live);
+      if (live.lastChange - live.keptChange > leastKept) this.#snapshotRows(live);
       this.#log.purge(live.n, live.keptChange, isFull ? Infinity : nowMs - keepMs);
     }
     this.#log.flush();
@@ -418,13 +421,13 @@ export class LiveEngine {
   }
 }
 
-/** Lets those go on who wait for the subscription to be up to date. */
+/** Wakes the callers that wait for the subscription to be up to date. */
 function wake({ waiting }: Subscription, whyOver: string | null): void {
   for (const resolve of waiting.splice(0)) resolve(whyOver);
 }
 
-/** Null: nothing is new. */
-function newsOf(before: Versions, now: Versions): Versions | null {
+/** The versions that differ from `before`; null if none do. */
+function changedVersions(before: Versions, now: Versions): Versions | null {
   if (before === now) return null;
   const news = Object.entries(now).filter(([actor, version]) => before[actor] !== version);
   return news.length === 0 ? null : Object.fromEntries(news);
@@ -436,7 +439,7 @@ function lengthOf(rows: readonly LiveRow[]): number {
   return length;
 }
 
-function tooMuch(): ServiceError {
+function rowsTooLarge(): ServiceError {
   const why = `the rows of all live queries come to more than ${maxLength / 2 ** 20} MiB`;
   return new ServiceError("overloaded", why, { hint: "follow fewer rows or columns" });
 }

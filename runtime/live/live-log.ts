@@ -1,11 +1,10 @@
 /**
- * What subscriptions have told, in a file beside the database: so they go on with their numbers after a restart and
- * after a crash, and who was away hears what it missed. A subscription is its rows as they were at some change, and
- * every change since. Changes are written before they are told.
+ * The log of subscriptions, in a file next to the database. It lets change numbers continue after a restart or crash,
+ * and lets a returning client get what it missed. A subscription is stored as a snapshot of its rows at some change,
+ * plus every change since. Changes are logged before they are sent.
  *
- * A process that is killed loses nothing of it. A machine that stops may: then all begin anew, since a number that
- * somebody has heard must not come again for something else. Where the disk does not take it, it is kept in memory
- * from then on, and ends with the process.
+ * A killed process loses nothing. A machine crash may, so the log is then discarded: a change number that a client has
+ * seen must never be reused. If a write to disk fails, the log moves to memory and ends with the process.
  */
 import { rmSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
@@ -14,10 +13,10 @@ import type { LiveChange, LiveRequest, LiveRow } from "../service/live.ts";
 import type { Db, Statement } from "../store/file/db.ts";
 import { readBootId } from "../store/engine/renewal.ts";
 
-/** Of the tables below; a file with another is begun anew. */
+/** The version of the tables below. A file with another version is recreated. */
 const layout = 1;
 const rowsOfPage = 1000;
-/** So many changes are kept, however old they are. */
+/** At least this many changes are kept, however old they are. */
 export const leastKept = 500;
 const busyMs = 5000;
 
@@ -59,18 +58,18 @@ export class LiveLog {
     this.#db = openLog(path);
   }
 
-  /** What there was when it was opened. */
+  /** Loads the stored subscriptions. */
   load(): KeptLive[] {
     try {
       return this.#load();
     } catch {
-      this.#leaveFile();
+      this.#fallBackToMemory();
       return [];
     }
   }
 
   #load(): KeptLive[] {
-    const found = this.#get("SELECT * FROM subscription ORDER BY n").all() as StoredLive[];
+    const found = this.#statement("SELECT * FROM subscription ORDER BY n").all() as StoredLive[];
     return found.map((stored) => {
       const { n, id, request, columns, at_change, last_row, heard_ms } = stored;
       const changes = this.changes(n, at_change, Number.MAX_SAFE_INTEGER);
@@ -101,12 +100,12 @@ export class LiveLog {
     );
   }
 
-  /** It has listeners at this time. */
+  /** Records that the subscription had listeners at this time. */
   heard(n: number, ms: number): void {
     this.#write("UPDATE subscription SET heard_ms = ? WHERE n = ?", ms, n);
   }
 
-  /** The rows as they are after `change`: older changes are not needed to know them any more. */
+  /** Stores a snapshot of the rows after `change`, so that older changes are not needed to rebuild them. */
   keepRows(
     n: number,
     list: { readonly rows: readonly LiveRow[]; readonly lastRow: number },
@@ -133,20 +132,20 @@ export class LiveLog {
     }
   }
 
-  /** Those after `after`, as many as there are or `most`. */
+  /** Up to `most` changes after `after`. */
   changes(n: number, after: number, most: number): LiveChange[] {
-    return this.#get(
+    return this.#statement(
       "SELECT type, row, cells, change, place FROM change WHERE n = ? AND change > ? ORDER BY change LIMIT ?",
     ).all(n, after, most) as LiveChange[];
   }
 
-  /** The number of the first change that is there; null: there is none. */
+  /** The number of the oldest stored change; null if there is none. */
   firstChange(n: number): number | null {
-    const first = this.#get("SELECT min(change) AS first FROM change WHERE n = ?").get(n);
+    const first = this.#statement("SELECT min(change) AS first FROM change WHERE n = ?").get(n);
     return (first as { readonly first: number | null }).first;
   }
 
-  /** Lets go of changes up to `to` that are older than `beforeMs`; the newest stay. */
+  /** Deletes changes up to `to` that are older than `beforeMs`, but always keeps the newest `leastKept`. */
   purge(n: number, to: number, beforeMs: number): void {
     this.#write(
       "DELETE FROM change WHERE n = ? AND change <= min(?, (SELECT max(change) FROM change WHERE n = ?) - ?) AND at_ms < ?",
@@ -169,18 +168,18 @@ export class LiveLog {
     return (pragma("page_count") - pragma("freelist_count")) * pragma("page_size");
   }
 
-  /** What was written is safe from the end of this process. */
+  /** Commits pending writes, so that they survive a crash of this process. */
   flush(): void {
     if (!this.#writing) return;
     this.#writing = false;
     try {
-      this.#get("COMMIT").run();
+      this.#statement("COMMIT").run();
     } catch {
-      this.#leaveFile();
+      this.#fallBackToMemory();
     }
   }
 
-  /** All is safe from the end of the machine, too. */
+  /** Syncs and closes the log, so that it also survives a machine crash. */
   close(): void {
     if (!this.#db.open) return;
     this.flush();
@@ -196,7 +195,7 @@ export class LiveLog {
   }
 
   #pages(n: number): LiveRow[] {
-    const pages = this.#get("SELECT rows FROM page WHERE n = ? ORDER BY page").all(n) as {
+    const pages = this.#statement("SELECT rows FROM page WHERE n = ? ORDER BY page").all(n) as {
       readonly rows: string;
     }[];
     return pages.flatMap(({ rows }) => {
@@ -209,20 +208,20 @@ export class LiveLog {
 
   #write(sql: string, ...values: readonly unknown[]): void {
     const write = (): void => {
-      if (!this.#writing) this.#get("BEGIN").run();
+      if (!this.#writing) this.#statement("BEGIN").run();
       this.#writing = true;
-      this.#get(sql).run(...values);
+      this.#statement(sql).run(...values);
     };
     try {
       write();
     } catch {
-      this.#leaveFile();
+      this.#fallBackToMemory();
       write();
     }
   }
 
-  /** What was in it is not there any more: who comes back for that has to begin anew. */
-  #leaveFile(): void {
+  /** Deletes the file and continues with an empty log in memory. Clients that need its content must start over. */
+  #fallBackToMemory(): void {
     this.#writing = false;
     this.#prepared.clear();
     this.#db.close();
@@ -230,7 +229,7 @@ export class LiveLog {
     this.#db = openLog(null);
   }
 
-  #get(sql: string): Statement {
+  #statement(sql: string): Statement {
     const known = this.#prepared.get(sql);
     if (known !== undefined) return known;
     const statement = this.#db.prepare(sql) as Statement;
@@ -249,7 +248,7 @@ interface StoredLive {
   readonly heard_ms: number;
 }
 
-/** The list that comes of these changes; without places, in any order. */
+/** Applies changes to rows. If the changes have no positions, the order of the result is arbitrary. */
 export function replay(rows: readonly LiveRow[], changes: readonly LiveChange[]): LiveRow[] {
   if (changes.length === 0) return [...rows];
   if (changes[0]?.place === null) {
@@ -278,7 +277,7 @@ function openLog(path: string | null): Db {
   const boot = readBootId();
   if (isUsable(path, boot)) {
     const db = new Database(path, { timeout: busyMs });
-    // On the disk before anything is told: else a file that looks clean could lack it.
+    // Sync `clean = 0` before anything is sent, or a file that looks clean could lack sent changes.
     db.pragma("synchronous = FULL");
     db.prepare("UPDATE life SET boot = ?, clean = 0").run(boot);
     return setUp(db);
@@ -291,7 +290,7 @@ function openLog(path: string | null): Db {
   }
 }
 
-/** The file and what SQLite keeps beside it. */
+/** Deletes the log file with its WAL and shared-memory files. */
 export function removeLog(path: string): void {
   for (const end of ["", "-wal", "-shm"]) rmSync(path + end, { force: true });
 }
@@ -309,7 +308,7 @@ function begun(db: Db, boot: string): Db {
   return db;
 }
 
-/** It lacks nothing that was told. */
+/** Whether the file has every change that was sent: it was closed cleanly, or the machine has not rebooted. */
 function isUsable(path: string, boot: string): boolean {
   let db: Db | null = null;
   try {

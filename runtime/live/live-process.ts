@@ -1,7 +1,7 @@
 /**
- * The main thread's side of live queries. A process of its own keeps them (`live-engine.ts`): it is started with the
- * first subscription, and ended when there is none. Here changes of tables are handed on to it, and what it tells to
- * those who follow: one message for all of them.
+ * The main thread's side of live queries. They run in a separate process (`live-engine.ts`), which starts with the
+ * first subscription and stops when there are none. This side forwards table changes to the process and fans its events
+ * out to subscribers, so one message serves all of them.
  */
 import { existsSync } from "node:fs";
 import { Child } from "../process/child.ts";
@@ -21,11 +21,11 @@ import { removeLog } from "./live-log.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions } from "./messages.ts";
 import { TableUpdates } from "./table-updates.ts";
 
-/** What keeps the queries: a process, or this thread. */
+/** Where the engine runs: in a child process or on this thread. */
 export interface LiveHost {
   send(command: LiveCommand): void;
   kill(): void;
-  /** How long it has run on a core so far; null: the system does not tell. */
+  /** CPU time used so far; null if the system does not report it. */
   workedMs(): number | null;
 }
 
@@ -38,13 +38,13 @@ export interface LiveProcessOptions extends Omit<LiveOptions, "slow"> {
   readonly log?: (level: "info" | "warn" | "error", message: string, fields?: object) => void;
 }
 
-/** Without subscriptions the process stays for so long. */
+/** How long the process stays alive without subscriptions. */
 const idleMs = 60_000;
 const pingMs = 1000;
-/** It is stuck when it has not answered after so much work on a core, or so long where that cannot be measured. */
+/** The process is stuck if a ping is unanswered after this much CPU time or, if that is unknown, wall time. */
 const stuckWorkMs = 2500;
 const stuckWaitMs = 30_000;
-/** After so many ends in this time it is not started again. */
+/** After more exits than this within `endsMs`, the process is not restarted. */
 const maxEnds = 5;
 const endsMs = 60_000;
 const closeMs = 2000;
@@ -67,29 +67,29 @@ export class LiveProcess implements LiveQueries {
   #host: LiveHost | null = null;
   readonly #calls = new Map<number, Call>();
   readonly #followers = new Map<number, Follower>();
-  /** Those who have joined, by subscription. */
+  /** The followers that have caught up, by subscription. */
   readonly #joined: Followers = new Map();
   readonly #updates: TableUpdates;
-  /** Live queries that are there, and changes that they have told. */
+  /** The number of live queries, and of the changes that they have sent. */
   subscriptions = 0;
   changes = 0;
-  #last = 0;
-  /** As the process knows them. */
+  #lastId = 0;
+  /** The versions last sent to the process. */
   #versions: Readonly<Record<string, number>> = {};
   #unwatch: (() => void) | null = null;
   #tables: ReadonlySet<string> | null = new Set();
   #forgetSchema: (() => void) | null = null;
   readonly #slow = new Set<string>();
-  /** It was not known which query had kept the process busy. */
+  /** Set if the process got stuck and the query at fault is unknown. */
   #areAllSlow = false;
   /** The subscription whose query the process began last. */
-  #begun = "";
-  readonly #ends: number[] = [];
+  #lastStartedId = "";
+  readonly #exitTimes: number[] = [];
   #idleTimer: NodeJS.Timeout | null = null;
   #pinging: NodeJS.Timeout | null = null;
   #ping: { readonly sinceMs: number; readonly workedMs: number | null } | null = null;
-  /** It has answered once: before that it is busy with its start. */
-  #isThere = false;
+  /** Whether the process has answered yet. Until then it is starting, and is not pinged. */
+  #hasAnswered = false;
   #closed = false;
 
   constructor(options: LiveProcessOptions) {
@@ -97,18 +97,18 @@ export class LiveProcess implements LiveQueries {
     this.#updates = new TableUpdates(options.node, options.keepMs);
   }
 
-  /** Those who follow. */
+  /** The number of followers. */
   get listeners(): number {
     return this.#followers.size;
   }
 
-  /** Subscriptions that a former process has kept go on. */
+  /** Resumes the subscriptions that a previous process left in the log. */
   restore(): void {
     const { logPath } = this.#options;
-    if (logPath !== null && existsSync(logPath)) this.#running();
+    if (logPath !== null && existsSync(logPath)) this.#ensureStarted();
   }
 
-  /** Those who follow are told that the node stops. */
+  /** Ends all followers with `shutting_down`, then stops the process. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -119,7 +119,7 @@ export class LiveProcess implements LiveQueries {
     if (host !== null) {
       let timer: NodeJS.Timeout | null = null;
       await Promise.race([
-        this.#ask({ type: "close", call: ++this.#last }),
+        this.#request({ type: "close", call: ++this.#lastId }),
         new Promise((resolve) => (timer = setTimeout(resolve, closeMs))),
       ]);
       if (timer !== null) clearTimeout(timer);
@@ -127,7 +127,7 @@ export class LiveProcess implements LiveQueries {
     this.abandon();
   }
 
-  /** Ends all at once; the log is left as a crash would leave it. */
+  /** Stops at once, leaving the log as a crash would. */
   abandon(): void {
     this.#closed = true;
     this.#release();
@@ -135,7 +135,7 @@ export class LiveProcess implements LiveQueries {
     this.#host = null;
   }
 
-  // What clients ask
+  // Client requests
 
   subscribe(request: LiveRequest, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
     return this.#follow(request, start, sink);
@@ -150,9 +150,9 @@ export class LiveProcess implements LiveQueries {
     start: LiveStart,
     sink: LiveSink,
   ): Promise<LiveSubscription> {
-    const listener = ++this.#last;
+    const listener = ++this.#lastId;
     const command = { type: "follow", call: listener, listener, asked, start } as const;
-    const reply = (await this.#ask(command)) as Extract<Reply, { type: "following" }>;
+    const reply = (await this.#request(command)) as Extract<Reply, { type: "following" }>;
     const { id, hash, subscription } = reply;
     const follower = new Follower(
       { number: listener, subscription, id, sink, start },
@@ -162,20 +162,20 @@ export class LiveProcess implements LiveQueries {
       },
     );
     this.#followers.set(listener, follower);
-    // Whoever asks gets its headers first.
+    // Deferred, so that the caller can send its headers first.
     setImmediate(() => this.#host?.send({ type: "read", listener, after: null }));
     return { id, hash, stop: () => follower.stop() };
   }
 
   async find(id: string): Promise<LiveRequest | null> {
     if (this.#host === null) return null;
-    const reply = await this.#ask({ type: "find", call: ++this.#last, id });
+    const reply = await this.#request({ type: "find", call: ++this.#lastId, id });
     return reply.type === "found" ? reply.request : null;
   }
 
   async list(): Promise<readonly LiveInfo[]> {
     if (this.#host === null) return [];
-    const reply = await this.#ask({ type: "list", call: ++this.#last });
+    const reply = await this.#request({ type: "list", call: ++this.#lastId });
     return reply.type === "listed" ? reply.list : [];
   }
 
@@ -184,7 +184,7 @@ export class LiveProcess implements LiveQueries {
   }
 
   /** @throws ServiceError */
-  #ask(command: LiveCommand & { readonly call: number }): Promise<Reply> {
+  #request(command: LiveCommand & { readonly call: number }): Promise<Reply> {
     if (this.#closed && command.type !== "close") {
       return Promise.reject(new ServiceError("shutting_down", "the node is being stopped"));
     }
@@ -194,7 +194,7 @@ export class LiveProcess implements LiveQueries {
         else resolve(reply);
       };
       this.#calls.set(command.call, { command, done });
-      this.#running()?.send(command);
+      this.#ensureStarted()?.send(command);
     });
   }
 
@@ -204,12 +204,12 @@ export class LiveProcess implements LiveQueries {
     if (this.#followers.delete(number)) this.#host?.send({ type: "leave", listener: number });
   }
 
-  // What the process tells
+  // Messages from the process
 
-  #answer(answer: LiveAnswer): void {
+  #onMessage(answer: LiveAnswer): void {
     switch (answer.type) {
       case "begun":
-        this.#begun = answer.id;
+        this.#lastStartedId = answer.id;
         break;
       case "page":
         this.#page(answer);
@@ -265,7 +265,7 @@ export class LiveProcess implements LiveQueries {
     if (subscription !== null) this.#joined.delete(subscription);
   }
 
-  /** Tables that are of interest from now on. The engine asks again for what reads one of the new ones. */
+  /** Sets the tables to watch. The engine re-runs the queries that read a newly added table. */
   #watch(tables: ReadonlySet<string> | null): void {
     const before = this.#unwatch;
     const known = this.#tables;
@@ -281,9 +281,9 @@ export class LiveProcess implements LiveQueries {
       versions: Versions,
       commit: number | null,
     ): void => {
-      // Until it has begun the one before it tells of its tables.
+      // Until the new watcher has started, the previous one reports changes to its tables.
       if (changes !== null && !began) return;
-      const news = { versions: this.#newsOf(versions), commit };
+      const news = { versions: this.#changedVersions(versions), commit };
       if (changes !== null) {
         this.#host?.send({ type: "changed", changes, ...news });
         return;
@@ -303,7 +303,7 @@ export class LiveProcess implements LiveQueries {
     };
   }
 
-  #newsOf(versions: Versions): Versions {
+  #changedVersions(versions: Versions): Versions {
     const known = this.#versions;
     this.#versions = versions;
     return Object.fromEntries(
@@ -313,29 +313,29 @@ export class LiveProcess implements LiveQueries {
 
   // The process
 
-  #running(): LiveHost | null {
+  #ensureStarted(): LiveHost | null {
     if (this.#host !== null || this.#closed) return this.#host;
     const { node, start = startProcess, path, logPath, keepMs, logBytes } = this.#options;
     const host = start(
       (answer) => {
         if (this.#host !== host) return;
-        this.#isThere = true;
-        this.#answer(answer);
+        this.#hasAnswered = true;
+        this.#onMessage(answer);
       },
-      () => this.#gone(host),
+      () => this.#onExit(host),
     );
     this.#host = host;
     const slow = this.#areAllSlow ? "all" : [...this.#slow];
     host.send({ type: "open", options: { path, logPath, keepMs, logBytes, slow } });
     this.#forgetSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
-    this.#pinging = setInterval(() => this.#look(), pingMs);
+    this.#pinging = setInterval(() => this.#checkStuck(), pingMs);
     this.#pinging.unref();
     return host;
   }
 
-  /** Stops everything that serves the process. */
+  /** Stops the watchers and timers that serve the process. */
   #release(): void {
-    this.#isThere = false;
+    this.#hasAnswered = false;
     this.subscriptions = 0;
     this.#unwatch?.();
     this.#unwatch = null;
@@ -363,7 +363,7 @@ export class LiveProcess implements LiveQueries {
     this.#idleTimer.unref();
   }
 
-  #gone(host: LiveHost): void {
+  #onExit(host: LiveHost): void {
     if (this.#host !== host) return;
     this.#host = null;
     const isNeeded = this.subscriptions + this.#calls.size + this.#followers.size > 0;
@@ -375,22 +375,22 @@ export class LiveProcess implements LiveQueries {
       return;
     }
     const nowMs = performance.now();
-    this.#ends.push(nowMs);
+    this.#exitTimes.push(nowMs);
     this.#options.log?.(
       "warn",
       "the process that keeps live queries has ended and is being restarted",
     );
-    if (this.#ends.length > maxEnds && nowMs - (this.#ends.shift() as number) < endsMs) {
+    if (this.#exitTimes.length > maxEnds && nowMs - (this.#exitTimes.shift() as number) < endsMs) {
       this.#giveUp();
       return;
     }
-    const again = this.#running();
+    const again = this.#ensureStarted();
     for (const { command } of this.#calls.values()) again?.send(command);
     for (const follower of this.#followers.values())
       if (follower.cutOff()) void this.#rejoin(follower);
   }
 
-  /** It ends again and again: its subscriptions are ended. */
+  /** Ends all subscriptions, because the process keeps crashing. */
   #giveUp(): void {
     const { logPath } = this.#options;
     if (logPath !== null) removeLog(logPath);
@@ -405,7 +405,7 @@ export class LiveProcess implements LiveQueries {
     for (const follower of this.#followers.values()) follower.end(errorOf(error));
   }
 
-  /** Another process keeps the subscription now; the log has told it what there was. */
+  /** Reattaches a follower after a restart. The new process has restored the subscription from the log. */
   async #rejoin(follower: Follower): Promise<void> {
     const { number: listener, id, last: from } = follower;
     if (from === null) {
@@ -414,12 +414,12 @@ export class LiveProcess implements LiveQueries {
       return;
     }
     const start = { ...follower.start, from, skipRows: false };
-    const call = ++this.#last;
+    const call = ++this.#lastId;
     try {
-      const reply = await this.#ask({ type: "follow", call, listener, asked: id, start });
+      const reply = await this.#request({ type: "follow", call, listener, asked: id, start });
       if (reply.type !== "following") return;
       if (this.#followers.has(listener)) follower.rejoin(reply.subscription);
-      // It has left meanwhile, when the process did not know it yet.
+      // The follower left meanwhile, before the new process knew of it.
       else this.#host?.send({ type: "leave", listener });
     } catch (error) {
       follower.end(error as ServiceError);
@@ -427,13 +427,13 @@ export class LiveProcess implements LiveQueries {
   }
 
   /** Kills the process when one query keeps it busy; that query is run in a reader process from then on. */
-  #look(): void {
+  #checkStuck(): void {
     const host = this.#host;
-    if (host === null || !this.#isThere) return;
+    if (host === null || !this.#hasAnswered) return;
     const workedMs = host.workedMs();
     if (this.#ping === null) {
       this.#ping = { sinceMs: performance.now(), workedMs };
-      void this.#ask({ type: "ping", call: ++this.#last }).then(
+      void this.#request({ type: "ping", call: ++this.#lastId }).then(
         () => (this.#ping = null),
         () => {},
       );
@@ -445,13 +445,13 @@ export class LiveProcess implements LiveQueries {
         ? performance.now() - sinceMs > stuckWaitMs
         : workedMs - before > stuckWorkMs;
     if (!isStuck) return;
-    if (this.#begun === "" || this.#slow.has(this.#begun)) this.#areAllSlow = true;
-    else this.#slow.add(this.#begun);
+    if (this.#lastStartedId === "" || this.#slow.has(this.#lastStartedId)) this.#areAllSlow = true;
+    else this.#slow.add(this.#lastStartedId);
     this.#options.log?.(
       "warn",
       "a live query takes too long; it runs in a process of its own from now on",
       {
-        subscription: this.#begun,
+        subscription: this.#lastStartedId,
       },
     );
     host.kill();

@@ -1,6 +1,6 @@
 /**
- * One query that is followed: its rows as they were when it was last run, and how they are found anew: by asking for
- * what stems from the rows that were written where that can be (`keyed-query.ts`), else for all.
+ * One live query: its rows from the last run, and how to refresh them. It re-runs only for the written rows if it can
+ * (`keyed-query.ts`), and in full otherwise.
  */
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -22,17 +22,17 @@ import { isSmall } from "./small-query.ts";
 import { type Instruction, whyUnsteady } from "./unsteady.ts";
 import { recursiveTimeoutMs } from "./recursive-runs.ts";
 
-/** The first run is ended when it has taken so long… */
+/** The timeout of the first run. */
 const firstMs = 15_000;
-/** …and a later one after this. */
+/** The timeout of later runs. */
 const againMs = 60_000;
-/** What took no more of a core the last time is run where others wait. */
+/** A query whose last full run took at most this much CPU time runs inline, where it blocks others. */
 const quickMs = 5;
-/** About what it takes to ask for one row; so many are always asked for one by one. */
+/** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
 
-/** Told when its answer begins or ceases to have something of a row of a table. */
+/** Called when a table row starts or stops contributing to the result. */
 export type Holds = (table: string, key: string, holds: boolean) => void;
 
 export class LiveQuery implements Asking {
@@ -42,26 +42,26 @@ export class LiveQuery implements Asking {
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
   columns: readonly string[] = [];
-  /** Where the query says in which order they are, or nothing less than all rows can be asked for. */
+  /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
   #list: ResultList;
-  /** Else; and to know which rows matter. */
+  /** Holds the rows otherwise. For any keyed query it also tracks which table rows contribute. */
   #byKey: KeyedRows | null = null;
-  /** Rows that were written since it was last run, by table; null: any. */
+  /** The rows written since the last run, by table; null if any row may have changed. */
   #written: Map<string, Map<string, readonly Value[]>> | null = null;
-  /** What the last run took of a core. */
+  /** The CPU time of the last run. */
   tookMs = 0;
-  /** The last run asked for all rows. */
+  /** Whether the last run was a full run. */
   ranAll = true;
-  /** What the last one took that did. */
-  #allMs = 0;
+  /** The CPU time of the last full run. */
+  #fullRunMs = 0;
   #isQuick = true;
   #isRecursive = false;
-  /** It once kept everybody waiting. */
+  /** Whether the query once blocked the whole process. */
   isSlow = false;
   #ready: Ready | null = null;
   #readyByKey: (Ready | null)[] = [];
 
-  /** @param list what it gave when it was last run. */
+  /** @param list the result of its last run. */
   constructor(runner: QueryRunner, request: LiveRequest, holds: Holds, list = new ResultList()) {
     this.#runner = runner;
     this.#holds = holds;
@@ -70,25 +70,25 @@ export class LiveQuery implements Asking {
     this.#list = list;
   }
 
-  /** Never changed: the next run makes others. */
+  /** Immutable: the next run creates a new array. */
   get rows(): readonly LiveRow[] {
-    return this.#keepsPlaces ? (this.#byKey as KeyedRows).rows : this.#list.rows;
+    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).rows : this.#list.rows;
   }
 
-  /** The highest number that a row ever had. */
+  /** The highest row number assigned so far. */
   get lastRow(): number {
-    return this.#keepsPlaces ? (this.#byKey as KeyedRows).lastRow : this.#list.lastRow;
+    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).lastRow : this.#list.lastRow;
   }
 
-  get #keepsPlaces(): boolean {
+  get #rowsAreKeyed(): boolean {
     return this.#byKey !== null && this.keyed !== null && this.keyed.sort !== null;
   }
 
-  /** Looks at the query and runs it for the first time. @throws ServiceError where it cannot be followed. */
+  /** Analyzes the query and runs it for the first time. @throws ServiceError if it cannot be subscribed to. */
   async open(): Promise<void> {
     const { statement, reads, prompt } = this.request;
     if (isExplaining(statement.sql)) throw plan();
-    refuseOwn(reads);
+    refuseUnwatchable(reads);
     const { program, length } = await this.#runner.explain(statement, prompt);
     this.#runner.begin();
     try {
@@ -97,7 +97,7 @@ export class LiveQuery implements Asking {
       const why = whyUnsteady(program, statement.parameters, texts);
       if (why !== null) throw unsteady(why);
       const untold = reads?.find((name) => schema.isUntold(name));
-      if (untold !== undefined) throw notTold(untold);
+      if (untold !== undefined) throw cannotFollow(untold);
       this.sources = schema.sources(reads);
       this.#isRecursive = this.#runner.isRecursive(statement, prompt);
       this.keyed = prompt ? this.#keyedBy(program, schema) : null;
@@ -110,7 +110,7 @@ export class LiveQuery implements Asking {
     (await this.runLater(firstMs))();
   }
 
-  /** Runs it at once where it is certain to be short. @returns whether it was. */
+  /** Runs the query inline if it is certain to be short. @returns whether it ran. */
   #tryNow(length: ProgramLength): boolean {
     const isSure = length === "row" || !this.#runner.hasReaders;
     if (length === "long" && !isSure) return false;
@@ -132,12 +132,12 @@ export class LiveQuery implements Asking {
       this.#readyByKey = keyed.sources.map(({ byKey }) => this.#runner.prepare(byKey, null));
       return keyed;
     } catch {
-      // It names something that a common table does not have.
+      // The query uses something that the CTE does not have.
       return null;
     }
   }
 
-  /** The schema has changed, and with it perhaps what the query reads. Within a snapshot. */
+  /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
   adopt(schema: LiveSchema, reads: readonly string[] | null): void {
     const { rows, lastRow } = this;
     this.#byKey?.clear();
@@ -152,12 +152,12 @@ export class LiveQuery implements Asking {
     this.keyed = program === null ? null : this.#keyedBy(program, schema);
   }
 
-  /** The next run has to ask for all. */
+  /** Forces the next run to be a full run. */
   forget(): void {
     this.#written = null;
   }
 
-  /** Something was written. @param rows null: any row of the table. */
+  /** Records written rows. @param rows null if any row of the table may have changed. */
   note(table: string, rows: readonly Written[] | null): void {
     const written = this.#written;
     if (written === null) return;
@@ -168,35 +168,35 @@ export class LiveQuery implements Asking {
     let ofTable = written.get(table);
     if (ofTable === undefined) written.set(table, (ofTable = new Map()));
     for (const [text, key] of rows) ofTable.set(text, key);
-    const isMuch = ofTable.size > fewKeys && ofTable.size * msOfKey > this.#allMs;
+    const isMuch = ofTable.size > fewKeys && ofTable.size * msOfKey > this.#fullRunMs;
     if (isMuch) this.#written = null;
   }
 
-  /** The next run asks for all rows. */
+  /** Whether the next run is a full run. */
   get asksAll(): boolean {
     return this.#written === null;
   }
 
-  /** Whatever the tables hold, the next run takes a moment. */
+  /** Whether the next run is short, whatever the tables hold. */
   get isSurelyShort(): boolean {
     return !this.asksAll && this.keyed?.sources.length === 1;
   }
 
-  /** The next run may take place where others wait. */
+  /** Whether the next run may happen inline, where it blocks others. */
   get isQuick(): boolean {
     if (!this.#runner.hasReaders) return true;
     if (this.#isRecursive) return false;
     return this.request.prompt && !this.isSlow && (this.#isQuick || !this.asksAll);
   }
 
-  /** Within a snapshot. @returns null: it turns out that all rows have to be asked for. @throws ServiceError */
+  /** Call within a snapshot. @returns null if a full run turns out to be needed. @throws ServiceError */
   runNow(): readonly RowChange[] | null {
     const workedMs = beginWork();
     const written = this.#written;
     this.#written = new Map();
     if (written === null || this.keyed === null || this.#byKey === null) {
       const changes = this.#runAll();
-      this.tookMs = this.#allMs = workedMs();
+      this.tookMs = this.#fullRunMs = workedMs();
       this.#isQuick = this.tookMs <= quickMs;
       this.ranAll = true;
       return changes;
@@ -213,7 +213,7 @@ export class LiveQuery implements Asking {
     const before = this.#ready;
     this.#ready = this.#runner.prepare(this.keyed?.full ?? statement.sql, before);
     if (this.#ready !== before || this.columns.length === 0) {
-      this.#take(this.#runner.columns(statement));
+      this.#checkColumns(this.#runner.columns(statement));
     }
     const rows = this.#runner.rows(this.#ready, statement.parameters);
     this.#written = new Map();
@@ -237,7 +237,7 @@ export class LiveQuery implements Asking {
           keyValues(key),
         )) {
           const one = freshRow(this.keyed, row.map(fromSqlExact));
-          // What stems from several written rows is found by each of them.
+          // A result row that comes from several written rows is found once for each; keep only the first.
           if (!one.keys.some((other, j) => j < i && keys[j]?.has(other) === true)) fresh.push(one);
         }
       }
@@ -249,10 +249,14 @@ export class LiveQuery implements Asking {
   get #timeoutMs(): number {
     if (!this.#isRecursive) return againMs;
     // After a restart there is no last run to go by.
-    return this.#allMs === 0 ? firstMs : recursiveTimeoutMs(this.#allMs);
+    return this.#fullRunMs === 0 ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 
-  /** In a process of its own. @returns what takes over its rows, and tells the changes. @throws ServiceError */
+  /**
+   * Runs in a reader process.
+   * @returns a function that adopts the new rows and returns the changes.
+   * @throws ServiceError
+   */
   async runLater(timeoutMs = this.#timeoutMs): Promise<() => readonly RowChange[]> {
     const { statement } = this.request;
     const { keyed } = this;
@@ -262,17 +266,17 @@ export class LiveQuery implements Asking {
     const { columns, rows, tookMs } = this.#isRecursive
       ? await this.#runner.laterRecursive(asked, timeoutMs, take)
       : await this.#runner.later(asked, timeoutMs, take);
-    // The schema has changed meanwhile, and it is run again.
+    // The schema changed meanwhile, so the query will be run again.
     if (keyed !== this.keyed) return () => [];
-    this.tookMs = this.#allMs = tookMs;
+    this.tookMs = this.#fullRunMs = tookMs;
     this.ranAll = true;
     this.#isQuick = tookMs <= quickMs;
-    // Those of the keys are not the client's.
-    this.#take(keyed === null ? columns : columns.slice(0, keyed.width));
+    // The added sort and key columns are not for the client.
+    this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
     return () => this.#replace(rows);
   }
 
-  /** @param fresh all rows that there are now. */
+  /** @param fresh the whole current result. */
   #replace(fresh: readonly FreshRow[]): readonly RowChange[] {
     const { keyed } = this;
     if (keyed?.sort == null) {
@@ -304,13 +308,13 @@ export class LiveQuery implements Asking {
     });
   }
 
-  /** Its answer has nothing of any row any more. */
+  /** Releases the table rows that the result was tracking. */
   close(): void {
     this.#byKey?.clear();
   }
 
-  /** @throws ServiceError where they are others than before. */
-  #take(columns: readonly string[]): void {
+  /** @throws ServiceError if the columns differ from before. */
+  #checkColumns(columns: readonly string[]): void {
     if (this.columns.length === 0) this.columns = columns;
     if (columns.join("\n") === this.columns.join("\n")) return;
     throw new ServiceError(
@@ -321,7 +325,7 @@ export class LiveQuery implements Asking {
   }
 }
 
-/** Cells of the query, then what it is sorted by, then the keys. */
+/** Splits the values into the query's own cells, the sort values and the keys. */
 function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow {
   if (keyed === null) return { cells: rowText(values), keys: [], sort: [] };
   const { width, more, sources } = keyed;
@@ -329,14 +333,14 @@ function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow 
   const keys = sources.map(({ keyWidth }) => encodeKeyText(values.slice(at, (at += keyWidth))));
   const sort = (keyed.sort ?? []).map(({ column }) => {
     const value = values[column] ?? null;
-    // Before all others.
+    // NULL sorts first.
     return value === null ? "" : encodeKeyText([value]);
   });
   return { cells: rowText(values.slice(0, width)), keys, sort };
 }
 
-/** What no table tells of. */
-function refuseOwn(reads: readonly string[] | null): void {
+/** Refuses queries that read no table, or an internal one: no changes would be reported for them. */
+function refuseUnwatchable(reads: readonly string[] | null): void {
   if (reads?.length === 0) {
     throw new ServiceError(
       "refused",
@@ -347,7 +351,7 @@ function refuseOwn(reads: readonly string[] | null): void {
     );
   }
   const own = reads?.find((table) => table.startsWith(ownPrefix));
-  if (own !== undefined) throw notTold(own === ownPrefix ? "a table of the node's own" : own);
+  if (own !== undefined) throw cannotFollow(own === ownPrefix ? "a table of the node's own" : own);
 }
 
 function plan(): ServiceError {
@@ -356,7 +360,7 @@ function plan(): ServiceError {
   });
 }
 
-function notTold(table: string): ServiceError {
+function cannotFollow(table: string): ServiceError {
   return new ServiceError("refused", `changes of ${table} cannot be followed`, {
     hint: "it can be read by /v1/queries; subscribe to tables that are replicated, or local",
   });

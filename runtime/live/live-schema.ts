@@ -10,11 +10,11 @@ import { readVirtual } from "../store/sql/virtual-table.ts";
 
 export interface LiveTable {
   readonly name: string;
-  /** Its rows are this node's alone: which of them change is not told. */
+  /** Whether this is a local table. Changes to those are reported without row keys. */
   readonly local: boolean;
   /** In the order of the PRIMARY KEY clause. */
   readonly keyColumns: readonly string[];
-  /** Some column may call texts equal that differ. */
+  /** Whether some column may compare different texts as equal. */
   readonly hasCollations: boolean;
   /** As declared, generated ones included. */
   readonly columns: readonly { readonly name: string; readonly type: string }[];
@@ -35,7 +35,7 @@ export class LiveSchema {
     this.#objects = new Map(objects.map((object) => [foldCase(object.name), object]));
   }
 
-  /** @param name in lower case. Null: it is none, or a virtual one. */
+  /** @param name in lower case. @returns null if there is no such table, or it is virtual. */
   table(name: string): LiveTable | null {
     let table = this.#tables.get(name);
     if (table === undefined) this.#tables.set(name, (table = this.#readTable(name)));
@@ -59,14 +59,14 @@ export class LiveSchema {
   }
 
   /**
-   * Which tables a query is to be asked again for. Null: whichever it is.
-   * @param reads as SQLite tells them; null: it does not.
+   * The tables whose changes require a re-run of a query; null for any table.
+   * @param reads as SQLite reports them; null if unknown.
    */
   sources(reads: readonly string[] | null): ReadonlySet<string> | null {
     if (reads === null) return null;
     const sources = new Set<string>();
     for (const name of reads) {
-      // After a change of the schema all are run again.
+      // These change only with the schema, and a schema change re-runs all queries.
       if (name === "sqlite_schema" || name.startsWith("pragma_")) continue;
       const tables = this.table(name) === null ? this.#fedBy(name) : [name];
       if (tables === null) return null;
@@ -75,7 +75,7 @@ export class LiveSchema {
     return sources;
   }
 
-  /** The tables whose rows a virtual table finds. Null: that cannot be told. */
+  /** The tables that feed a virtual table; null if they cannot be determined. */
   #fedBy(name: string): readonly string[] | null {
     const object = this.#objects.get(name);
     if (object?.kind !== "virtual") return null;
@@ -89,7 +89,7 @@ export class LiveSchema {
     return content === null ? tables : [...tables, foldCase(content)];
   }
 
-  /** Whether each of these tables has fewer rows than so many. Within a snapshot. */
+  /** Whether each of these tables has at most `rows` rows. Call within a snapshot. */
   haveFewer(tables: readonly string[] | null, rows: number): boolean {
     if (tables === null) return false;
     return tables.every((name) => {
@@ -100,7 +100,7 @@ export class LiveSchema {
     });
   }
 
-  /** A virtual table of this node alone is written to by statements of which nobody is told. */
+  /** Whether this is a local virtual table. Writes to those are not reported. */
   isUntold(name: string): boolean {
     const object = this.#objects.get(name);
     return object?.kind === "virtual" && object.local;
@@ -118,7 +118,7 @@ export class LiveSchema {
     return texts;
   }
 
-  /** What each of these queries reads, with this schema. Null: SQLite does not tell. */
+  /** The tables that each query reads under this schema; null if SQLite does not report them. */
   readsOf(queries: readonly string[]): (readonly string[] | null)[] {
     const inspector = new SqlInspector(() => this.#statements);
     try {

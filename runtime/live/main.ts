@@ -1,11 +1,11 @@
-/** The process that keeps live queries. */
+/** The entry point of the live query process. */
 import { freeWhenIdle } from "../process/idle-gc.ts";
 import { ParentPipe } from "../process/parent-pipe.ts";
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "./messages.ts";
 
-// The parent ends this process; what a terminal sends to all of them is the parent's to answer.
+// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const maxReaders = 2;

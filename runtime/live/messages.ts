@@ -1,6 +1,6 @@
 /**
- * What the main thread asks of the process that keeps live queries, and what it answers. Both sides count on the
- * order: a listener that has `joined` misses nothing of what is sent to all.
+ * Messages between the main thread and the live query process. Both sides rely on their order: a listener that has
+ * `joined` misses no later broadcast.
  */
 import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import type { TableChange } from "../service/node-service.ts";
@@ -11,11 +11,11 @@ export interface LiveOptions {
   readonly path: string;
   /** Null: subscriptions end with the process. */
   readonly logPath: string | null;
-  /** So long after its last listener a subscription is forgotten, and for so long changes are kept. */
+  /** How long changes are kept, and how long a subscription outlives its last listener. */
   readonly keepMs: number;
-  /** The log has so many bytes, about. */
+  /** The approximate size limit of the log. */
   readonly logBytes: number;
-  /** Subscriptions whose queries have kept a process from all else: they run in readers. */
+  /** Subscriptions whose queries once blocked the process. They run in reader processes. */
   readonly slow: readonly string[] | "all";
 }
 
@@ -29,11 +29,11 @@ export type LiveCommand =
       readonly type: "follow";
       readonly call: number;
       readonly listener: number;
-      /** An id: of a subscription that there is. */
+      /** A string is the id of an existing subscription. */
       readonly asked: LiveRequest | string;
       readonly start: LiveStart;
     }
-  /** The next page for a listener that has not joined. @param after not null: of changes, after this one. */
+  /** Requests the next page for a listener that has not joined. @param after if set, the changes after this one. */
   | { readonly type: "read"; readonly listener: number; readonly after: number | null }
   | { readonly type: "leave"; readonly listener: number }
   | { readonly type: "find"; readonly call: number; readonly id: string }
@@ -41,9 +41,9 @@ export type LiveCommand =
   | {
       readonly type: "changed";
       readonly changes: readonly TableChange[] | null;
-      /** By actor, where that is news: all of its versions up to this one are in the database. */
+      /** For each actor that has advanced, the version up to which all its writes are in the database. */
       readonly versions: Versions;
-      /** As of `NodeService.onChange`. */
+      /** See `NodeService.onChange`. */
       readonly commit: number | null;
     }
   | { readonly type: "ping"; readonly call: number }
@@ -61,31 +61,31 @@ export type LiveAnswer =
   | { readonly type: "found"; readonly call: number; readonly request: LiveRequest | null }
   | { readonly type: "listed"; readonly call: number; readonly list: readonly LiveInfo[] }
   | { readonly type: "done"; readonly call: number }
-  /** `joined`: the listener has all up to that change, and from now on hears what is told to all. */
+  /** `joined`: the listener has everything up to that change, and receives broadcasts from now on. */
   | {
       readonly type: "page";
       readonly listener: number;
       readonly events: readonly LiveEvent[];
       readonly joined: number | null;
     }
-  /** To all who have joined: what came of one run. */
+  /** The result of one run, for all listeners that have joined. */
   | {
       readonly type: "changes";
       readonly subscription: number;
       readonly changes: readonly LiveChange[];
-      /** What is new in the rows since the last time; null: nobody wants to know, or nothing is. */
+      /** Versions newly reflected in the rows; null if there are none or no listener wants them. */
       readonly versions: Versions | null;
     }
-  /** The listener, or all of a subscription, are told nothing more. */
+  /** Ends one listener, or all listeners of a subscription. */
   | {
       readonly type: "ended";
       readonly listener: number | null;
       readonly subscription: number | null;
       readonly error: PlainError;
     }
-  /** Tables whose changes are to be told, in lower case; null: all. */
+  /** The tables to watch for changes, in lower case; null for all. */
   | { readonly type: "tables"; readonly tables: readonly string[] | null }
-  /** It begins to run the query of this subscription, which may take long. */
+  /** The process is starting this subscription's query, which may take long. */
   | { readonly type: "begun"; readonly id: string }
   /** The number of subscriptions has changed. */
   | { readonly type: "count"; readonly subscriptions: number };

@@ -1,11 +1,11 @@
 /**
- * What makes one ordered list of another, change by change, each with the place that its row then has. Rows that
- * keep their order among each other stay where they are: the longest such run, so that as few as can be are moved.
+ * Diffs two ordered lists into changes, each with the position that its row has at that point. The longest subsequence
+ * of rows that keep their relative order stays in place, so that as few rows as possible move.
  */
 import type { LiveRow } from "../service/live.ts";
 import type { RowChange } from "./result-list.ts";
 
-/** @param from for each row that there is now where it was before; -1: nowhere. */
+/** @param from for each current row, its previous index; -1 if it is new. */
 export function placedChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],
@@ -14,7 +14,7 @@ export function placedChanges(
   const isGone = new Uint8Array(before.length).fill(1);
   for (const place of from) if (place >= 0) isGone[place] = 0;
   const changes: RowChange[] = [];
-  // From the end, so that those before keep their places.
+  // Delete from the end, so that earlier rows keep their positions.
   for (let i = before.length - 1; i >= 0; i--) {
     if (isGone[i] === 1) changes.push({ type: "delete", ...(before[i] as LiveRow), place: i });
   }
@@ -29,10 +29,10 @@ export function placedChanges(
   return changes;
 }
 
-/** @returns 1 for each of the longest run of rows that are in the order in which they were. */
+/** @returns 1 for each row in the longest increasing subsequence of `from`. */
 function longestRun(from: Int32Array): Uint8Array {
   const stays = new Uint8Array(from.length);
-  /** By length: the row with which the run that ends earliest does. */
+  /** For each length, the last row of the subsequence that ends at the lowest previous index. */
   const ends: number[] = [];
   const previous = new Int32Array(from.length).fill(-1);
   from.forEach((was, i) => {
@@ -51,12 +51,12 @@ function longestRun(from: Int32Array): Uint8Array {
 }
 
 /**
- * Every place where a row may stand while the list is changed, in order: behind each row that stays those that come
- * there, then those that have still to leave. How many of them are taken is summed up in a tree (Fenwick).
+ * Every position that a row may hold while the list changes, in order: after each row that stays come the rows that
+ * arrive there, then the rows that have yet to leave. A Fenwick tree counts the occupied slots.
  */
 class Slots {
   readonly #tree: Int32Array;
-  /** Of the rows as they are now, and of those that move as they were. */
+  /** The slot of each current row, and the old slot of each row that moves. */
   readonly #now: Int32Array;
   readonly #before: Int32Array;
   readonly #stays: Uint8Array;
@@ -89,7 +89,7 @@ class Slots {
     leaving(length);
   }
 
-  /** The row comes to where it belongs. @returns its place in the list. */
+  /** Moves the row to its final slot. @returns its position in the list. */
   put(i: number, was: number): number {
     if (this.#stays[i] === 0) {
       if (was >= 0) this.#add(this.#before[was] as number, -1);

@@ -1,6 +1,6 @@
 /**
- * Runs queries for subscriptions: those that take moments at once, in the state of the database that the others of
- * the same turn see; all others in reader processes, which can be ended when they take too long.
+ * Runs queries for subscriptions. Quick ones run inline, in the snapshot that all queries of the turn share. The rest
+ * run in reader processes, which can be killed if they take too long.
  */
 import type { ProgramLength } from "../readers/bounded-query.ts";
 import { lengthOf } from "../readers/bounded-query.ts";
@@ -22,16 +22,16 @@ const cacheKiB = 8192;
 const fewRows = 1000;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
-/** What one subscription may hold. */
+/** The size limit of one subscription's result. */
 const maxBytes = 128 * 1024 * 1024;
 
-/** A statement that is prepared for the schema of now. */
+/** A prepared statement, with the schema version that it is valid for. */
 export interface Ready {
   readonly schemaVersion: number;
   readonly statement: Prepared;
 }
 
-/** The log's last row stands by itself, or in a pack with others. */
+/** The log's last row is either stored by itself or packed with others. */
 const lastCommit = `SELECT max(
   ifnull((SELECT max(id) FROM patina_log), 0),
   ifnull((SELECT last FROM patina_pack ORDER BY id DESC LIMIT 1), 0)
@@ -53,7 +53,7 @@ export class QueryRunner {
   #schema: LiveSchema | null = null;
   #depth = 0;
 
-  /** @param maxReaders for recursive queries, and as many for others; 0: all runs at once, however long it takes. */
+  /** @param maxReaders for recursive queries, and as many again for others; with 0, all run inline, however slow. */
   constructor(path: string, maxReaders: number) {
     this.#connection = new ReadConnection(path, cacheKiB);
     const pool = { path, maxReaders, idleMs: 60_000, lastIdleMs: 300_000 };
@@ -62,7 +62,7 @@ export class QueryRunner {
     this.#recursiveSlots = new RunSlots(maxReaders);
   }
 
-  /** Everything until `end` is read from the state of this moment; within another, from the state of that. */
+  /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
   begin(): void {
     if (this.#depth++ === 0 && this.#connection.begin()) this.#schema = null;
   }
@@ -71,7 +71,7 @@ export class QueryRunner {
     if (--this.#depth === 0) this.#connection.end();
   }
 
-  /** The last commit that is in the snapshot at hand, as of `NodeService.onChange`. */
+  /** The last commit in the current snapshot, numbered as in `NodeService.onChange`. */
   get commit(): number {
     return this.#connection.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
   }
@@ -86,18 +86,18 @@ export class QueryRunner {
     return this.#connection.schemaVersion;
   }
 
-  /** Of the snapshot at hand. */
+  /** The schema of the current snapshot. */
   get schema(): LiveSchema {
     this.#schema ??= new LiveSchema(this.#connection);
     return this.#schema;
   }
 
-  /** What keeps it from being run here: nothing, where there are no readers. */
+  /** Without reader processes, every query runs inline. */
   get hasReaders(): boolean {
     return this.#readers !== null;
   }
 
-  /** Within a snapshot. @param known what it gave for the same text before. */
+  /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
   prepare(sql: string, known: Ready | null): Ready {
     const { schemaVersion } = this.#connection;
     if (known?.schemaVersion === schemaVersion) return known;
@@ -111,7 +111,7 @@ export class QueryRunner {
 
   /** Within a snapshot. */
   columns(statement: Statement): readonly string[] {
-    // A column without a name is called as it was written.
+    // An unnamed column takes its name from the original SQL text.
     const { sql, original = sql } = statement;
     try {
       return this.#connection
@@ -123,7 +123,7 @@ export class QueryRunner {
     }
   }
 
-  /** All rows, as better-sqlite3 gives them. Within a snapshot. @param named values that this program adds. */
+  /** All rows, as better-sqlite3 returns them. Call within a snapshot. @param named extra values that Patina binds. */
   rows({ statement }: Ready, parameters: Parameters, named: NamedValues = {}): unknown[][] {
     const values = bound(parameters);
     try {
@@ -137,7 +137,7 @@ export class QueryRunner {
     }
   }
 
-  /** Whether it ends soon, where each row takes a moment. Within a snapshot. */
+  /** Whether the query returns few rows, for queries with bounded work per row. Call within a snapshot. */
   hasFewRows({ statement }: Ready, parameters: Parameters): boolean {
     let count = 0;
     try {
@@ -148,7 +148,7 @@ export class QueryRunner {
     }
   }
 
-  /** SQLite's program, and whether it ends within moments. */
+  /** Returns SQLite's bytecode for the query, and whether it is certain to finish quickly. */
   async explain(
     { sql, parameters }: Statement,
     isPrompt: boolean,
@@ -178,7 +178,7 @@ export class QueryRunner {
     return statement.all(bound(parameters)) as Instruction[];
   }
 
-  /** Within a snapshot. Null: it cannot be prepared any more. */
+  /** Call within a snapshot. Returns null if the statement can no longer be prepared. */
   programOf({ sql, parameters }: Statement): readonly Instruction[] | null {
     try {
       return this.#program(`EXPLAIN ${sql}`, parameters);
@@ -239,7 +239,7 @@ export class QueryRunner {
     take: (row: readonly unknown[]) => T,
   ): Promise<ReadRows<T>> {
     if (readers === null) throw new ServiceError("internal", "there are no readers here");
-    // What the start of a process takes is not the query's.
+    // Start a process first, so that its startup does not count against the query's timeout.
     if (readers.size === 0)
       await readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: startMs });
     const { columns, batches, workedMs } = await readers.query({ ...statement, timeoutMs });
@@ -257,7 +257,7 @@ export class QueryRunner {
   }
 }
 
-/** What statements of this program that look for a key are given. */
+/** Binds a key to the `patina_N` variables of the generated by-key statements. */
 export function keyValues(key: readonly Value[]): NamedValues {
   return Object.fromEntries(key.map((value, i) => [`patina_${i}`, toSqlExact(value)]));
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the queries that a written row may matter to. Most ask for all rows of a table, or for some by a condition;
- * of those that ask for one value of a column, as `WHERE id = 7`, a table finds the few by that value.
+ * Finds the queries that a written row may affect. Most queries can be affected by any row of a table. Those that fix a
+ * column to one value, such as `WHERE id = 7`, are indexed by that value.
  */
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -10,7 +10,7 @@ import { quoteName } from "../store/sql/quoting.ts";
 import type { KeyedQuery } from "./keyed-query.ts";
 import { keyValues, type QueryRunner, type Ready } from "./query-runner.ts";
 
-/** A written row: its key, and that as `encodeKeyText` writes it. */
+/** A written row: its key as `encodeKeyText` encodes it, and as values. */
 export type Written = readonly [text: string, key: readonly Value[]];
 
 export interface Asking {
@@ -19,7 +19,7 @@ export interface Asking {
   readonly keyed: KeyedQuery | null;
 }
 
-/** @param rows null: any of the table. */
+/** @param rows null if any row of the table may have changed. */
 type Mark<T> = (one: T, table: string, rows: readonly Written[] | null) => void;
 
 interface Column<T> {
@@ -28,14 +28,14 @@ interface Column<T> {
 }
 
 class Interest<T> {
-  /** How many ask for something of the table. */
+  /** The number of queries that read the table. */
   asking = 0;
-  /** Those that every row may matter to. */
+  /** The queries that any row may affect. */
   readonly all = new Set<T>();
   readonly columns = new Map<string, Column<T>>();
-  /** By key: those whose answer has something of that row. */
+  /** By row key, the queries whose result that row contributes to. */
   readonly holders = new Map<string, Set<T>>();
-  /** Rows of which the values are to be looked up. */
+  /** Written rows whose column values must still be looked up. */
   readonly pending = new Map<string, readonly Value[]>();
   lookup: Ready | null = null;
 }
@@ -43,7 +43,7 @@ class Interest<T> {
 export class Relevance<T extends Asking> {
   readonly #any = new Set<T>();
   readonly #byTable = new Map<string, Interest<T>>();
-  /** How each is taken out again. */
+  /** For each query, the steps that unregister it. */
   readonly #undo = new Map<T, (() => void)[]>();
   readonly #mark: Mark<T>;
 
@@ -61,7 +61,7 @@ export class Relevance<T extends Asking> {
       return;
     }
     for (const table of one.sources) {
-      const interest = this.#of(table);
+      const interest = this.#interestIn(table);
       interest.asking++;
       undo.push(() => interest.asking--);
       const constant = one.keyed?.sources.find((source) => source.table === table)?.constant;
@@ -85,7 +85,7 @@ export class Relevance<T extends Asking> {
     this.#undo.delete(one);
   }
 
-  #of(table: string): Interest<T> {
+  #interestIn(table: string): Interest<T> {
     let interest = this.#byTable.get(table);
     if (interest === undefined) this.#byTable.set(table, (interest = new Interest()));
     return interest;
@@ -97,9 +97,9 @@ export class Relevance<T extends Asking> {
     return [...this.#byTable].flatMap(([table, { asking }]) => (asking > 0 ? [table] : []));
   }
 
-  /** The answer to `one` has something of a row, or has nothing of it any more. */
+  /** Records that a row starts or stops contributing to the result of `one`. */
   holds(one: T, table: string, key: string, holds: boolean): void {
-    const { holders } = this.#of(table);
+    const { holders } = this.#interestIn(table);
     if (holds) put(holders, key, one);
     else take(holders, key, one);
   }
@@ -122,13 +122,13 @@ export class Relevance<T extends Asking> {
     }
   }
 
-  /** Some row is to be looked up. */
+  /** Whether any written row still needs a lookup. */
   get isPending(): boolean {
     for (const { pending } of this.#byTable.values()) if (pending.size > 0) return true;
     return false;
   }
 
-  /** Looks up rows whose values decide. Within a snapshot. */
+  /** Looks up the pending rows and marks the queries that their values match. Call within a snapshot. */
   settle(runner: QueryRunner): void {
     for (const [table, interest] of this.#byTable) {
       if (interest.pending.size === 0) continue;
@@ -154,7 +154,7 @@ export class Relevance<T extends Asking> {
     }
   }
 
-  /** Null: there is no such table any more. */
+  /** Returns null if the table no longer exists, or there are no columns to look up. */
   #lookup(
     runner: QueryRunner,
     name: string,
@@ -169,7 +169,7 @@ export class Relevance<T extends Asking> {
   }
 }
 
-/** @returns how to take it out again. */
+/** @returns a function that removes the entry again. */
 function put<T>(map: Map<string, Set<T>>, key: string, one: T): () => void {
   const all = map.get(key);
   if (all === undefined) map.set(key, new Set([one]));

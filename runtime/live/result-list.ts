@@ -1,6 +1,6 @@
 /**
- * The rows of a query in their order, numbered, and what makes those of its next run of them. Rows are told apart
- * by their text alone. Of rows that go and rows that come, those that clearly are one row are told as changed.
+ * A query's result as ordered, numbered rows, and its diff against the next run. Rows are compared only by their text.
+ * A removed row and an added row that are clearly the same row are reported as an update.
  */
 import type { LiveChange, LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
@@ -8,10 +8,10 @@ import { placedChanges } from "./places.ts";
 /** A change before it has its number. */
 export type RowChange = Omit<LiveChange, "change">;
 
-/** In more rows it is not looked for what could stand for a key. */
+/** With more rows than this, no attempt is made to guess key columns. */
 const maxLookedThrough = 20_000;
 
-/** Which row is which before and after, where that is known: the same text, the same row. */
+/** Row identities before and after a run, if known: equal strings mean the same row. */
 export interface Identities {
   readonly before: readonly string[];
   readonly now: readonly string[];
@@ -21,13 +21,13 @@ export class ResultList {
   #rows: readonly LiveRow[];
   #lastRow: number;
 
-  /** @param lastRow the highest number that was ever given to one. */
+  /** @param lastRow the highest row number assigned so far. */
   constructor(rows: readonly LiveRow[] = [], lastRow = 0) {
     this.#rows = rows;
     this.#lastRow = lastRow;
   }
 
-  /** Never changed: the next run makes another list. */
+  /** Immutable: the next run creates a new array. */
   get rows(): readonly LiveRow[] {
     return this.#rows;
   }
@@ -36,10 +36,7 @@ export class ResultList {
     return this.#lastRow;
   }
 
-  /**
-   * @param fresh the cells of every row that there is now.
-   * @param ordered whether places count too.
-   */
+  /** @param fresh the cells of every current row. @param ordered whether to report positions too. */
   replace(
     fresh: readonly string[],
     ordered: boolean,
@@ -59,8 +56,8 @@ export class ResultList {
 }
 
 /**
- * Which rows are which. @returns for each row that there is now where it was before; -1: nowhere. Null: all are as
- * they were.
+ * Matches new rows to old ones.
+ * @returns each new row's previous index, or -1 if it has none; null if nothing changed.
  */
 export function matchRows(
   before: readonly LiveRow[],
@@ -98,7 +95,7 @@ export function matchRows(
 
 type Pair = readonly [was: number, is: number];
 
-/** Rows that have changed their cells and are the same nevertheless. */
+/** Pairs removed and added rows that are the same row with changed cells. */
 function pairs(
   before: readonly LiveRow[],
   fresh: readonly string[],
@@ -116,7 +113,7 @@ function pairs(
     });
   }
   const width = widthOf(fresh[0] as string);
-  // As of SELECT count(*).
+  // A single value, as from SELECT count(*).
   if (before.length === 1 && fresh.length === 1 && width === 1) return [[0, 0]];
   if (before.length + fresh.length > maxLookedThrough) return [];
   const was = before.map(({ cells }) => cells);
@@ -125,7 +122,7 @@ function pairs(
   return pairsBy(was, fresh, gone, added, width - 1) ?? [];
 }
 
-/** By the first `count` columns. Null: they are no key, as several rows have the same in them. */
+/** Pairs rows by their first `count` columns. Returns null if those are not unique, and so not a key. */
 function pairsBy(
   before: readonly string[],
   fresh: readonly string[],
@@ -161,7 +158,7 @@ function leading(cells: string, count: number): string {
   return cells.slice(1, at);
 }
 
-/** Where the comma or the bracket stands that ends the cell which begins at `at`. */
+/** The index of the comma or bracket that ends the cell starting at `at`. */
 function endOfCell(cells: string, at: number): number {
   const first = cells.charAt(at);
   if (first === "[") return cells.indexOf("]", at) + 1;
@@ -176,7 +173,7 @@ function endOfCell(cells: string, at: number): number {
   return comma < 0 ? cells.length - 1 : comma;
 }
 
-/** Those that go first, then the others in their order. */
+/** Changes without positions: deletes first, then inserts and updates in row order. */
 export function plainChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],

@@ -1,24 +1,24 @@
 /**
- * Whether a query that may take long for large tables is short for those that there are: then nobody has to wait for
- * a process to start. Told from how many tables its program goes through, each as often as it has rows at the most.
+ * Decides whether a query that could be slow on large tables is quick at their current size, so that it need not wait
+ * for a reader process to start. It assumes the worst case: a nested loop over all tables that the bytecode opens.
  */
 import type { Instruction } from "./unsteady.ts";
 
-/** Steps that take SQLite a few milliseconds. */
+/** SQLite runs this many steps in a few milliseconds. */
 const mostSteps = 20_000;
-/** Those that take a moment, whatever they are given. */
+/** Functions that are quick for any input. */
 const plainFunctions = new Set(
   (
     "count min max sum total avg group_concat string_agg json_group_array json_group_object like glob lower upper " +
     "length coalesce ifnull nullif iif substr abs round typeof instr trim ltrim rtrim json_extract json_array json_object"
   ).split(" "),
 );
-/** Goes on as long as it likes. */
+/** A CTE may recurse without bound. */
 const mayRecurse = /\bwith\b/i;
 
 /**
  * @param texts of the query and of the views that it may use.
- * @param hasFewer whether each table that it reads has fewer rows than so many.
+ * @param hasFewer whether each table that the query reads is within the given number of rows.
  */
 export function isSmall(
   program: readonly Instruction[],

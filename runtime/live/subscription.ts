@@ -1,4 +1,4 @@
-/** A query that is followed, with all that is known of those who follow it and of what it costs. */
+/** A subscription: a live query with its listeners, its scheduling state and its cost. */
 import { createHash } from "node:crypto";
 import type { LiveInfo, LiveRequest } from "../service/live.ts";
 import { valueText } from "../service/value-text.ts";
@@ -15,26 +15,26 @@ export interface Subscription {
   readonly listeners: Set<number>;
   readonly cost: CostMeter;
   lastChange: number;
-  /** Of the text of its rows, when somebody last looked. */
+  /** The total text length of its rows, as last measured. */
   length: number;
   /** The log has the rows as they were after this change. */
   keptChange: number;
   /** When it last had a listener, by the wall clock. */
   heardMs: number;
-  /** Since when something waits to be looked at; null: nothing does. */
+  /** When the oldest unprocessed change arrived; null if it is up to date. */
   staleMs: number | null;
-  /** It is not run before this. */
+  /** No full run starts before this time. */
   restsUntilMs: number;
-  /** Versions that listeners were told to be in the rows. */
+  /** The versions reported to listeners as reflected in the rows. */
   versions: Versions;
   wantVersions: boolean;
-  /** It is with a reader. */
+  /** Whether a run is in progress in a reader. */
   busy: boolean;
   /** The run in progress in a reader, and since when the writes that it covers have waited. */
   running: { readonly beganMs: number; readonly staleMs: number | null } | null;
   /** Settled when it has run for the first time. */
   opening: Promise<void> | null;
-  /** Told when it is level with the tables again, or why it is over. */
+  /** Called once it is up to date again (with null), or with the reason why it ended. */
   readonly waiting: ((whyOver: string | null) => void)[];
 }
 
@@ -68,7 +68,7 @@ export function subscriptionOf(
   };
 }
 
-/** For the list of all. @param nowMs as `performance.now` has it. */
+/** Its entry in the list of subscriptions. @param nowMs from `performance.now`. */
 export function infoOf(
   { id, hash, query, listeners, lastChange, staleMs, running, cost }: Subscription,
   nowMs: number,
@@ -89,7 +89,7 @@ export function infoOf(
   };
 }
 
-/** Equal for those who share a subscription. */
+/** The key by which equal requests share a subscription. */
 export function textOf({ statement: { sql, parameters }, ordered }: LiveRequest): string {
   const values = Object.entries(parameters).map(([name, value]) => `${name}=${valueText(value)}`);
   return [sql, ordered, ...values].join("\n");

@@ -1,4 +1,4 @@
-/** All subscriptions of the process, found by their number, their id, what they ask, or the query that they keep. */
+/** All subscriptions of the process, indexed by number, id, request and query. */
 import type { LiveRequest } from "../service/live.ts";
 import type { LiveQuery } from "./live-query.ts";
 import { type Subscription, subscriptionOf, textOf } from "./subscription.ts";
@@ -8,7 +8,7 @@ export class Subscriptions implements Iterable<Subscription> {
   readonly #byId = new Map<string, Subscription>();
   readonly #byText = new Map<string, Subscription>();
   readonly #byQuery = new Map<LiveQuery, Subscription>();
-  /** Numbers are used once. */
+  /** Numbers are never reused. */
   #lastNumber = 0;
 
   get size(): number {
@@ -19,7 +19,7 @@ export class Subscriptions implements Iterable<Subscription> {
     return this.#lastNumber + 1;
   }
 
-  /** Of the text of all rows. */
+  /** The total text length of all rows. */
   get length(): number {
     let sum = 0;
     for (const { length } of this) sum += length;
@@ -38,7 +38,7 @@ export class Subscriptions implements Iterable<Subscription> {
     return this.#byId.get(id);
   }
 
-  /** The one that asks the same. */
+  /** The subscription for an equal request, if there is one. */
   asking(request: LiveRequest): Subscription | undefined {
     return this.#byText.get(textOf(request));
   }
@@ -64,7 +64,7 @@ export class Subscriptions implements Iterable<Subscription> {
     this.#byNumber.delete(live.n);
     this.#byId.delete(live.id);
     this.#byQuery.delete(live.query);
-    // Another may have begun to ask the same.
+    // A newer subscription may have taken over this request.
     if (this.#byText.get(live.text) === live) this.#byText.delete(live.text);
   }
 }

@@ -1,19 +1,19 @@
 /**
- * Tells which rows of a table are written, to whoever follows the table. The last updates are remembered, while
- * somebody follows and for a while after: so who was away hears what it missed, and who is slow holds nothing up.
+ * Notifies a table's followers of the rows that are written. Recent updates are kept while the table has followers and
+ * for a while after, so a returning client gets what it missed and a slow one blocks nothing.
  */
 import { randomUUID } from "node:crypto";
 import type { LiveSubscription, RowUpdate, UpdateSink } from "../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../service/node-service.ts";
 import { rowText } from "../service/value-text.ts";
 
-/** Of a table, at the least; twice as many at the most. */
+/** The updates kept per table: at least this many, at most twice as many. */
 const remembered = 20_000;
 const mostAtOnce = 1_000;
 
 interface Follower {
   readonly sink: UpdateSink;
-  /** The last update that it was told. */
+  /** The last update sent to this follower. */
   last: number;
   busy: boolean;
 }
@@ -26,7 +26,7 @@ interface Table {
   updates: RowUpdate[];
   /** The number of the last update so far. */
   last: number;
-  /** Nobody follows; it is forgotten when this rings. */
+  /** Runs while there are no followers; the table is forgotten when it fires. */
   timer: NodeJS.Timeout | null;
 }
 
@@ -35,13 +35,13 @@ export class TableUpdates {
   readonly #keepMs: number;
   readonly #tables = new Map<string, Table>();
 
-  /** @param keepMs so long after its last follower a table's updates are forgotten. */
+  /** @param keepMs how long a table's updates are kept after its last follower leaves. */
   constructor(node: Pick<NodeService, "onChange">, keepMs: number) {
     this.#node = node;
     this.#keepMs = keepMs;
   }
 
-  /** @param name in lower case. @throws ServiceError where `from` is not there any more. */
+  /** @param name in lower case. @throws ServiceError if the updates after `from` are no longer kept. */
   watch(name: string, from: number | null, sink: UpdateSink): LiveSubscription {
     let table = this.#tables.get(name);
     if (table === undefined) this.#tables.set(name, (table = this.#begin(name)));
@@ -58,7 +58,7 @@ export class TableUpdates {
     found.timer = null;
     const follower: Follower = { sink, last: from ?? found.last, busy: true };
     found.followers.add(follower);
-    // Whoever asks gets its headers first.
+    // Deferred, so that the caller can send its headers first.
     setImmediate(() => {
       follower.busy = false;
       this.#catchUp(found, follower);
@@ -81,7 +81,7 @@ export class TableUpdates {
       followers: new Set(),
       unwatch: this.#node.onChange(
         (changes) => {
-          // What comes before it says so was written before anybody followed, and need not be told row by row.
+          // A first null marks the start. Earlier changes predate all followers and need not be sent.
           if (!isBegun) isBegun = changes === null;
           else if (changes === null) this.#missed(table);
           else for (const change of changes) this.#changed(table, change);
@@ -89,7 +89,7 @@ export class TableUpdates {
         { tables: new Set([name]), exact: true },
       ),
       updates: [],
-      // Numbers of a former life are below all of this one.
+      // Starting from the clock keeps numbers above all those of earlier runs.
       last: Date.now() * 1000,
       timer: null,
     };
@@ -107,11 +107,11 @@ export class TableUpdates {
     table.updates.push(...updates);
     if (table.updates.length > 2 * remembered) table.updates = table.updates.slice(-remembered);
     for (const follower of table.followers) {
-      if (!follower.busy) this.#tell(table, follower, updates);
+      if (!follower.busy) this.#deliver(table, follower, updates);
     }
   }
 
-  #tell(table: Table, follower: Follower, updates: readonly RowUpdate[]): void {
+  #deliver(table: Table, follower: Follower, updates: readonly RowUpdate[]): void {
     const taken = follower.sink.take(updates);
     follower.last = updates.at(-1)?.change ?? follower.last;
     if (taken === undefined) return;
@@ -130,7 +130,7 @@ export class TableUpdates {
         follower.sink.end(tooSlow());
         return;
       }
-      this.#tell(table, follower, table.updates.slice(at, at + mostAtOnce));
+      this.#deliver(table, follower, table.updates.slice(at, at + mostAtOnce));
     }
   }
 
@@ -140,7 +140,7 @@ export class TableUpdates {
     table.timer.unref();
   }
 
-  /** Another store process has taken over: nobody knows what it did not tell. */
+  /** Ends the followers when updates may have been lost, as when another store process has taken over. */
   #missed(table: Table): void {
     const message = "some updates may not have been told";
     const hint = "read the table, and follow it from now on";

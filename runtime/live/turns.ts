@@ -1,6 +1,6 @@
 /**
- * When queries are run again: all that are stale in one turn, from one state of the database, once it is reported which
- * rows its commits have changed. Those that take long rest in between, so that all others get their turn.
+ * Schedules the re-runs of queries. All stale queries run in one turn, from one snapshot, once the rows changed by its
+ * commits have been reported. Slow queries pause between runs, so that the others get their turn.
  */
 import type { TableChange } from "../service/node-service.ts";
 import type { LiveQuery } from "./live-query.ts";
@@ -9,13 +9,13 @@ import { Relevance } from "./relevance.ts";
 import type { Subscription } from "./subscription.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-/** After this long the process looks for new commands before it runs the next query. */
+/** After this long the process checks for new commands before it runs the next query. */
 const sliceMs = 8;
 /** A query that takes longer than this gets at most a tenth of the time. */
 const cheapMs = 1;
 const restTimes = 9;
 const retryMs = 50;
-/** After this long a report is taken for lost. */
+/** After this long a report of changed rows is considered lost. */
 const reportMs = 1000;
 
 type Changes = readonly TableChange[] | null;
@@ -23,10 +23,10 @@ type Changes = readonly TableChange[] | null;
 export interface TurnsOptions {
   readonly runner: QueryRunner;
   readonly subscriptions: Subscriptions;
-  /** Another schema is in force: every query is prepared anew, from the state at hand. */
+  /** Called when the schema has changed, to prepare every query again in the current snapshot. */
   readonly adoptSchema: () => void;
   readonly run: (live: Subscription) => void;
-  /** All that was due has been run. */
+  /** Called at the end of each turn. */
   readonly ended: () => void;
 }
 
@@ -42,10 +42,10 @@ export class Turns {
   readonly #stale = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */
   #commit = 0;
-  /** A snapshot is open, and some of its commits are not reported yet. */
+  /** Set while a snapshot is open and some of its commits have not been reported yet. */
   #awaited: { readonly commit: number; readonly later: Changes[]; readonly go: () => void } | null =
     null;
-  /** For which all queries are prepared; null: none is yet. */
+  /** The schema version that all queries are prepared for; null at first. */
   #schemaVersion: number | null = null;
   #turning = false;
   #timer: NodeJS.Timeout | null = null;
@@ -62,12 +62,12 @@ export class Turns {
 
   // What makes queries stale
 
-  /** @param changes null: any row of any table. @param commit as of `NodeService.onChange` */
+  /** @param changes null if any row of any table may have changed. @param commit see `NodeService.onChange` */
   heard(changes: Changes, commit: number | null): void {
     this.#changed(changes);
     this.#commit = commit ?? this.#commit;
     if (this.#awaited === null) return;
-    // What is read now may not have it yet.
+    // The open snapshot may not include these changes, so apply them again after the turn.
     if (commit === null || commit > this.#awaited.commit) this.#awaited.later.push(changes);
     if (this.#commit >= this.#awaited.commit) this.#awaited.go();
   }
@@ -83,27 +83,27 @@ export class Turns {
     this.soon();
   }
 
-  /** A query that nobody follows is not run before somebody comes back. */
+  /** Marks a query as stale. Without listeners, it is not re-run until one returns. */
   mark(live: Subscription): void {
     live.staleMs ??= performance.now();
     if (live.listeners.size > 0) this.#stale.add(live);
   }
 
-  /** Somebody waits for it. */
+  /** Schedules a run without a pause, because a client is waiting for it. */
   hurry(live: Subscription): void {
     live.restsUntilMs = 0;
     this.#stale.add(live);
     this.soon();
   }
 
-  /** It could not be run this time. */
+  /** Schedules a retry of a run that could not be done this time. */
   again(live: Subscription): void {
     live.restsUntilMs = performance.now() + retryMs;
     this.#stale.add(live);
-    this.#at(live.restsUntilMs);
+    this.#scheduleAt(live.restsUntilMs);
   }
 
-  /** It was run. */
+  /** Records a run's cost, and pauses the query if it was slow. */
   ran(live: Subscription): void {
     const { tookMs, ranAll } = live.query;
     live.cost.add(tookMs);
@@ -116,16 +116,16 @@ export class Turns {
     this.relevance.remove(live.query);
   }
 
-  /** Tables or views may have changed. */
+  /** Checks whether tables or views have changed. */
   lookAtSchema(): void {
-    // It is looked at again when the snapshot has ended that is open for that.
+    // A waiting turn holds a snapshot open, and checks again when it ends.
     if (this.#awaited !== null) return;
     this.#begin();
     this.#options.runner.end();
     this.soon();
   }
 
-  /** Everything until the runner's `end` is read from one state of the database. */
+  /** Opens a snapshot, which lasts until the runner's `end`, and adopts its schema. */
   #begin(): void {
     const { runner, subscriptions, adoptSchema } = this.#options;
     runner.begin();
@@ -148,14 +148,14 @@ export class Turns {
     });
   }
 
-  #at(atMs: number): void {
+  #scheduleAt(atMs: number): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.soon(), Math.max(1, atMs - performance.now()));
   }
 
   /**
-   * The snapshot may have commits whose changed rows are not reported yet. A query that asks for changed rows alone
-   * would miss them, so their report is awaited first. Where it does not come, every query asks for all rows.
+   * The snapshot may contain commits whose changed rows have not been reported yet. A query that re-runs only for
+   * changed rows would miss them, so the turn waits for the report. If none comes, every query runs in full.
    */
   #turn(): void {
     this.#begin();
@@ -211,6 +211,6 @@ export class Turns {
     runner.end();
     ended();
     if (nextMs === 0) this.soon();
-    else if (nextMs < Infinity) this.#at(nextMs);
+    else if (nextMs < Infinity) this.#scheduleAt(nextMs);
   }
 }

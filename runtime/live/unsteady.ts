@@ -1,6 +1,6 @@
 /**
- * Queries whose answer changes though nobody writes: those that ask for the time or for chance. Nothing would tell
- * when to run them again. SQLite's program of the query says so, whatever views and subqueries they stand in.
+ * Detects queries whose result changes without any write, because they use the time or randomness. Nothing would
+ * trigger their re-run. The check reads SQLite's bytecode, so it sees through views and subqueries.
  */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
@@ -25,7 +25,7 @@ const always = new Set([
   "current_date",
   "current_time",
 ]);
-/** Which arguments are times; the first may be left out, and is now then. */
+/** Which arguments are times. The first may be omitted, and then means now. */
 const timesOf: Readonly<Record<string, readonly number[]>> = {
   date: [0],
   time: [0],
@@ -36,11 +36,11 @@ const timesOf: Readonly<Record<string, readonly number[]>> = {
   timediff: [0, 1],
 };
 const now = /^(?:now|subsec(?:ond)?)$/i;
-/** A format and no time. */
+/** Matches `strftime` with a format but no time. */
 const formatAlone = /\bstrftime\s*\(\s*(?:'[^']*'|[^',()]+)\s*\)/i;
 
 /**
- * What in the query makes it so; null: nothing does.
+ * Returns the function that makes the query non-deterministic; null if there is none.
  * @param texts of the query and of the views that it may use.
  */
 export function whyUnsteady(
@@ -62,7 +62,7 @@ export function whyUnsteady(
   return null;
 }
 
-/** Where a text stands that SQLite takes for the present time. */
+/** The registers that hold a text which SQLite reads as the current time. */
 function registersOfNow(
   program: readonly Instruction[],
   parameters: Parameters,
@@ -72,7 +72,7 @@ function registersOfNow(
   for (const { opcode, p1, p2, p4 } of program) {
     if ((opcode === "String8" || opcode === "Blob") && now.test(p4 ?? "")) found.add(p2);
     if (opcode !== "Variable") continue;
-    // The program does not say what a variable is called.
+    // The bytecode does not name its variables, so any named parameter may be this one.
     const values = Array.isArray(parameters)
       ? [(parameters as readonly Value[])[p1 - 1]]
       : Object.values(parameters);

@@ -1,6 +1,6 @@
 /**
- * One production node in this process: opens it, serves its API, reloads what may be reloaded, and
- * ends it in order. Signals and exit codes are the command line's business.
+ * Runs one production node in this process: opens it, serves its API, reloads its configuration and shuts it down
+ * gracefully. The command line handles signals and exit codes.
  */
 import { EventEmitter, on } from "node:events";
 import { readFileSync } from "node:fs";
@@ -35,7 +35,7 @@ import { RebuildingAgent, type StartedAgent } from "./rebuilding-agent.ts";
 import { reseedIdFor } from "./reseeded.ts";
 import { Reloading } from "./reloading.ts";
 
-/** The node cannot start or not go on: one line that says why and what to do. */
+/** The node cannot start or continue. The message is one line that says why and what to do. */
 export class AgentError extends Error {
   override name = "AgentError";
   readonly code: NetFailure;
@@ -48,31 +48,31 @@ export class AgentError extends Error {
 
 export interface AgentOptions {
   readonly loaded: LoadedConfig;
-  /** Reads the configuration anew. @throws ConfigError */
+  /** Reads the configuration again. @throws ConfigError */
   readonly loadAgain: () => LoadedConfig;
   readonly log: NodeLog;
   readonly version: string;
-  /** The node cannot go on, some time after it has started. */
+  /** Called if the node fails fatally after it has started. */
   readonly failed: (error: AgentError) => void;
 }
 
 export interface Agent {
   readonly node: LocalNode;
   readonly started: Started;
-  /** Of the HTTP API, with the ports that it got. */
+  /** The addresses of the HTTP API, with the ports that were actually bound. */
   readonly apiAddresses: readonly string[];
   reload(): Promise<readonly string[]>;
-  /** As of `LocalNode`; while the node is rebuilt there is nothing that could be stuck. */
+  /** See `LocalNode.pulse`. Reports an idle store during a rebuild. */
   pulse(): Promise<{ readonly storeBusyMs: number }>;
-  /** Leaves, ends what is under way, closes the database. */
+  /** Leaves the cluster, ends running requests and closes the database. */
   stop(): Promise<void>;
 }
 
-/** How long a graceful stop may take in all; the spec's bound is 10 s. */
+/** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
 const apiGraceMs = 3000;
 const leaveGraceMs = 3000;
 const spanGraceMs = 1000;
-/** Reader processes of the main process, and of all that answer clients where there are few cores. */
+/** Most reader processes for the main process. With few cores, also the limit for all API processes together. */
 const mostReaders = 8;
 const expiryLookMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
@@ -81,7 +81,7 @@ const dayMs = 86_400_000;
 export async function startAgent(options: AgentOptions): Promise<Agent> {
   const { config } = options.loaded;
   const other = runningPid(config.db.path);
-  // The file with the process id may have been copied together with a database in use.
+  // The pid file alone proves nothing: it may have been copied along with a database in use.
   if (other !== null && other !== process.pid && isLocked(config.db.path)) {
     const mend = "stop that one, or give this node a file of its own";
     throw new AgentError(
@@ -104,7 +104,7 @@ export async function startAgent(options: AgentOptions): Promise<Agent> {
   }
 }
 
-/** Where the system was to choose a port, the same one is taken again. */
+/** Pins the ports that the system chose, so that a restart binds the same ones. */
 function withPorts(
   loaded: LoadedConfig,
   { listening }: Started,
@@ -131,7 +131,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
   failure.catch(() => {});
   const cores = availableParallelism();
   const reloading = new Reloading(options.loadAgain, options.log);
-  const reload = (): Promise<readonly string[]> => noted(reloading.run(), config.db.path);
+  const reload = (): Promise<readonly string[]> => recordReload(reloading.run(), config.db.path);
   const arrivals = new EventEmitter();
   const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
   const node = new LocalNode({
@@ -185,7 +185,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
   }
   if (api.workers !== null) node.joinWorkers(api.workers);
   failed = options.failed;
-  const lookAtExpiry = (): void => tellExpiry(reloading.config, log, metrics);
+  const lookAtExpiry = (): void => reportExpiry(reloading.config, log, metrics);
   reloading.begin(options.loaded, { node, api, rotated: lookAtExpiry });
   lookAtExpiry();
   const backups = backupsOf(config, node, log);
@@ -229,7 +229,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
       metrics.close();
       await node.stop(leaveGraceMs);
       removePid(config.db.path);
-      // Whoever collects them may be away, and then takes longer than a stop may.
+      // An unreachable span collector must not delay the stop.
       await Promise.race([spans.close().catch(() => {}), sleep(spanGraceMs)]);
     },
   };
@@ -284,7 +284,7 @@ function backupsOf(
   });
 }
 
-/** Null: nobody collects them. */
+/** Null if no span collector is configured. */
 function spanOptionsOf(config: NodeConfig, version: string, started: Started): SpanOptions | null {
   const { otlpEndpoint: endpoint } = config.telemetry;
   return endpoint === null
@@ -292,8 +292,8 @@ function spanOptionsOf(config: NodeConfig, version: string, started: Started): S
     : { endpoint, name: config.name, version, actorId: started.actorId };
 }
 
-/** Leaves word of what a reload came to, for whoever asked for it by a signal. */
-async function noted(
+/** Records the outcome of a reload in the pid file, for a caller that asked for it by signal. */
+async function recordReload(
   reload: Promise<readonly string[]>,
   dbPath: string,
 ): Promise<readonly string[]> {
@@ -307,8 +307,8 @@ async function noted(
   }
 }
 
-/** Says in the log that a certificate ends soon, and in the metrics when each does. */
-function tellExpiry({ gossip, api }: NodeConfig, log: Logger, metrics: NodeMetrics): void {
+/** Exports each certificate's expiry time as a metric, and logs a warning if it is near. */
+function reportExpiry({ gossip, api }: NodeConfig, log: Logger, metrics: NodeMetrics): void {
   const files = [gossip.tls?.caFile, gossip.tls?.certFile, api.tls?.certFile];
   for (const file of files) {
     if (file === undefined) continue;

@@ -1,4 +1,6 @@
-/** The node's service on the main thread: what the HTTP API asks, passed on to the thread or process that does it. */
+/**
+ * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
+ */
 import { address } from "../../core/base/ids.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { machineMs } from "../process/clock.ts";
@@ -50,31 +52,31 @@ export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
   readonly log: Logger;
   readonly subscriptions: NodeConfig["subscriptions"];
-  /** Of the program. */
+  /** The version of Patina. */
   readonly version: string;
-  /** Reader processes at the most, and queries open at each. */
+  /** Limits on reader processes and on open queries per reader. */
   readonly readers: ReaderRoom;
-  /** What `reload` does; the service itself knows no files. */
+  /** Implements `reload`: the service itself reads no configuration files. */
   readonly reload: () => Promise<readonly string[]>;
-  /** How often it was rebuilt in this process. */
+  /** How many times the node was rebuilt in this process. */
   readonly rebuilds: number;
-  /** A snapshot of a peer's database is there, with which the node is to be rebuilt. */
+  /** Called when a peer's snapshot has arrived and the node must be rebuilt from it. */
   readonly leftBehind: (snapshot: PeerSnapshot) => void;
-  /** The node cannot go on. */
+  /** Called on a fatal failure. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }
 
-/** Those that answer clients beside this process: they have readers of their own, and are told of changes. */
+/** The API worker processes. They have their own readers and are notified of changes. */
 type OtherFronts = Pick<ApiWorkers, "readers" | "settled">;
 
 export type Started = Extract<NetReport, { type: "started" }>;
 
-/** A reader that had nothing to do for so long is ended: it costs some 30 MB… */
+/** A reader that has been idle this long is stopped: it costs about 30 MB. */
 const readerIdleMs = 300_000;
-/** …and the last one after this, so that who asks every now and then waits for no start. */
+/** The last reader is kept longer, so that occasional queries do not wait for a process to start. */
 const lastReaderIdleMs = 3_600_000;
 const needsRebuild = "the node is to be rebuilt";
-/** What clients have asked before the node stops may take so long. */
+/** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 
 export class LocalNode implements NodeService {
@@ -91,7 +93,7 @@ export class LocalNode implements NodeService {
   #started: Started | null = null;
   readonly #schema: KnownSchema;
   #joined: () => void = () => {};
-  /** Settled when it has come into its cluster for the first time. */
+  /** Resolves when the node first joins its cluster. */
   readonly joined = new Promise<void>((resolve) => {
     this.#joined = resolve;
   });
@@ -160,14 +162,14 @@ export class LocalNode implements NodeService {
     });
   }
 
-  /** Until the database is open and the node listens. What keeps it from that is told to `failed`. */
+  /** Resolves when the database is open and the node listens. Errors go to `failed` instead. */
   start(): Promise<Started> {
     return new Promise((resolve) => {
       this.#starting = resolve;
     });
   }
 
-  /** The one in the configuration, once it has moved there. */
+  /** The region in effect. It becomes the configured one once the node has moved there. */
   get #region(): string {
     return this.#started?.region ?? this.#options.net.gossip.region;
   }
@@ -184,7 +186,7 @@ export class LocalNode implements NodeService {
     return this.#schemas.differences.peers;
   }
 
-  /** Queries that wait for a reader, and reader processes. */
+  /** The reader processes and the queries that wait for them. */
   get readers(): ReaderPool {
     return this.#readers;
   }
@@ -193,7 +195,7 @@ export class LocalNode implements NodeService {
     this.#workers = workers;
   }
 
-  // What clients ask
+  // Client requests
 
   async transact(request: TransactRequest): Promise<TransactResult> {
     if (this.#stopping) throw stopping();
@@ -287,7 +289,7 @@ export class LocalNode implements NodeService {
     return this.#readers.backup(path, this.backupOrigin);
   }
 
-  /** What a backup that is made now says of itself. */
+  /** The metadata for a backup made now. */
   get backupOrigin(): BackupOrigin {
     const { name, gossip, tls } = this.#options.net;
     const cluster = tls === null ? null : readCertificate(tls.cert).cluster;
@@ -309,12 +311,12 @@ export class LocalNode implements NodeService {
     }
   }
 
-  /** The snapshot of a peer's database that came last is no good: another one is taken. */
+  /** Rejects the last snapshot received from a peer, so that another is fetched. */
   refuseSnapshot(why: string): void {
     this.#net.send({ type: "refuseSnapshot", why });
   }
 
-  // What the operator asks
+  // Operator requests
 
   migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
     return this.#schemas.migrate(schema);
@@ -332,24 +334,27 @@ export class LocalNode implements NodeService {
     return this.#net.request({ type: "check" });
   }
 
-  /** @returns why the certificates are not taken over; null: they are. */
+  /** @returns why the new certificates were refused; null if they are in use */
   rotate(tls: TransportTls): Promise<string | null> {
     return this.#net.request({ type: "rotate", tls });
   }
 
-  /** Whether a client waits for what it writes. */
+  /** Whether a client is waiting for a write. */
   readonly isWriting = (): boolean => this.#transactions.isAsked;
 
-  /** Ends what the store does for a client, for the memory that it takes. @returns false: it is at nothing of the kind */
+  /**
+   * Aborts the store's current client transaction because it uses too much memory.
+   * @returns false if none is running
+   */
   readonly endTransaction = (): boolean => this.#transactions.endTooLarge();
 
-  /** How long the store has been at its present command; how long the network thread takes to say so. */
+  /** Reports how long the store has been running its current command. Also checks that the network thread responds. */
   async pulse(): Promise<{ readonly storeBusyMs: number }> {
     const { storeBusyMs } = await this.#net.request({ type: "ping" });
     return { storeBusyMs: this.#transactions.busyMs(storeBusyMs) };
   }
 
-  /** From now on it is not ready, and takes no new requests. */
+  /** Marks the node as not ready and refuses new requests. */
   announceStop(): void {
     this.#stopping = true;
   }
@@ -380,7 +385,7 @@ export class LocalNode implements NodeService {
     await this.#net.terminate();
   }
 
-  // News of the network thread
+  // Reports from the network thread
 
   #report(report: NetReport): void {
     switch (report.type) {

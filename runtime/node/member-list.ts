@@ -1,4 +1,4 @@
-/** The members as the main thread knows them, kept level by what the network thread tells. */
+/** The main thread's copy of the member list, kept current by reports from the network thread. */
 import type { Address } from "../../core/base/ids.ts";
 import type { LiveEvent, LiveNode } from "../observe/live-trace.ts";
 import type { MemberInfo } from "../service/node-service.ts";
@@ -6,7 +6,7 @@ import type { MemberInfo } from "../service/node-service.ts";
 const newMs = 30_000;
 
 export class MemberList {
-  /** When each was heard of first. */
+  /** When each member was first seen. */
   readonly #since = new Map<string, number>();
   readonly #members = new Map<string, MemberInfo>();
   readonly #listeners = new Set<(member: MemberInfo) => void>();
@@ -31,24 +31,24 @@ export class MemberList {
     }
   }
 
-  /** It was heard of for the first time a moment ago. */
+  /** Whether the member is unknown or was first seen less than `newMs` ago. */
   isNew(addr: string): boolean {
     const since = this.#since.get(addr);
     return since === undefined || performance.now() - since < newMs;
   }
 
-  /** Neither down nor gone. */
+  /** Whether the member is alive or suspect. */
   isHere(addr: string): boolean {
     const state = this.#members.get(addr)?.state;
     return state === "alive" || state === "suspect";
   }
 
-  /** Addresses of all but `own` that are neither down nor gone. */
+  /** Addresses of all alive or suspect members except `own`. */
   here(own: string): string[] {
     return [...this.#members.keys()].filter((addr) => addr !== own && this.isHere(addr));
   }
 
-  /** By address. */
+  /** Sorted by address. */
   all(): MemberInfo[] {
     return this.#sorted();
   }
@@ -59,7 +59,7 @@ export class MemberList {
     return { name: member.name, region: member.region, actor: member.actorId };
   }
 
-  /** As a listener to the trace who comes now is told of them. */
+  /** The current members as trace events, for a new trace listener. */
   present(): LiveEvent[] {
     return this.#sorted().map(({ addr, state, incarnation: inc, epoch }) => {
       return { k: "member", about: addr as Address, state, inc, epoch };

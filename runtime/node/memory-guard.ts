@@ -1,53 +1,53 @@
 /**
- * Holds a node to the memory that it may take, whatever takes it. Sizes that are known before are bounded where they
- * arise (`config/memory.ts`). What a query, a live query or a transaction will need nobody can tell before: so it
- * is looked at what all processes have. Near the limit nobody is let in; nearer still, the process that has most is
- * ended, of those whose end loses nothing. Whoever waited for it is answered with the reason.
+ * Keeps a node within its memory limit. Sizes known in advance are bounded where they arise (`config/memory.ts`). The
+ * needs of a query, live query or transaction cannot be predicted, so the guard polls the memory of all processes. Near
+ * the limit it refuses new requests. Nearer still, it kills the largest process that can be killed without losing data.
+ * Clients that were waiting for that process get an error with the reason.
  */
 import type { NodeMemory, PartMemory } from "../process/memory-use.ts";
 
-/** What is left of the limit when something is done: this much, and at least this part of it. */
+/** An action starts when the headroom falls below `bytes` or below the fraction `part` of the limit. */
 interface Margin {
   readonly bytes: number;
   readonly part: number;
 }
 const mib = 1024 * 1024;
-/** All are asked to give back what they only keep… */
+/** Processes are asked to release caches and garbage. */
 const tight: Margin = { bytes: 72 * mib, part: 0.3 };
-/** …nobody is let in, until there is room again… */
+/** New requests are refused until the headroom is `enough` again. */
 const short: Margin = { bytes: 40 * mib, part: 0.15 };
 const enough: Margin = { bytes: 52 * mib, part: 0.2 };
-/** …and something is ended. */
+/** A process or a transaction is killed. */
 const over: Margin = { bytes: 30 * mib, part: 0.11 };
-/** A process has little to give back below this. */
+/** A smaller process has little memory to release. */
 const worthAsking = 40 * mib;
-/** A process that has less than this is not the reason. The writer has some for itself. */
+/** A smaller process is not the cause of the shortage. The writer has a larger baseline. */
 const worthEnding = 16 * mib;
 const writerWorthEnding = 80 * mib;
-/** A process may take about so much in a millisecond: a look comes before that could matter. */
+/** Assumed fastest growth of a process. The next poll comes before such growth could reach the limit. */
 const bytesPerMs = mib;
 const soonestMs = 20;
 const latestMs = 10_000;
-/** Those work for clients as long as they are there; API workers are asked without this process. */
+/** These processes may be serving clients at any time. API workers get requests without this process knowing. */
 const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers"]);
-/** Where nothing is asked of the node, it changes by less than this. */
+/** An idle node's memory changes by less than this between polls. */
 const calmBytes = mib;
-/** That is asked so often at the most, as clients wait meanwhile: seldom, and oftener where they are not let in. */
+/** Least time between requests to release memory, which stall clients. Shorter while new requests are refused. */
 const askEveryMs = 15_000;
 const askEveryShortMs = 1500;
 
 export interface MemoryGuardOptions {
   readonly limitBytes: number;
-  /** Null: the system does not tell. */
+  /** Measures the node's memory. Null if the system does not report it. */
   readonly look: () => NodeMemory | null;
-  /** The writer is at something for a client, or will be. */
+  /** Whether a client's write is running or queued. */
   readonly isWriting: () => boolean;
-  /** Nobody is to be let in, or everybody again. */
+  /** Starts or stops refusing new requests. */
   readonly short: (isShort: boolean) => void;
-  /** Ends what the writer does for a client. @returns false: it does nothing of the kind */
+  /** Aborts the writer's current client transaction. @returns false if none is running */
   readonly endTransaction: () => boolean;
   readonly endProcess: (pid: number) => void;
-  /** Has a process give back what it only keeps. */
+  /** Asks a process to release caches and garbage. */
   readonly giveBack: (pid: number) => void;
   readonly log: (message: string, fields: object) => void;
 }
@@ -56,8 +56,8 @@ export class MemoryGuard {
   readonly #options: MemoryGuardOptions;
   #timer: NodeJS.Timeout | null = null;
   #isShort = false;
-  #isCalm = false;
-  #isStirred = false;
+  #isIdle = false;
+  #hadRequest = false;
   #askedMs = -Infinity;
   #bytes = 0;
   #ends = 0;
@@ -77,29 +77,29 @@ export class MemoryGuard {
 
   start(): void {
     const nextMs = this.look(performance.now());
-    if (nextMs !== null) this.#later(nextMs);
+    if (nextMs !== null) this.#schedulePoll(nextMs);
   }
 
-  /** A client has asked for something: from now on it is looked as often as it may matter. */
+  /** Call on each client request: switches from the slow idle poll to frequent polling. */
   stir(): void {
-    this.#isStirred = true;
-    if (this.#isCalm) this.#later(this.#soonMs());
+    this.#hadRequest = true;
+    if (this.#isIdle) this.#schedulePoll(this.#pollDelayMs());
   }
 
   stop(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#isCalm = false;
+    this.#isIdle = false;
   }
 
-  /** @returns when to look again, in ms; null: there is nothing to see. */
+  /** Polls once and acts on the result. @returns ms until the next poll; null if memory cannot be measured */
   look(nowMs: number): number | null {
     const memory = this.#options.look();
     if (memory === null) return null;
     const { bytes, parts } = memory;
     const before = this.#bytes;
     this.#bytes = bytes;
-    // What has been ended is gone in a moment: nobody is kept out for it.
-    if (this.#isPast(over)) this.#bytes -= this.#end(memory);
+    // A killed process is gone in a moment, so its memory must not cause requests to be refused.
+    if (this.#isPast(over)) this.#bytes -= this.#killLargest(memory);
     const isShort = this.#isPast(this.#isShort ? enough : short);
     if (isShort !== this.#isShort) {
       this.#isShort = isShort;
@@ -112,21 +112,21 @@ export class MemoryGuard {
         if (ownBytes >= worthAsking) this.#options.giveBack(pid);
       }
     }
-    // What was asked long ago may only begin to grow now.
+    // A request that arrived long ago may only start to use memory now.
     const busy = this.#options.isWriting() || parts.some(({ part }) => neverCalm.has(part));
-    const calm = !this.#isStirred && !isShort && !busy && Math.abs(bytes - before) < calmBytes;
-    this.#isStirred = false;
-    return calm ? latestMs : this.#soonMs();
+    const calm = !this.#hadRequest && !isShort && !busy && Math.abs(bytes - before) < calmBytes;
+    this.#hadRequest = false;
+    return calm ? latestMs : this.#pollDelayMs();
   }
 
-  #later(ms: number): void {
+  #schedulePoll(ms: number): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#isCalm = ms === latestMs;
+    this.#isIdle = ms === latestMs;
     this.#timer = setTimeout(() => this.start(), ms);
     this.#timer.unref();
   }
 
-  #soonMs(): number {
+  #pollDelayMs(): number {
     const left = Math.max(0, this.#options.limitBytes - this.#bytes);
     return Math.min(latestMs, Math.max(soonestMs, left / bytesPerMs));
   }
@@ -136,11 +136,11 @@ export class MemoryGuard {
     return limitBytes - this.#bytes < Math.max(bytes, limitBytes * part);
   }
 
-  /** @returns how much less there will be */
-  #end({ bytes, parts }: NodeMemory): number {
+  /** Kills the largest eligible process or transaction. @returns the bytes that this will free */
+  #killLargest({ bytes, parts }: NodeMemory): number {
     const { limitBytes, endTransaction, endProcess, log } = this.#options;
     const largest = parts
-      .filter(({ part, ownBytes }) => ownBytes >= leastOf(part))
+      .filter(({ part, ownBytes }) => ownBytes >= minBytesToKill(part))
       .sort((a, b) => b.ownBytes - a.ownBytes);
     for (const one of largest) {
       if (one.part === "writer") {
@@ -159,8 +159,8 @@ export class MemoryGuard {
   }
 }
 
-/** Those are ended that are started again, and whose work is done again or refused. */
-function leastOf(part: PartMemory["part"]): number {
+/** Only restartable processes whose work is redone or refused can be killed. Infinity for all others. */
+function minBytesToKill(part: PartMemory["part"]): number {
   if (part === "writer") return writerWorthEnding;
   return part === "readers" || part === "live" ? worthEnding : Infinity;
 }

@@ -1,4 +1,4 @@
-/** The network thread as the main thread sees it: commands out, answers and news in. */
+/** The main thread's handle on the network thread: sends commands, receives replies and reports. */
 import { Worker } from "node:worker_threads";
 import type {
   NetCommand,
@@ -14,8 +14,9 @@ export class NetThread {
   #nextId = 1;
 
   /**
-   * @param heard is called before anything is done with what the thread says. @param report is told of
-   * everything but replies. @param crashed the thread ended of itself.
+   * @param heard called before each message from the thread is handled
+   * @param report receives every message except replies
+   * @param crashed called if the thread dies of an uncaught error
    */
   constructor(
     options: NetOptions,

@@ -1,5 +1,5 @@
 /**
- * The schema as operators and peers have to do with it: it is planned and changed here, and compared with that of
+ * Schema operations for operators and peers: plans and applies changes, and compares this node's schema with that of
  * each running peer.
  */
 import { address } from "../../core/base/ids.ts";
@@ -21,16 +21,16 @@ export interface NodeSchemaOptions {
   readonly net: NetThread;
   readonly members: MemberList;
   readonly live: Pick<LiveProcess, "list">;
-  /** Of this node; "" where it has none yet. */
+  /** This node's address; "" if it has none yet. */
   readonly address: () => string;
-  /** Ends when every process that answers clients knows the schema. */
+  /** Resolves when every API process knows the current schema. */
   readonly settled: () => Promise<void>;
   readonly log: Logger;
 }
 
 export class NodeSchema {
   readonly #options: NodeSchemaOptions;
-  /** In what those of running peers differ. */
+  /** How the schemas of running peers differ from this node's. */
   readonly differences: SchemaWatch;
 
   constructor(options: NodeSchemaOptions) {
@@ -48,13 +48,13 @@ export class NodeSchema {
     });
   }
 
-  /** The store has this schema. @param isOther than before */
+  /** Records the store's current schema. @param isOther whether it has changed */
   take(schema: Parameters<KnownSchema["take"]>[0], isOther: boolean): void {
     this.#options.known.take(schema);
     if (isOther) this.differences.ownChanged(performance.now());
   }
 
-  /** Takes over the node's own files: as a whole, or not at all. */
+  /** Applies the node's own schema files, all or nothing. */
   async migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
     const reply = await this.#options.net.request({ type: "migrate", schema });
     if (reply.type === "migrated") this.take(reply.schema, reply.changed);
@@ -74,21 +74,21 @@ export class NodeSchema {
     return { ...plan, elsewhere: { queries, silent: silent.map(nameOf) } };
   }
 
-  /** For the whole cluster. @returns what changed, a line each. @throws ServiceError */
+  /** Changes the schema of the whole cluster. @returns one line per change @throws ServiceError */
   async change(request: ClusterRequest): Promise<readonly string[]> {
     const reply = await this.#options.net.request(request);
     if (reply.type === "refused") throw new ServiceError("schema_refused", reply.why);
     this.take(reply.schema, reply.changed);
-    // Whoever has the answer uses the new tables, whichever process it meets.
+    // A client that got its answer must see the new tables, whichever process it reaches next.
     await this.#options.settled();
     return reply.news;
   }
 
-  /** A peer plans a change, and asks which live queries here it touches. */
+  /** Answers a peer that plans a schema change and asks which live queries here it affects. */
   async tellLive({ peer, id, names }: Extract<NetReport, { type: "liveAsked" }>): Promise<void> {
     const { live, net } = this.#options;
     const wanted = new Set(names);
-    // Its process may have ended just now, and its queries with it.
+    // The live query process may have just exited, and its queries with it.
     const all = await live.list().catch((): readonly LiveInfo[] => []);
     const queries = all
       .filter(({ sql }) => namesAny(sql, wanted))

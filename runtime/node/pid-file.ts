@@ -1,14 +1,14 @@
 /**
- * The process id of a running agent, in a file beside its database: for `patina tls rotate` and for
- * people. The second line says what its last reload came to.
+ * The pid file of a running agent, beside its database, for `patina tls rotate` and for people. The second line holds
+ * the outcome of the last reload.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 
-/** What became of a reload. */
+/** The outcome of a reload. */
 export interface ReloadOutcome {
-  /** A line each. */
+  /** One line per change. */
   readonly changes: readonly string[];
-  /** Why nothing was changed; null: it was taken over. */
+  /** Why nothing was changed; null on success. */
   readonly error: string | null;
 }
 
@@ -21,7 +21,7 @@ function pidPath(dbPath: string): string {
   return `${dbPath}.pid`;
 }
 
-/** The process that the file names, if it runs. */
+/** The pid in the file, if that process is running. */
 export function runningPid(dbPath: string): number | null {
   let pid: number;
   try {
@@ -32,7 +32,7 @@ export function runningPid(dbPath: string): number | null {
   return Number.isSafeInteger(pid) && pid > 0 && isRunning(pid) ? pid : null;
 }
 
-/** Ids are given anew: where the system tells what a process runs, it must be an agent. */
+/** Pids are reused, so on systems that expose a process's command line it must also be an agent's. */
 function isRunning(pid: number): boolean {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").includes("agent");
@@ -47,19 +47,19 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** Does nothing where the file cannot be written: opening the database says why. */
+/** Ignores write errors: opening the database reports the cause. */
 export function writePid(dbPath: string): void {
   write(dbPath, `${process.pid}\n`);
 }
 
-/** Leaves word of this process's last reload. */
+/** Records the outcome of this process's latest reload. */
 export function noteReload(dbPath: string, outcome: ReloadOutcome): void {
   const count = (lastReload(dbPath, process.pid)?.count ?? 0) + 1;
   const noted: NotedReload = { count, ...outcome };
   write(dbPath, `${process.pid}\n${JSON.stringify(noted)}\n`);
 }
 
-/** What the last reload of that process came to; null: there was none, or another runs now. */
+/** The outcome of that process's last reload. Null if there was none, or if the file names another process. */
 export function lastReload(dbPath: string, pid: number): NotedReload | null {
   try {
     const [first, second = ""] = readFileSync(pidPath(dbPath), "utf8").split("\n");
@@ -79,13 +79,13 @@ export function removePid(dbPath: string): void {
   }
 }
 
-/** Whoever reads it meets the old text or the new one, whole. */
+/** Writes atomically: a reader sees the whole old text or the whole new one. */
 function write(dbPath: string, text: string): void {
   const path = pidPath(dbPath);
   try {
     writeFileSync(`${path}-new`, text);
     renameSync(`${path}-new`, path);
   } catch {
-    // Told by whoever opens the database.
+    // Opening the database reports the cause.
   }
 }

@@ -1,4 +1,4 @@
-/** What may change while the node runs: schema, tokens, certificates and log level, from the same files. */
+/** Reloads the settings that may change while the node runs: schema, tokens, certificates and log level. */
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { LoadedConfig } from "../config/load-config.ts";
@@ -10,14 +10,14 @@ import { readTls } from "../config/tls-files.ts";
 import type { ApiFront } from "../workers/api-front.ts";
 import type { LocalNode } from "./local-node.ts";
 
-/** Settings that take effect at once; all others need a new start. */
+/** Settings that take effect at once. All others need a restart. */
 const live = new Set(["log.level", "api.tokens", "db.schema_paths"]);
 
-/** What takes over a configuration that has changed. */
+/** The components that apply a changed configuration. */
 export interface ReloadedParts {
   readonly node: LocalNode;
   readonly api: ApiFront;
-  /** The certificates are others. */
+  /** Called when the certificate files have changed. */
   readonly rotated: () => void;
 }
 
@@ -38,10 +38,10 @@ export class Reloading {
     this.#loaded = loaded;
     this.#parts = parts;
     this.#certificates = certificatesOf(loaded.config);
-    this.#tellSameNames(loaded);
+    this.#warnOfDuplicateNames(loaded);
   }
 
-  #tellSameNames({ config }: LoadedConfig): void {
+  #warnOfDuplicateNames({ config }: LoadedConfig): void {
     const why = sameNames(config.api.tokens);
     if (why !== null) this.#log.log.warn({ why }, "several tokens have the same name");
   }
@@ -56,7 +56,7 @@ export class Reloading {
     return this.#loaded;
   }
 
-  /** One after another. @returns what changed, a line each. @throws ConfigError, and nothing is changed */
+  /** Reloads run one at a time. @returns one line per change @throws ConfigError, in which case nothing is changed */
   run(): Promise<readonly string[]> {
     const before = this.#running ?? Promise.resolve([]);
     const next = before.catch(() => []).then(() => this.#reload());
@@ -74,7 +74,7 @@ export class Reloading {
     const certificates = certificatesOf(config);
     const changes: string[] = [];
     const otherTokens = !isDeepStrictEqual(config.api.tokens, before.config.api.tokens);
-    // At once: the store may be at something that takes long, and who is shut out must not wait for it.
+    // Tokens first: the store may be busy for a long time, and a revocation must not wait for it.
     if (otherTokens) api.reloadTokens(config.api.tokens);
     const reply = await node.migrate(schema);
     if (reply.type === "refused") changes.push(`schema: refused: ${reply.why}`);
@@ -84,15 +84,15 @@ export class Reloading {
       changes.push(...reply.news);
     }
     if (certificates !== this.#certificates) {
-      const why = await takeOver(config, before.config, node, api);
-      // What was refused is tried again by the next reload.
+      const why = await reloadCertificates(config, before.config, node, api);
+      // Refused certificates are tried again by the next reload.
       if (why === null) this.#certificates = certificates;
       changes.push(why === null ? "certificates" : `certificates: refused: ${why}`);
       rotated();
     }
     if (otherTokens) {
       changes.push(`tokens: ${config.api.tokens.length}`);
-      this.#tellSameNames(loaded);
+      this.#warnOfDuplicateNames(loaded);
     }
     if (config.log.level !== before.config.log.level) {
       this.#log.setLevel(config.log.level);
@@ -108,14 +108,14 @@ export class Reloading {
   }
 }
 
-/** @returns why the node goes on with the old certificates; null: it has taken the new ones. */
-async function takeOver(
+/** @returns why the node keeps the old certificates; null if it uses the new ones */
+async function reloadCertificates(
   { gossip, api: { tls } }: NodeConfig,
   before: NodeConfig,
   node: LocalNode,
   api: ApiFront,
 ): Promise<string | null> {
-  // What begins or ends takes a new start, which `needRestart` says.
+  // Turning TLS on or off needs a restart, which `needRestart` reports.
   const both = gossip.tls !== null && before.gossip.tls !== null;
   const why = both ? await node.rotate(readTls(gossip.tls)) : null;
   if (why !== null) return why;
@@ -127,14 +127,14 @@ async function takeOver(
   }
 }
 
-/** Settings that were changed in vain. */
+/** One line for each changed setting that needs a restart. */
 function needRestart(before: LoadedConfig, after: LoadedConfig): string[] {
   const was = new Map(before.settings.map(({ key, value }) => [key, value]));
   return (
     after.settings
       .filter(({ key }) => !live.has(key))
       .filter(({ key, value }) => !isDeepStrictEqual(was.get(key), value))
-      // Other files are taken over; that there are any at all is not.
+      // Different TLS files are reloaded. Turning TLS on or off is not.
       .filter(
         ({ key, value }) => !/\.tls\./.test(key) || (value === null) !== (was.get(key) === null),
       )

@@ -1,4 +1,6 @@
-/** Under which id a node meets others: that of its cluster, or the one under which the cluster was brought back to a snapshot. */
+/**
+ * Finds the reseed id: a cluster that was restored from a snapshot uses it between peers in place of its cluster id.
+ */
 import { randomHexId } from "../process/random.ts";
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -7,8 +9,9 @@ import { holdsDatabase, reseedIdOf, writeReseedId } from "../store/engine/reseed
 import { StoreOpenError } from "../store/engine/open-database.ts";
 
 /**
- * Null: the cluster was never brought back. A database from before is refused where the configuration has such an id:
- * its rows would come back to all nodes. @throws ConfigError, StoreOpenError
+ * Null if the cluster was never reseeded. If the configuration has a reseed id, a database from before the reseed is
+ * refused: its rows would spread to all nodes again.
+ * @throws ConfigError, StoreOpenError
  */
 export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise<number | null> {
   const told = gossip.reseedId;
@@ -17,7 +20,7 @@ export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise
   try {
     own = reseedIdOf(path);
   } catch (error) {
-    // Whoever opens it to write says what is wrong with it.
+    // The writer reports the problem when it opens the file.
     if (error instanceof StoreOpenError) return told;
     throw error;
   }
@@ -26,9 +29,9 @@ export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise
   throw new ConfigError(`${what}; run patina reseed --join ${told}, which moves it aside`);
 }
 
-/** A database without anything, that peers of this cluster fill. @throws StoreOpenError */
+/** Creates an empty database for the peers of the reseeded cluster to fill. @throws StoreOpenError */
 export async function makeEmpty(path: string, reseedId: number): Promise<void> {
-  // Else every node would have the code that writes in its main process too.
+  // Imported lazily, or every node would load the store's code into its main process too.
   const { SqliteStore } = await import("../store/sqlite-store.ts");
   const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
   new SqliteStore({ path, actor, node, schema: null, lock: false }).close();

@@ -1,23 +1,22 @@
 /**
- * What systemd hears of a node (sd_notify(3)): that it is ready, that it stops, and that it is alive.
- * Node.js has no datagram sockets of the Unix kind, so `systemd-notify`, which is where systemd is,
- * says it. Without NOTIFY_SOCKET in the environment nothing is done.
+ * Tells systemd that the node is ready, stopping or alive (sd_notify(3)). Node.js has no Unix datagram sockets, so this
+ * runs `systemd-notify`, which ships with systemd. Does nothing without NOTIFY_SOCKET in the environment.
  */
 import { spawn } from "node:child_process";
 
 export interface ServiceManager {
-  /** It runs and is not ready yet: the start may take longer. To be said again within `startingEveryMs`. */
+  /** Reports "not ready yet" and extends the start timeout. Call it again within `startingEveryMs`. */
   starting(status: string): void;
   ready(status: string): void;
   reloading(): void;
   stopping(): void;
-  /** How often to say that the node is alive, in ms; null: nobody asks. */
+  /** How often to report that the node is alive, in ms; null if the watchdog is off. */
   readonly watchdogMs: number | null;
-  /** May be called more often: what was said lately is not said again. */
+  /** Safe to call more often: it is rate-limited. */
   alive(): void;
 }
 
-/** Catching up takes as long as there is to fetch: the manager is asked for more time as often as this. */
+/** Catching up has no time bound, so the start timeout is extended at this interval. */
 export const startingEveryMs = 20_000;
 
 const silent: ServiceManager = {
@@ -39,15 +38,15 @@ export function serviceManager(
   const watchdogUs = Number(env["WATCHDOG_USEC"] ?? "");
   const mine = (env["WATCHDOG_PID"] ?? String(process.pid)) === String(process.pid);
   for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
-  // Half of it, as sd_watchdog_enabled(3) advises.
+  // Half the watchdog timeout, as sd_watchdog_enabled(3) advises.
   const watchdogMs = mine && watchdogUs > 0 ? Math.max(500, watchdogUs / 2000) : null;
   let saidMs = Number.NEGATIVE_INFINITY;
   let failed = false;
   const waiting: (readonly string[])[] = [];
   let speaking = false;
   /**
-   * One after another, so that they arrive in their order. Each waits until systemd has read it: else
-   * its process may be gone by then, and systemd does not know whose word it was (systemd-notify(1), --no-block).
+   * Sends one message at a time to keep them in order. Each child waits until systemd has read its message: if it had
+   * exited by then, systemd could not identify the sender (systemd-notify(1), --no-block).
    */
   const next = (): void => {
     const words = failed ? undefined : waiting.shift();
@@ -76,7 +75,7 @@ export function serviceManager(
     watchdogMs,
     alive: () => {
       const nowMs = performance.now();
-      // Each time is a process of its own.
+      // Rate-limited, because each message spawns a process.
       if (watchdogMs === null || nowMs - saidMs < watchdogMs / 2) return;
       saidMs = nowMs;
       say("WATCHDOG=1");

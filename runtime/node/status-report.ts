@@ -1,4 +1,4 @@
-/** What a node says of itself, for people and as metrics. */
+/** Builds a node's status report, for people and for metrics. */
 import type { NetStatus } from "../replication/net-messages.ts";
 import type { NodeStatus } from "../service/node-service.ts";
 import type { TransportStats } from "../transport/transport.ts";
@@ -25,13 +25,13 @@ type Known =
   | "schema"
   | "schemaDifferences";
 
-/** What the main thread knows by itself. */
+/** The part of the status that the main thread knows without asking. */
 export interface MainStatus extends Pick<NodeStatus, Known> {
   readonly schemaDifferingPeers: number;
   readonly rebuilds: number;
-  /** That wait for the store. */
+  /** Transactions waiting for the store. */
   readonly transactions: number;
-  /** Of each process that answers clients. */
+  /** One entry per API process. */
   readonly readers: readonly ReaderCounts[];
   readonly live: {
     readonly subscriptions: number;
@@ -40,7 +40,7 @@ export interface MainStatus extends Pick<NodeStatus, Known> {
   };
 }
 
-/** @param net what the network thread and the store have told */
+/** @param net the status reported by the network thread and the store */
 export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
   const { schemaDifferingPeers, rebuilds, transactions, readers, live, ...known } = main;
   const { store, transport } = net;
@@ -86,13 +86,13 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
       db_scrub_damage: store?.scrubDamage ?? 0,
       db_scrub_timestamp_seconds: (store?.scrubbedMs ?? 0) / 1000,
       idempotency_keys: store?.answers ?? 0,
-      ...(transport === null ? {} : ofTransport(transport)),
+      ...(transport === null ? {} : transportCounters(transport)),
     },
   };
 }
 
-/** By the names of metrics. */
-function ofTransport(stats: TransportStats): Record<string, number> {
+/** The transport's statistics, keyed by metric name. */
+function transportCounters(stats: TransportStats): Record<string, number> {
   return {
     transport_connections: stats.connections,
     transport_tcp_connections: stats.connectionsOverTcp,

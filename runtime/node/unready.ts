@@ -1,16 +1,16 @@
-/** Why clients are not to be sent to this node: it has not joined, was left behind, or cannot store. */
+/** Tracks why the node is not ready for clients: it has not joined, needs a rebuild, or cannot write to disk. */
 import type { Logger } from "../observe/logger.ts";
 import { ofClients, StoreFailures, Storing } from "../replication/store-failures.ts";
 import type { TransactResult } from "../service/node-service.ts";
 import { isFileTrouble } from "../store/file/error-class.ts";
 
 export class Unready {
-  /** Why it has not come into its cluster; null: it has. */
+  /** Why the node has not joined its cluster; null once it has. */
   joining: string | null = "the node has not joined yet";
-  /** It missed that the others forgot deleted rows, and takes no writes before it is rebuilt. */
+  /** Set if the node missed a purge of tombstones by its peers. It then refuses writes until it is rebuilt. */
   behind: string | null = null;
-  readonly #ofPeers = new Storing();
-  readonly #ofClients = new Storing();
+  readonly #peerWrites = new Storing();
+  readonly #clientWrites = new Storing();
   readonly #failures: StoreFailures;
   readonly #log: Logger;
 
@@ -18,32 +18,32 @@ export class Unready {
     this.#log = log;
     this.#failures = new StoreFailures(
       (level, message, fields) => log[level](fields, message),
-      (why) => this.#ofClients.note(performance.now(), why),
+      (why) => this.#clientWrites.note(performance.now(), why),
       ofClients,
     );
   }
 
-  /** Null: it is ready. */
+  /** Null if the node is ready. */
   get why(): string | null {
     if (this.behind !== null) return this.behind;
     if (this.joining !== null) return this.joining;
-    const peers = this.#ofPeers.whyNot(performance.now());
+    const peers = this.#peerWrites.whyNot(performance.now());
     if (peers !== null) return `what peers send cannot be stored: ${peers}`;
-    const clients = this.#ofClients.whyNot(performance.now());
+    const clients = this.#clientWrites.whyNot(performance.now());
     return clients === null ? null : `what clients write cannot be stored: ${clients}`;
   }
 
   get storeFailing(): string | null {
     const nowMs = performance.now();
-    return this.#ofPeers.whyNot(nowMs) ?? this.#ofClients.whyNot(nowMs);
+    return this.#peerWrites.whyNot(nowMs) ?? this.#clientWrites.whyNot(nowMs);
   }
 
-  /** @param failing why the store did not take what a peer sent last; null: it did. */
+  /** @param failing why the store could not write the latest data from a peer; null if it could */
   received(failing: string | null): void {
-    this.#ofPeers.note(performance.now(), failing);
+    this.#peerWrites.note(performance.now(), failing);
   }
 
-  /** The last transaction that had something to store says whether the disk takes it. */
+  /** The last transaction that had something to write shows whether the disk works. */
   transacted(result: TransactResult): void {
     if (result.type === "failed") {
       const { code, message, sqlite } = result.error;

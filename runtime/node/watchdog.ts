@@ -1,7 +1,6 @@
 /**
- * Looks after the parts of a node: asks the network thread for a sign of life, and how long the
- * store has been at one command. What stands still is reported, and, where that is configured, the
- * process is ended for its service manager to start it again.
+ * Detects a hung node: pings the network thread and asks how long the store has been running one command. A stuck part
+ * is logged. If so configured, the process then exits so that its service manager restarts it.
  */
 import type { Logger } from "../observe/logger.ts";
 
@@ -10,11 +9,11 @@ export interface WatchdogOptions {
   readonly restart: boolean;
   readonly log: Logger;
   pulse(): Promise<{ readonly storeBusyMs: number }>;
-  /** All is well: told at each look. */
+  /** Called after each healthy check. */
   alive(): void;
-  /** Something is stuck and the process is to be started again. */
+  /** Called when a part is stuck and the process must restart. */
   giveUp(what: string): void;
-  /** At least so often, in ms; null: as the watchdog likes. */
+  /** The longest interval between checks, in ms; null for the default. */
   readonly everyMs: number | null;
 }
 
@@ -22,13 +21,13 @@ export class Watchdog {
   readonly #options: WatchdogOptions;
   readonly #timer: NodeJS.Timeout;
   #askedMs: number | null = null;
-  /** What was reported and is not over. */
+  /** Parts that were reported as stuck and have not recovered. */
   readonly #reported = new Set<string>();
 
   constructor(options: WatchdogOptions) {
     this.#options = options;
     const everyMs = Math.min(options.stuckMs / 4, options.everyMs ?? Infinity, 5000);
-    this.#timer = setInterval(() => this.#look(), everyMs);
+    this.#timer = setInterval(() => this.#poll(), everyMs);
     this.#timer.unref();
   }
 
@@ -36,18 +35,18 @@ export class Watchdog {
     clearInterval(this.#timer);
   }
 
-  #look(): void {
+  #poll(): void {
     const nowMs = performance.now();
     if (this.#askedMs !== null) {
-      this.#judge("the network thread", nowMs - this.#askedMs);
+      this.#checkStuck("the network thread", nowMs - this.#askedMs);
       return;
     }
     this.#askedMs = nowMs;
     void this.#options.pulse().then(
       ({ storeBusyMs }) => {
         this.#askedMs = null;
-        this.#judge("the network thread", 0);
-        this.#judge("the store process", storeBusyMs);
+        this.#checkStuck("the network thread", 0);
+        this.#checkStuck("the store process", storeBusyMs);
         if (this.#reported.size === 0 || !this.#options.restart) this.#options.alive();
       },
       () => {
@@ -56,7 +55,7 @@ export class Watchdog {
     );
   }
 
-  #judge(what: string, stillMs: number): void {
+  #checkStuck(what: string, stillMs: number): void {
     const { stuckMs, restart, log } = this.#options;
     if (stillMs < stuckMs) {
       if (this.#reported.delete(what)) log.info({}, `${what} goes on`);

@@ -1,4 +1,4 @@
-/** The help of metrics that the parts of a node count by themselves, by name without `patina_`. */
+/** Help texts for the metrics that a node's components count themselves, by name without `patina_`. */
 export const counterHelp: Readonly<Record<string, string>> = {
   applied_versions_total: "Versions of other nodes that were applied here.",
   applied_cells_total: "Cells of those versions that changed a table.",

@@ -1,11 +1,10 @@
 /**
- * The live trace of one node: what happens on it, as lines of the trace format, for whoever
- * listens. The host tells events by address; here nodes get their numbers (this node is 0), times
- * become microseconds since the listener came, and messages their numbers.
+ * A node's live trace: its events as lines of the trace format, for any listener. The host reports events by address.
+ * Here nodes get numbers (this node is 0), times become microseconds since the listener attached, and messages get
+ * numbers.
  *
- * A node sees the two ends of a message apart: what it sends has no arrival here, and what it
- * receives was sent elsewhere. Of each message received a `send` by the peer is written right before
- * its `recv`, so that a reader finds what it may rely on.
+ * A node sees only one end of each message. For a received message, a `send` by the peer is written right before the
+ * `recv`, because readers rely on every `recv` having one.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { MemberState, Plane } from "../../core/node/event.ts";
@@ -17,7 +16,7 @@ import {
   type TraceNode,
 } from "../../core/trace/trace-event.ts";
 
-/** What a node's host tells. Events about this node itself name no address. */
+/** An event from the node's host. Events about this node itself carry no address. */
 export type LiveEvent =
   | (LiveMessage & { readonly k: "send"; readonly to: Address })
   | (LiveMessage & { readonly k: "recv"; readonly from: Address })
@@ -80,22 +79,22 @@ export interface LiveNode {
 export interface LiveTraceOptions {
   /** This node. */
   self(): LiveNode & { readonly address: Address };
-  /** Asked when a node is met for the first time; null: nothing is known but its address. */
+  /** Called the first time a node is seen; returns null if only its address is known. */
   node(address: Address): LiveNode | null;
   /** `CREATE` statements of the replicated tables. */
   schema(): readonly string[];
-  /** Members as they are now: what a new listener is told first. */
+  /** The current members, which a new listener gets first. */
   present(): readonly LiveEvent[];
   /**
-   * Called with true when a listener comes, who has to be told the state as it is then, and with false when the last
-   * has gone: nothing need be told until the next.
+   * Called with true when a listener attaches and needs the current state. Called with false when the last one leaves:
+   * no events are needed until the next.
    */
   wanted(wanted: boolean): void;
-  /** Milliseconds that never go back. */
+  /** A monotonic clock, in milliseconds. */
   readonly now: () => number;
 }
 
-/** A node's state is written at most so often, as the format says. */
+/** The minimum interval between a node's state lines, as the format specifies. */
 const stateEveryMs = 100;
 const self = 0;
 
@@ -107,7 +106,7 @@ export class LiveTrace {
     this.#options = options;
   }
 
-  /** False: what is recorded now reaches nobody. */
+  /** Whether anybody is listening. */
   get active(): boolean {
     return this.#listeners.size > 0;
   }
@@ -118,8 +117,8 @@ export class LiveTrace {
 
   /**
    * @param line is called with whole lines, the header first; it must not throw.
-   * @param planes messages of these planes alone are shown; null: all.
-   * @returns how to stop.
+   * @param planes only messages of these planes are shown; null for all.
+   * @returns a function that unsubscribes.
    */
   subscribe(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void {
     const listener = new Listener(this.#options, line, planes);
@@ -224,7 +223,7 @@ class Listener {
     this.#write({ t: 0, k: "state", n: self, hash, heads, gaps, rows });
   }
 
-  /** The number of a node; one that was never met joins. */
+  /** A node's number. A node seen for the first time gets a `join` event. */
   #number(address: Address): number {
     const known = this.#numbers.get(address);
     if (known !== undefined) return known;

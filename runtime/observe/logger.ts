@@ -1,9 +1,9 @@
-/** The node's log: one JSON object a line, or lines for people. */
+/** The node's log: one JSON object per line, or human-readable text. */
 import { pino, type DestinationStream, type Logger as PinoLogger } from "pino";
 import type { LogLevel } from "../config/node-config.ts";
 import { shownLine, shownText } from "./shown-text.ts";
 
-/** What the parts of a node are handed: they log, and neither know nor care where it goes. */
+/** The logger that a node's components receive. They do not know where the output goes. */
 export type Logger = Pick<
   PinoLogger,
   "trace" | "debug" | "info" | "warn" | "error" | "fatal" | "child"
@@ -14,7 +14,7 @@ export interface LogOptions {
   readonly level: LogLevel;
   /** The node's name: in every line. */
   readonly name: string;
-  /** Standard error where left out: standard output is for data. */
+  /** Defaults to standard error, because standard output is for data. */
   readonly destination?: DestinationStream;
 }
 
@@ -31,7 +31,7 @@ export function startLog({ format, level, name, destination }: LogOptions): Node
       base: { node: name },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
-      // Whatever is logged of a request: these never are.
+      // Never log credentials, whatever else is logged of a request.
       redact: { paths: ["authorization", "*.authorization", "token", "*.token"], remove: true },
     },
     format === "json" ? { write: (line) => out.write(shownText(line)) } : new TextLines(out),
@@ -52,7 +52,7 @@ interface LogLine {
   readonly err?: { readonly stack?: string };
 }
 
-/** Turns each line of JSON into one for people: time, level, message, then the rest as `key=value`. */
+/** Turns each JSON line into readable text: time, level, message, then the rest as `key=value`. */
 class TextLines implements DestinationStream {
   readonly #out: DestinationStream;
 
@@ -76,5 +76,5 @@ function shown(value: unknown): string {
   return shownLine(text);
 }
 
-/** For tests, and for what has no node around it. */
+/** For tests, and for code that runs outside a node. */
 export const silentLog: Logger = pino({ level: "silent" });

@@ -1,7 +1,7 @@
 /**
- * What a node tells Prometheus. Names are `patina_<what>_<unit>` and do not change; `docs/metrics.md`
- * says of each what it means and what to do about it. What the node knows anyway is read when it is
- * asked for; only what happens at the HTTP API is counted as it happens.
+ * A node's Prometheus metrics. Names are `patina_<what>_<unit>` and are stable; `docs/metrics.md` explains each and
+ * what to do about it. Values that the node already tracks are read at scrape time; only HTTP API events are counted as
+ * they happen.
  */
 // oxlint-disable-next-line typescript/triple-slash-reference -- an ambient module has nothing to import
 /// <reference path="./prom-client.d.ts" />
@@ -15,26 +15,26 @@ import { counterHelp } from "./counter-help.ts";
 import { RequestCounts } from "./request-counts.ts";
 
 const nanosecondsPerSecond = 1e9;
-/** How often the main loop is looked at, in ms: each look wakes the process. */
+/** The sampling interval for event loop delay, in ms. Each sample wakes the process. */
 const loopLookMs = 100;
-/** A name that Prometheus takes. */
+/** A valid Prometheus name. */
 const nameForm = /^[a-z][a-z0-9_]*$/;
 
-/** What one process has counted, as it is handed to another. */
+/** One process's metrics, in the form that is sent to another process. */
 export type CountedMetrics = readonly MetricObjectWithValues<MetricValue<string>>[];
 
 async function summed(all: readonly CountedMetrics[]): Promise<Registry> {
-  // Most nodes are one process that answers clients, and need none of this.
+  // Loaded on demand: most nodes serve clients from one process and never need it.
   const { default: AggregatorRegistry } = await import("prom-client/lib/cluster.js");
   return AggregatorRegistry.aggregate([...all]);
 }
 
-/** The sums of what several processes have counted; of a delay the longest. */
+/** Merges the metrics of several processes: values are summed, and delays take the maximum. */
 export async function sumMetrics(all: readonly CountedMetrics[]): Promise<CountedMetrics> {
   return await (await summed(all)).getMetricsAsJSON();
 }
 
-/** What is open at the API. */
+/** The API's open requests and streams. */
 export interface OpenNow {
   readonly requests: number;
   readonly streams: number;
@@ -97,7 +97,7 @@ export class NodeMetrics {
     this.#refused.inc({ why });
   }
 
-  /** When a certificate in use ends: seconds since 1970. */
+  /** Records when a certificate in use expires, in seconds since 1970. */
   certificateExpires(file: string, seconds: number): void {
     this.#expiry.set({ file }, seconds);
   }
@@ -111,12 +111,12 @@ export class NodeMetrics {
     this.#open = count;
   }
 
-  /** @param counts what a part counts that the node itself does not know. */
+  /** @param counts returns a component's counters that are not in the node's status. */
   watchCounts(counts: () => Readonly<Record<string, number>>): void {
     this.#counts = counts;
   }
 
-  /** @param counted what other processes of the node have counted. */
+  /** @param counted returns the metrics of the node's other processes. */
   addOthers(counted: () => Promise<readonly CountedMetrics[]>): void {
     this.#others = counted;
   }
@@ -132,7 +132,7 @@ export class NodeMetrics {
     return await (await summed([own, ...others])).metrics();
   }
 
-  /** What this process has counted by itself. @param isScraped figures since the last time begin anew. */
+  /** This process's own metrics. @param isScraped whether to reset the figures that are measured per scrape. */
   async counted(isScraped: boolean): Promise<CountedMetrics> {
     this.#takeOwn(isScraped);
     return await this.#registry.getMetricsAsJSON();
@@ -230,7 +230,7 @@ export class NodeMetrics {
     }
   }
 
-  /** What a part of the node counts by itself: `_total` names a counter, anything else a gauge. */
+  /** Exports a component's own metric: a name ending in `_total` is a counter, any other a gauge. */
   #takeCounter(name: string, value: number): void {
     if (!nameForm.test(name) || !Number.isFinite(value)) return;
     const full = `patina_${name}`;
@@ -244,7 +244,7 @@ export class NodeMetrics {
       total = { counter, last: 0 };
       this.#totals.set(full, total);
     }
-    // A part that was started anew counts from 0 again.
+    // A component that was restarted counts from 0 again.
     total.counter.inc(value >= total.last ? value - total.last : value);
     total.last = value;
   }
@@ -279,7 +279,7 @@ export class NodeMetrics {
     this.#takeCounter("process_cpu_seconds_total", (user + system) / 1e6);
   }
 
-  /** @param aggregator what becomes of the values of several processes. */
+  /** @param aggregator how the values of several processes are combined. */
   #set(name: string, help: string, value: number, aggregator: "sum" | "max" = "sum"): void {
     this.#gauge(name, help, aggregator).set(value);
   }
@@ -293,7 +293,7 @@ export class NodeMetrics {
     return gauge;
   }
 
-  /** Emptied: what is not told any more is not shown any more. */
+  /** Returns the gauge after a reset, so that labels which are no longer reported disappear. */
   #labelled<T extends string>(name: string, help: string, labelNames: readonly T[]): Gauge<T> {
     const known = this.#registry.getSingleMetric(name) as Gauge<T> | undefined;
     known?.reset();
@@ -304,7 +304,7 @@ export class NodeMetrics {
   }
 }
 
-/** A counter that is new here is told by its name. */
+/** A metric without a help text gets one derived from its name. */
 function helpOf(name: string): string {
   const known = counterHelp[name];
   if (known !== undefined) return known;
@@ -312,7 +312,7 @@ function helpOf(name: string): string {
   return `${(text[0] ?? "").toUpperCase()}${text.slice(1)}.`;
 }
 
-/** @param nanoseconds between two looks: what goes beyond their interval is delay. */
+/** @param nanoseconds between two samples; anything beyond the sampling interval is delay. */
 function lateSeconds(nanoseconds: number): number {
   return Math.max(0, nanoseconds / nanosecondsPerSecond - loopLookMs / 1000);
 }

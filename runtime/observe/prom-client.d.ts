@@ -1,4 +1,4 @@
-/** The parts of prom-client by themselves: all of it loads a hundred files that no node uses. */
+/** Types for importing prom-client's modules one by one. The whole package loads a hundred unused files. */
 declare module "prom-client/lib/counter.js" {
   import { Counter } from "prom-client";
   export default Counter;

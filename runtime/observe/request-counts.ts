@@ -1,16 +1,15 @@
 /**
- * How many requests were answered, and how long they took. prom-client looks each value up by a text of its
- * labels, which takes as long as a twentieth of a small query. So they are counted here, and brought into its form
- * when somebody asks for them.
+ * Request counts and durations. prom-client looks up each value by a string built from its labels, which costs a
+ * twentieth of a small query. So they are counted here, and converted to its format at scrape time.
  */
 import type { Metric, MetricValue, Registry } from "prom-client";
 
-/** Seconds, from what a small query takes to what a person gives up on. */
+/** Histogram bounds in seconds, from a small query to when a person gives up. */
 const bounds = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 1, 5, 30];
 
 interface Endpoint {
   readonly byStatus: Map<number, number>;
-  /** How many took longer than the bound before, and no longer than this one; the last are above all. */
+  /** The count in each bucket, not cumulative. The last bucket is above all bounds. */
   readonly byBound: number[];
   count: number;
   seconds: number;
@@ -23,7 +22,7 @@ export class RequestCounts {
 
   constructor(registry: Registry) {
     const add = (name: string, help: string, type: string, values: () => Values): void => {
-      // What a registry asks of a metric is this much.
+      // This is all that a registry needs from a metric.
       const get = (): unknown => ({ name, help, type, aggregator: "sum", values: values() });
       registry.registerMetric({ name, get } as unknown as Metric);
     };
@@ -56,7 +55,7 @@ export class RequestCounts {
     );
   }
 
-  /** Each bound has all that were no slower. */
+  /** Prometheus buckets are cumulative. */
   #durations(name: string): Values {
     return [...this.#endpoints].flatMap(([endpoint, { byBound, count, seconds }]) => {
       let sum = 0;

@@ -1,22 +1,21 @@
 /**
- * Text that came from elsewhere, as a terminal may be given it: what would move its cursor, change its
- * colours or title, or turn the direction of what follows, is written as JSON escapes it. So a text of
- * JSON means the same after it.
+ * Makes untrusted text safe for a terminal. Characters that could move the cursor, change colours or the title, or
+ * reverse the text direction are written as JSON escapes, so escaped JSON still means the same.
  */
 
-/** Control characters but tab and line feed; marks and overrides of direction; other ends of lines. */
+/** Control characters except tab and line feed, direction marks and overrides, and other line separators. */
 const unseen =
   // oxlint-disable-next-line no-control-regex -- these are what is looked for
   /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
 
 const named: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** Lines stay lines. */
+/** Keeps line feeds and tabs. */
 export function shownText(text: string): string {
   return text.replace(unseen, escaped);
 }
 
-/** A value or a name: it stays in its line and its column. */
+/** For a value or a name: also escapes line breaks and tabs, so that it stays in its line and column. */
 export function shownLine(text: string): string {
   return text
     .replace(/[\r\n\t]/g, (character) => named[character] as string)

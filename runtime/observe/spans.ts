@@ -1,6 +1,6 @@
 /**
- * OpenTelemetry spans of writes, from the request over the commit to the last member's apply, sent by OTLP over HTTP.
- * The libraries are loaded only where an endpoint is configured; elsewhere nothing is done.
+ * OpenTelemetry spans for writes, from the request through the commit to the last member's apply, sent by OTLP over
+ * HTTP. Without a configured endpoint, the libraries are not loaded and nothing is recorded.
  */
 import type { Context, Span, Tracer } from "@opentelemetry/api";
 
@@ -8,16 +8,16 @@ export interface WriteSpan {
   /** The transaction is durable here. `version`: null when nothing replicated changed. */
   committed(version: number | null, statements: number): void;
   failed(error: string): void;
-  /** So many of the members asked have applied it: the last event of the span. */
+  /** Ends the span, with how many of the wanted members have applied the write. */
   spread(applied: number, wanted: number): void;
 }
 
 export interface Spans {
-  /** Whether anybody looks at what is told here. */
+  /** Whether spans are exported at all. */
   readonly active: boolean;
   /** @param traceparent the W3C header of the request, if there was one. */
   write(traceparent: string | null): WriteSpan;
-  /** Sends what waits. */
+  /** Flushes pending spans. */
   close(): Promise<void>;
 }
 

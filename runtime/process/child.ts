@@ -1,4 +1,4 @@
-/** Starts a child of this program with a pipe of frames to it. */
+/** Starts a child process of this program and exchanges frames with it over a pipe. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -9,7 +9,7 @@ import { childOptions, childEnvironment } from "./v8-options.ts";
 import { lowerPriority, ownSession } from "./priority.ts";
 import { parentDescriptor } from "./parent-pipe.ts";
 
-/** To a process of this node that may have ended meanwhile. */
+/** Signals a process of this node. It is no error if the process has already exited. */
 export function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);
@@ -21,14 +21,14 @@ export function signal(pid: number, name: NodeJS.Signals): void {
 export interface ChildOptions<Out> {
   /** The file that the child runs. */
   readonly script: URL;
-  /** It takes connections of others (`hand`), which come to it as messages of its `process`. */
+  /** Whether the child accepts connections passed with `hand`. They arrive as messages on its `process`. */
   readonly takesSockets?: boolean;
-  /** It does what its parent would do otherwise, and has the same priority. Others give way to their parent. */
+  /** Whether the child shares its parent's work and so keeps the same priority. Other children get a lower one. */
   readonly isPeer?: boolean;
   frame(value: Out): void;
   /**
-   * It has ended, and every frame that it wrote was handed over.
-   * @param failed why it could not even be started; null: it was.
+   * Called when the child has exited and all its frames have been delivered.
+   * @param failed why it could not be started; null if it did start
    */
   ended(code: number | null, signal: string | null, failed: string | null): void;
 }
@@ -37,15 +37,15 @@ const endsWithParent = ["setpriv", "--pdeathsig", "KILL"] as const;
 let launched: readonly string[] | null = null;
 
 /**
- * A child that SQLite keeps at a statement does not notice that its parent is gone. On Linux the
- * kernel ends it (prctl(2), PR_SET_PDEATHSIG), where util-linux is there to ask for that, and may: it
- * sets capabilities besides, if only to none, which a service manager can have forbidden.
+ * A child that is busy in a SQLite statement does not notice that its parent has died. On Linux the kernel can kill it
+ * (prctl(2), PR_SET_PDEATHSIG) if util-linux's `setpriv` is installed and allowed to run. `setpriv` also sets
+ * capabilities, even if to none, and a service manager may forbid that.
  */
 function launcher(): readonly string[] {
   if (launched === null) {
     const [program, ...words] = endsWithParent;
     const { status } = spawnSync(program, [...words, program, "--help"], { stdio: "ignore" });
-    // Null where there is no such program.
+    // `status` is null if the program is not installed.
     launched = status === 0 ? endsWithParent : [];
   }
   return launched;
@@ -70,7 +70,7 @@ export class Child<In, Out> {
     this.#pipe = pipe;
     const frames = new FrameDecoder<Out>((value) => options.frame(value));
     pipe.on("data", (piece: Buffer) => frames.push(piece));
-    // A child that is gone shows as its end; what was being written to it is lost with it.
+    // A dead child is reported through `ended`. Frames still being written to it are lost.
     pipe.on("error", () => {});
     const over = (code: number | null, signal: string | null, failed: string | null): void => {
       if (this.#ended) return;
@@ -85,7 +85,7 @@ export class Child<In, Out> {
     return this.#process.pid ?? 0;
   }
 
-  /** How long its main thread has run on a core so far; null where the system does not tell (Linux: proc(5), schedstat). */
+  /** CPU time of the child's main thread so far. Null if the system does not report it (Linux: proc(5), schedstat). */
   workedMs(): number | null {
     try {
       const [ranNs] = readFileSync(`/proc/${this.pid}/schedstat`, "latin1").split(" ");
@@ -100,7 +100,10 @@ export class Child<In, Out> {
     for (const piece of encodeFrame(value)) this.#pipe.write(piece);
   }
 
-  /** Gives it a connection of which nothing has been read. @param handed it is there. Never called where the child ends before. */
+  /**
+   * Passes an unread connection to the child.
+   * @param handed called once it is sent; never called if the child exits first
+   */
   hand(socket: Socket, handed: () => void): void {
     this.#process.send("socket", socket, {}, (error) => {
       if (error === null) handed();

@@ -3,12 +3,12 @@ export function machineMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** Systems count what a thread has of a core in ticks of so long. */
+/** Operating systems count a thread's CPU time in ticks of this length. */
 const tickMs = 4;
 
 /**
- * Begins to measure what this thread works, in milliseconds of a core. A moment is told by the clock: counted, it would
- * be nothing or a whole tick. Of what takes longer, others may have had the core for a part.
+ * Starts measuring this thread's CPU time in ms. Spans of up to one tick use the wall clock, because the CPU counter
+ * would show zero or a whole tick. Longer spans use the counter, because other threads may have had the core.
  */
 export function beginWork(): () => number {
   const beganMs = performance.now();

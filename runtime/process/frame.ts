@@ -15,19 +15,19 @@ import { assert } from "../../core/base/assert.ts";
 const lengthBytes = 4;
 const prefixBytes = 2 * lengthBytes;
 const prefix = Buffer.alloc(prefixBytes);
-/** A byte string of this length follows the serialized value. */
+/** Byte strings of at least this length are sent after the serialized value, not inside it. */
 export const longBytes = 256 * 1024;
 
 /** How a byte string is written. */
 const plain = 0;
 const aside = 1;
-/** Added for a Buffer. */
+/** Flag added for a Buffer. */
 const isBuffer = 2;
 
 class FrameSerializer extends DefaultSerializer {
   readonly asides: Uint8Array[] = [];
 
-  /** Node.js calls it for what is a view of bytes. */
+  /** Node.js calls this for each typed array. */
   _writeHostObject(bytes: Uint8Array): void {
     assert(bytes instanceof Uint8Array, "frames carry no views but of bytes");
     const long = bytes.length >= longBytes;
@@ -42,7 +42,7 @@ class FrameDeserializer extends DefaultDeserializer {
   readonly #frame: Buffer;
   #asideAt: number;
 
-  /** @param frame all that follows its prefix. */
+  /** @param frame the frame without its length prefix */
   constructor(frame: Buffer, valueBytes: number) {
     super(frame.subarray(0, valueBytes));
     this.#frame = frame;
@@ -63,10 +63,12 @@ class FrameDeserializer extends DefaultDeserializer {
   }
 }
 
-/** @returns pieces that are written one after another; long ones are the value's own, which must not change any more. */
+/**
+ * @returns pieces to write in order. Long byte strings are not copied, so the caller must not change them afterwards.
+ */
 export function encodeFrame(value: unknown): readonly Uint8Array[] {
   const serializer = new FrameSerializer();
-  // Room for the lengths, so that nothing is copied.
+  // Reserve space for the lengths, to avoid a copy later.
   serializer.writeRawBytes(prefix);
   serializer.writeHeader();
   serializer.writeValue(value);
@@ -78,13 +80,13 @@ export function encodeFrame(value: unknown): readonly Uint8Array[] {
   return asides.length === 0 ? [first] : [first, ...asides];
 }
 
-/** Puts frames together from the pieces in which a pipe delivers them. */
+/** Reassembles frames from the pieces in which a pipe delivers them. */
 export class FrameDecoder<T> {
   readonly #take: (value: T) => void;
   #pieces: Buffer[] = [];
   #bytes = 0;
   #wanted = lengthBytes;
-  /** A long frame, as far as it has come. */
+  /** The buffer of a long frame that is still arriving. */
   #long: Buffer | null = null;
 
   constructor(take: (value: T) => void) {
@@ -110,7 +112,7 @@ export class FrameDecoder<T> {
     if (this.#wanted >= longBytes) this.#beginLong(buffer);
   }
 
-  /** It gets its room at once, and each piece is copied as it comes. */
+  /** Allocates the whole frame at once, so that each piece is copied as it arrives. */
   #beginLong(begun: Buffer): void {
     this.#long = Buffer.allocUnsafeSlow(this.#wanted);
     begun.copy(this.#long);

@@ -1,31 +1,31 @@
 /**
- * A thread that was busy and has become quiet gives back what it took meanwhile: the garbage of its start
- * or of a burst of work, and what else its owner names. V8 collects garbage as it allocates; a thread
- * that no longer allocates would keep for hours what it needed for a second.
+ * Releases memory when a busy thread goes idle: the garbage from startup or from a burst of work, and anything else the
+ * caller names. V8 collects garbage only as it allocates, so an idle thread would keep for hours what it needed for a
+ * second.
  */
 import { performance } from "node:perf_hooks";
 
-/** Asks a process of this program to give back what it can, at once; one that does not know it does not mind it. */
+/** Asks a Patina process to release memory now. A process without a handler ignores this signal. */
 export const giveBackSignal = "SIGWINCH";
 
 const lookEveryMs = 5000;
-/** A thread that runs for so much of its time is busy; what it took then is worth a collection. */
+/** A thread that runs for this fraction of the time is busy, and leaves garbage worth collecting. */
 const busyPart = 0.2;
-/** One that runs for less than this is quiet. Steady, small work lies between the two and is left alone. */
+/** Below this fraction a thread is idle. A light, steady load lies between the two and is left alone. */
 const quietPart = 0.03;
-/** Code of a start is not needed again: so many quiet looks in a row, and it may go. */
+/** Startup code is not needed again: it may be dropped after this many idle polls in a row. */
 const looksAfterStart = 2;
-/** Clients who pause come back, to code that is compiled by then: a minute. */
+/** After real work, wait a minute: clients that only pause should find the code still compiled. */
 const looksAfterWork = 12;
 
-/** Tells when it is time to give back: once after each time of work. */
+/** Decides when to release memory: once after each busy period. */
 export class IdleWatch {
-  /** A start is work. */
+  /** Startup counts as work. */
   #worked = true;
   #wanted = looksAfterStart;
   #quiet = 0;
 
-  /** @param part of the time since the last look in which the thread ran, 0 to 1. */
+  /** @param part the fraction of the time since the last poll in which the thread ran, 0 to 1 */
   look(part: number): boolean {
     if (part >= busyPart) this.#worked = true;
     this.#quiet = part < quietPart ? this.#quiet + 1 : 0;
@@ -37,10 +37,10 @@ export class IdleWatch {
 }
 
 /**
- * Collects this thread's garbage whenever it has become quiet, where the process was begun with the
- * options of `v8-options.ts`: all of it, with pages of the heap that V8 would keep for later, and code that
- * has not run for a while. Takes 30 to 70 ms, more where the cores are taken: nothing for a thread
- * that answers peers. @param alsoGive what else is given back then.
+ * Runs a full garbage collection whenever this thread goes idle (see `v8-options.ts` for the heap settings). That also
+ * frees spare heap pages and code that has not run for a while. It takes 30 to 70 ms, more on a busy machine, so do not
+ * use it in a thread that answers peers.
+ * @param alsoGive releases other memory at the same time
  */
 export function freeWhenIdle(alsoGive: () => void = () => {}): void {
   freeWhenAsked(alsoGive);
@@ -57,7 +57,7 @@ export function freeWhenIdle(alsoGive: () => void = () => {}): void {
   setInterval(look, lookEveryMs).unref();
 }
 
-/** …and when the node is short of memory (`node/memory-guard.ts`). */
+/** Releases memory on `giveBackSignal`, which is sent when the node is short of memory (`node/memory-guard.ts`). */
 export function freeWhenAsked(alsoGive: () => void = () => {}): void {
   process.on(giveBackSignal, () => {
     alsoGive();
@@ -66,11 +66,11 @@ export function freeWhenAsked(alsoGive: () => void = () => {}): void {
 }
 
 /**
- * Gives back all that this thread no longer needs, at once. Asked as a debugger would: a process that is to have `gc`
- * has other options than the code that Node.js brings was compiled for, and begins by compiling it anew.
+ * Runs a full garbage collection in this thread now. It uses the inspector because exposing `gc` changes V8's options:
+ * Node.js could then not use its precompiled built-in code and would compile it at startup.
  */
 export async function collect(): Promise<void> {
-  // Loaded when it is first needed. A Node.js that was built without it leaves collecting to V8.
+  // Loaded on first use. A Node.js built without the inspector leaves collection to V8.
   const inspector = process.getBuiltinModule("node:inspector");
   if (inspector === undefined) return;
   const session = new inspector.Session();

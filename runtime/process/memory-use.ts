@@ -1,16 +1,16 @@
-/** What the processes of a node have in memory, as Linux tells it (proc(5)). */
+/** Measures the memory of a node's processes, as Linux reports it (proc(5)). */
 import { readdirSync, readFileSync } from "node:fs";
 
 export interface PartMemory {
   readonly pid: number;
-  /** The folder of its script: "readers"; "" for this process itself. */
+  /** The folder of the process's script, such as "readers"; "" for the main process. */
   readonly part: string;
-  /** What it shares with no file: heaps, buffers, pages of the database that it keeps. */
+  /** Resident memory that is not backed by a file: heaps, buffers and cached database pages. */
   readonly ownBytes: number;
 }
 
 export interface NodeMemory {
-  /** All of it; the program itself, which its processes share, counts once. */
+  /** The total. The program code, which the processes share, counts once. */
   readonly bytes: number;
   readonly parts: readonly PartMemory[];
 }
@@ -23,7 +23,7 @@ interface Pages {
 const partOf = new Map<number, string>();
 let pageBytes = 0;
 
-/** @param root the main process of a node. @returns null where the system does not tell. */
+/** @param root the main process of a node @returns null if the system does not report memory use */
 export function lookAtMemory(root = process.pid): NodeMemory | null {
   const parts: PartMemory[] = [];
   let shared = 0;
@@ -36,7 +36,7 @@ export function lookAtMemory(root = process.pid): NodeMemory | null {
   };
   const own = pagesOf(process.pid);
   if (own === null || own.resident === 0) return null;
-  // Pages have the same length everywhere, some power of two.
+  // Derive the page size from our own RSS: it is a power of two and the same for all processes.
   if (pageBytes === 0) {
     pageBytes = 2 ** Math.round(Math.log2(process.memoryUsage.rss() / own.resident));
   }
@@ -51,12 +51,12 @@ function pagesOf(pid: number): Pages | null {
     const [, resident, shared] = readFileSync(`/proc/${pid}/statm`, "latin1").split(" ");
     return { resident: Number(resident), shared: Number(shared) };
   } catch {
-    // It has ended, or there is no such file here.
+    // The process has exited, or this system has no such file.
     return null;
   }
 }
 
-/** Each thread has children of its own. */
+/** Linux lists children per thread. */
 function childrenOf(pid: number): number[] {
   try {
     const lists = readdirSync(`/proc/${pid}/task`).map((thread) =>
@@ -75,7 +75,7 @@ function scriptFolderOf(pid: number): string {
     const words = readFileSync(`/proc/${pid}/cmdline`, "latin1").split("\0");
     const [, part] =
       /([\w-]+)\/[\w-]+\.[jt]s$/.exec(words.findLast((word) => word !== "") ?? "") ?? [];
-    // Before it has begun its program it has another command line.
+    // Cache only a match: until it has run exec, a child has a different command line.
     if (part !== undefined) partOf.set(pid, part);
     return part ?? "other";
   } catch {

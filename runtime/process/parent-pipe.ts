@@ -1,17 +1,17 @@
 /**
- * A child's end of the pipe to its parent. When the parent is gone the child ends at once: nothing
- * that it could still do would reach anybody.
+ * A child's end of the pipe to its parent. The child exits as soon as the parent is gone, because nobody could receive
+ * its results.
  */
 import { Socket } from "node:net";
 import { encodeFrame, FrameDecoder } from "./frame.ts";
 
-/** The descriptor that `spawnChild` connects. */
+/** The file descriptor that `Child` connects the pipe to. */
 export const parentDescriptor = 3;
 
 export class ParentPipe<In> {
   readonly #socket = new Socket({ fd: parentDescriptor, readable: true, writable: true });
 
-  /** @param take is called for one frame after another, never while it runs. */
+  /** @param take called for each frame in turn, never re-entrantly */
   constructor(take: (value: In) => void) {
     const frames = new FrameDecoder<In>(take);
     this.#socket.on("data", (piece: Buffer) => frames.push(piece));
@@ -29,7 +29,7 @@ export class ParentPipe<In> {
     this.#socket.write("", done);
   }
 
-  /** Bytes that the parent has not taken yet. */
+  /** Bytes still buffered because the parent has not read them. */
   get waiting(): number {
     return this.#socket.writableLength;
   }

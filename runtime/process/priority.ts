@@ -1,6 +1,6 @@
 /**
- * Children give way to their parent where the cores are taken: a merge may take its time, an answer
- * to a peer may not. So many steps of nice(2): about a third of the share of a core.
+ * Children run at a lower priority than their parent: a merge can wait, an answer to a peer cannot. This many steps of
+ * nice(2) give about a third of the normal CPU share.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
@@ -9,25 +9,24 @@ const gives = 5;
 const leastPriority = 19;
 
 /**
- * Where Linux shares the cores among sessions first (sched(7), autogroup), a priority holds within one
- * alone, and what a child takes is held against its parent: the network thread waited for cores behind
- * strangers while the store of its node was busy. So each child has a session of its own, and the
- * session gives way as its threads do.
+ * If Linux divides CPU time among sessions first (sched(7), autogroup), a priority counts only within a session, and a
+ * child's CPU time is charged to its parent's share. A busy store would then make the network thread wait behind
+ * unrelated processes. So each child gets its own session, whose priority is lowered like that of its threads.
  */
 export const ownSession = process.platform === "linux";
 
-/** The kernel takes so few such wishes a second, of the whole system, that some come at a bad time. */
+/** The kernel rate-limits changes of autogroup priority across the whole system, so some need a retry. */
 const againMs = 250;
 const maxAttempts = 20;
 
-/** Before the child has threads: on Linux each has a priority of its own, and begins with that of its maker. */
+/** Call this before the child starts threads: on Linux each thread has its own priority, inherited from its creator. */
 export function lowerPriority(pid: number | undefined, by = gives): void {
-  // It could not be started, which is told by its end.
+  // The child could not be started. That is reported as its exit.
   if (pid === undefined) return;
   try {
     setPriority(pid, lower(getPriority(), by));
   } catch {
-    // It has ended already, or the system does not let us: then it competes with us.
+    // The child has already exited, or the system refuses. It then keeps our priority.
   }
   if (ownSession) lowerSession(pid, by, maxAttempts);
 }
@@ -40,12 +39,12 @@ function lowerSession(pid: number, by: number, attempts: number): void {
   const path = `/proc/${pid}/autogroup`;
   try {
     const own = readFileSync("/proc/self/autogroup", "latin1");
-    // The child could not leave our session: its priority is ours.
+    // The child is still in our session, so a change would lower our priority too.
     if (readFileSync(path, "latin1") === own) return;
     const [, nice = "0"] = /nice (-?\d+)/.exec(own) ?? [];
     writeFileSync(path, String(lower(Number(nice), by)));
   } catch (error) {
-    // Else there are no such groups here, it has ended, or the system does not let us.
+    // Any other error means: no autogroups here, the child has exited, or the system refuses.
     if ((error as NodeJS.ErrnoException).code !== "EAGAIN" || attempts === 1) return;
     setTimeout(() => lowerSession(pid, by, attempts - 1), againMs).unref();
   }

@@ -1,7 +1,7 @@
 /**
- * A way into this process for one of its own kind, beside the pipe between parent and child: so the
- * child of one thread can be talked to by another. A local socket; who comes shows a secret first, and
- * nothing is read of anybody else.
+ * A local socket through which other processes of the node reach this one, besides the pipe between parent and child.
+ * It lets one thread talk to the child of another thread. A client must send a secret first, or nothing more is read
+ * from it.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { encodeFrame, FrameDecoder } from "./frame.ts";
 
-/** What is needed to come in. */
+/** What a client needs to connect. */
 export interface SocketKey {
   readonly path: string;
   /** Base64. */
@@ -18,14 +18,14 @@ export interface SocketKey {
 }
 
 const secretBytes = 32;
-/** A stranger that says nothing for so long is shown out. */
+/** A client that stays silent this long before sending the secret is disconnected. */
 const secretMs = 10_000;
 
 /** Frames over a connected socket, both ways. */
 export class FramePipe<In> {
   readonly #socket: Socket;
 
-  /** @param closed the other side is gone; every frame that it wrote was handed over. */
+  /** @param closed called when the other side is gone and all its frames have been delivered */
   constructor(socket: Socket, frame: (value: In) => void, closed: () => void) {
     this.#socket = socket;
     const frames = new FrameDecoder<In>(frame);
@@ -49,7 +49,7 @@ export class PrivateSocket {
   readonly #sockets = new Set<Socket>();
   readonly #folder: string | null;
 
-  /** @param entered somebody with the secret is here; nothing is read before it listens. */
+  /** @param entered called when a client has sent the secret. Nothing more is read until it attaches a listener. */
   constructor(entered: (socket: Socket) => void, failed: (error: Error) => void) {
     const secret = randomBytes(secretBytes);
     const path = freePath();
@@ -73,14 +73,14 @@ export class PrivateSocket {
   }
 }
 
-/** The socket of one that has shown the secret. */
+/** Connects and sends the secret. */
 export function connectPrivateSocket({ path, secret }: SocketKey): Socket {
   const socket = connect({ path });
   socket.write(Buffer.from(secret, "base64"));
   return socket;
 }
 
-/** Linux has names for sockets that are in no folder and end with their process; Windows has pipes. */
+/** Linux has abstract sockets, which need no file and vanish with their process. Windows has named pipes. */
 function freePath(): string {
   const name = `patina-${randomBytes(16).toString("hex")}`;
   if (process.platform === "linux") return `\0${name}`;
@@ -105,5 +105,5 @@ function checkSecret(socket: Socket, secret: Buffer, entered: (socket: Socket) =
 }
 
 function ignore(): void {
-  // A connection that fails shows as its end.
+  // A failed connection is reported by its close event.
 }

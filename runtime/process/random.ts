@@ -1,4 +1,4 @@
-/** Randomness of a real node: the operating system's, so forks need not be kept apart. */
+/** The random source of a real node. It uses the operating system's, so forks need no separate streams. */
 import { randomBytes } from "node:crypto";
 import type { Rng } from "../../core/base/rng.ts";
 

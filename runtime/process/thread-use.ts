@@ -1,12 +1,12 @@
 /**
- * What a thread takes of a core. Where the cores are taken by others a thread is not idle, but it does not
- * run either: its event loop looks busy then, and this does not.
+ * Measures a thread's share of a core. Unlike event loop utilization, it does not count the time that the thread spends
+ * waiting for a core on a busy machine.
  */
 export class ThreadUse {
   #before = process.threadCpuUsage();
   #sinceMs = performance.now();
 
-  /** Of the thread that asks, since it asked last: 0 to 1. */
+  /** The calling thread's CPU share since the last call, 0 to 1. */
   part(): number {
     const { user, system } = process.threadCpuUsage(this.#before);
     const nowMs = performance.now();

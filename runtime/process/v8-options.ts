@@ -1,7 +1,7 @@
 /**
- * How the processes of a node are kept small: a young generation that fits what they do, one helper
- * thread for compiler and garbage collector, one arena for malloc, large buffers given back to the system.
- * Together they take a quarter off what an idle node has for itself, and half off what joining takes. V8 and glibc read these when a process begins, and never later.
+ * Options that keep a node's processes small: a young generation sized for their work, one helper thread for the
+ * compiler and garbage collector, one malloc arena, and large buffers returned to the system. Together they cut an idle
+ * node's private memory by a quarter, and the memory for joining by half. V8 and glibc read them only at process start.
  */
 import { flushCompileCache } from "node:module";
 import { tmpdir } from "node:os";
@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 
 /**
- * A node that takes fifty versions a second would run code that nobody has optimized for minutes. V8's
- * first optimizing compiler (Maglev) takes a fraction of a millisecond for a function, and may
- * have it after fewer calls than V8 thinks fit for pages of the web; the second one is left alone.
+ * At fifty versions a second a node would run unoptimized code for minutes. V8's first optimizing compiler (Maglev)
+ * needs a fraction of a millisecond per function, so it may start after fewer calls than V8's default for web pages.
+ * The second optimizing compiler keeps its defaults.
  */
 const soonCompiled: readonly string[] = [
   "--invocation-count-for-maglev=100",
@@ -19,9 +19,10 @@ const soonCompiled: readonly string[] = [
 ];
 
 /**
- * A pause that is shared with the helper thread ends when both are done. Where the cores are taken the
- * helper may wait for one for tens of milliseconds, and so did the network thread, and a store that merged
- * many rows took a quarter longer. Alone the pause takes milliseconds, as the heaps are small. Marking goes on beside: without it much more garbage waits.
+ * A parallel GC pause ends only when the helper thread is done too. On a busy machine the helper may wait tens of
+ * milliseconds for a core, which stalls the network thread and makes a large merge take a quarter longer. A
+ * single-threaded pause takes milliseconds, as the heaps are small. Concurrent marking stays on: without it much more
+ * garbage piles up.
  */
 const pausesAlone: readonly string[] = [
   "--no-parallel-scavenge",
@@ -31,8 +32,8 @@ const pausesAlone: readonly string[] = [
 ];
 
 /**
- * Young generation of the main process in MiB; see `--max-semi-space-size` of V8. Here stand only options with which
- * `v8.cachedDataVersionTag()` stays the same; for others there is `tuneOnceStarted`.
+ * Options of the main process; `--max-semi-space-size` sets V8's young generation in MiB. Only options that leave
+ * `v8.cachedDataVersionTag()` unchanged belong here. For others use `tuneOnceStarted`.
  */
 export const mainOptions: readonly string[] = [
   "--max-semi-space-size=2",
@@ -40,31 +41,31 @@ export const mainOptions: readonly string[] = [
   ...pausesAlone,
 ];
 
-/** Of store and readers, which handle larger batches. */
+/** Options of the store and the readers, which handle larger batches. */
 export const childOptions: readonly string[] = [
   "--max-semi-space-size=4",
   "--v8-pool-size=1",
   ...pausesAlone,
 ];
 
-/** Else the heap of a store that merges a million rows grows to several times what is alive in it. */
+/** Without this limit, the heap of a store that merges a million rows grows to several times its live data. */
 export const childHeapGrowsPercent = 50;
 
 /**
- * Whether compiled code is kept from one start to the next. Node.js holds what it has read of it as long as
- * a process lives, 8 MiB a node, for a tenth of the work of a start. The program as it is built does without.
- * From sources it takes types away as well, with a compiler that is 15 MiB a process, unless all that the
- * process loads is kept: the first file too, which only the environment can ask for. Where it asks, it is kept.
+ * Whether to use Node.js's compile cache. It saves a tenth of the startup work but holds 8 MiB per node for the life of
+ * the processes, so the built program turns it off. Running from source also strips types, with a compiler that costs
+ * 15 MiB per process unless every loaded file is cached. That includes the entry file, for which only the environment
+ * can enable the cache. A cache that the environment already asks for stays on.
  */
 const keptCode: Readonly<Record<string, string>> = import.meta.url.endsWith(".ts")
   ? { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache") }
   : { NODE_DISABLE_COMPILE_CACHE: "1" };
 
-/** Says that a process was begun with the options above. */
+/** Marks a process that was started with the options above. */
 const marker = "PATINA_FRUGAL";
 
 export function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  // Left to itself glibc learns to keep buffers of megabytes in its heap, where they leave holes.
+  // By default glibc adapts its threshold and puts buffers of megabytes on its heap, which fragments it.
   return {
     MALLOC_ARENA_MAX: "1",
     MALLOC_MMAP_THRESHOLD_: "131072",
@@ -74,12 +75,12 @@ export function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   };
 }
 
-/** A thread that has started has loaded what it needs. */
+/** By this time a thread has loaded the modules that it needs. */
 const startedMs = 2000;
 
 /**
- * Keeps compiled code for the next start, where it is kept: a process that is killed would not.
- * @param then what would make that code useless.
+ * Writes the compile cache, if it is on, shortly after startup: a process that is killed would never write it.
+ * @param then runs afterwards, for changes that would invalidate the cached code
  */
 export function keepCodeOnceStarted(then: () => void = () => {}): void {
   setTimeout(() => {
@@ -89,10 +90,9 @@ export function keepCodeOnceStarted(then: () => void = () => {}): void {
 }
 
 /**
- * Sets numbers that V8 looks up each time it decides. On the command line they would cost a fifth of a start, and
- * a tenth of the memory: Node.js brings its own modules compiled, and V8 takes such code only where it was
- * compiled with the same options.
- * @param heapGrowsPercent until its garbage is collected
+ * Sets the V8 options that can change at run time. On the command line they would cost a fifth more startup time and a
+ * tenth more memory: V8 accepts Node.js's precompiled modules only with the options they were compiled with.
+ * @param heapGrowsPercent how much the heap may grow before the next collection
  */
 export function tuneOnceStarted(heapGrowsPercent: number): void {
   const options = laterOptions(heapGrowsPercent);
@@ -104,8 +104,8 @@ export function laterOptions(heapGrowsPercent: number): readonly string[] {
 }
 
 /**
- * Begins this process anew with the options above: same process, same command line, same id. Does
- * nothing where that was done, or where the system has no exec; then the node is only larger.
+ * Re-executes this process with the options above, keeping its command line and pid. Does nothing if that was already
+ * done, or if the system has no exec: the node then just uses more memory.
  */
 export function limitMemory(): void {
   if (process.env[marker] !== undefined || process.execve === undefined) return;

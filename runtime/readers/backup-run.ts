@@ -1,6 +1,6 @@
 /**
- * A backup on its way, in a process of its own: it takes as long as the file is large, keeps no query
- * waiting, and is neither moved nor begun twice, as a query may be.
+ * A running backup. It gets its own process because its duration grows with the file: it must not delay queries, and
+ * must never be moved or restarted as a query may be.
  */
 import { rm } from "node:fs/promises";
 import { ServiceError } from "../service/node-service.ts";
@@ -12,12 +12,12 @@ import type { BackupOrigin } from "../store/engine/backup-origin.ts";
 import type { ReaderAnswer, ReaderCommand } from "./messages.ts";
 
 export class BackupRun {
-  /** Rejected with a ServiceError when there is no backup. */
+  /** Rejects with a ServiceError if the backup fails. */
   readonly done: Promise<void>;
   readonly #child: Child<ReaderCommand, ReaderAnswer>;
   #why = new ServiceError("store_failed", "the process that wrote the backup ended; try again");
 
-  /** @param to a new file: the database at `from`, whole as of one moment. */
+  /** @param to a new file that receives a consistent copy of the database at `from`. */
   constructor(from: string, to: string, origin: BackupOrigin | null) {
     let finish: () => void = () => {};
     const ended = new Promise<void>((resolve) => {
@@ -40,13 +40,13 @@ export class BackupRun {
     this.done = ended.then(async () => {
       sync.done();
       if (written) return;
-      // Where nothing may be removed nothing was written either.
+      // Ignore errors: if the file cannot be removed, it could not have been written either.
       await rm(partialOf(to), { force: true }).catch(() => {});
       throw this.#why;
     });
   }
 
-  /** @param why is told to whoever waits for it. */
+  /** @param why the error that `done` rejects with. */
   stop(why: ServiceError): void {
     this.#why = why;
     this.#child.kill();

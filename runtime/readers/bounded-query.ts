@@ -1,9 +1,8 @@
 /**
- * Whether a query ends by itself within moments, told from the program that SQLite made of it
- * (sqlite.org/opcode.html). SQLite cannot be interrupted from outside, so only a query of which that
- * is certain may run where others wait. A program is short when it goes round in no circle, or yields
- * a row in each: then the work between two rows is bounded, however large the tables are. An opcode
- * that is not listed here makes a program long: nothing depends on knowing all of them.
+ * Decides from a query's bytecode (sqlite.org/opcode.html) whether it is certain to finish quickly. SQLite cannot be
+ * interrupted from outside, so only such queries may run on a shared thread. A program is short if it has no loop, or
+ * if every loop yields a row: the work between two rows is then bounded, however large the tables are. An opcode that
+ * is not listed here makes a program long, so the lists need not be complete.
  */
 
 /** A line of `EXPLAIN`. */
@@ -12,7 +11,7 @@ export interface Instruction {
   readonly p2: number;
 }
 
-/** Go on with the next; the work is that of one row, or one look into a tree. */
+/** Opcodes that fall through to the next instruction, and cost one row's work or one B-tree lookup. */
 const plain = new Set([
   "Add",
   "AddImm",
@@ -57,7 +56,7 @@ const plain = new Set([
   "Variable",
 ]);
 
-/** Go on with the next, or at `p2`. */
+/** Opcodes that fall through or jump to `p2`. */
 const branches = new Set([
   "DecrJumpZero",
   "Eq",
@@ -96,13 +95,13 @@ const branches = new Set([
 
 const jumps = new Set(["Goto", "Init"]);
 
-/** `row`: one row at the most. `rows`: any number, each a bounded step. `long`: nothing is certain. */
+/** `row`: at most one row. `rows`: any number of rows, with bounded work for each. `long`: no guarantee. */
 export type ProgramLength = "row" | "rows" | "long";
 
 export function lengthOf(program: readonly Instruction[]): ProgramLength {
   const next: (readonly number[])[] = [];
   for (let at = 0; at < program.length; at++) {
-    const following = followers(program, at);
+    const following = successors(program, at);
     if (following === null) return "long";
     next.push(following);
   }
@@ -113,11 +112,11 @@ export function lengthOf(program: readonly Instruction[]): ProgramLength {
   return hasCycle(withoutRows) ? "long" : "rows";
 }
 
-/** Where the program may go on after the instruction `at`; null: not known. */
-function followers(program: readonly Instruction[], at: number): readonly number[] | null {
+/** The instructions that may follow the one at `at`; null if unknown. */
+function successors(program: readonly Instruction[], at: number): readonly number[] | null {
   const { opcode, p2 } = program[at] as Instruction;
   if (opcode === "Halt") return [];
-  // With nowhere to go it raises an error instead.
+  // MustBeInt without a jump target raises an error instead of jumping.
   if (plain.has(opcode) || (opcode === "MustBeInt" && p2 === 0)) return [at + 1];
   if (p2 < 0 || p2 >= program.length) return null;
   if (jumps.has(opcode)) return [p2];
@@ -125,7 +124,7 @@ function followers(program: readonly Instruction[], at: number): readonly number
 }
 
 function hasCycle(next: readonly (readonly number[])[]): boolean {
-  /** 1: on the way from the start, 2: leads round nowhere. */
+  /** 1: on the current path; 2: fully explored, and leads to no cycle. */
   const state = new Uint8Array(next.length);
   for (let start = 0; start < next.length; start++) {
     if (state[start] !== 0) continue;

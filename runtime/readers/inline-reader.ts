@@ -1,10 +1,9 @@
 /**
- * Queries that are certain to be short (`bounded-query.ts`), answered at once on a connection of the
- * main thread: no process is started for them, and none is waited for. Whatever else is asked, or goes
- * wrong here, is for a reader process.
+ * Runs queries that are certain to be short (`bounded-query.ts`) directly on the main thread, without starting or
+ * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
- * Those that run together (`http/query-batch.ts`) read from one snapshot, so that its locks are taken once. It ends
- * before anything new is read from a socket, so no query is answered with less than was there when it was asked.
+ * Queries of one batch (`http/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
+ * before any socket is read again, so a query always sees everything that was committed before it arrived.
  */
 import type { SchemaInfo, Statement as Query, WholeResult } from "../service/node-service.ts";
 import type { Statement } from "../store/file/db.ts";
@@ -16,19 +15,19 @@ import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
 import { type Instruction, lengthOf, type ProgramLength } from "./bounded-query.ts";
 
-/** Texts remembered; past it all are forgotten. */
+/** The size of the statement cache. It is cleared when full. */
 const maxKnown = 256;
-/** A longer text takes SQLite some time to understand. */
+/** Longer SQL takes SQLite too long to prepare. */
 const maxSqlLength = 4096;
 const cacheKiB = 2048;
-/** A statement that had too many rows so often is not tried again. */
+/** A statement that has returned too many rows this often is not tried inline again. */
 const maxOverflows = 3;
 
 interface Known {
   readonly statement: Statement;
   readonly columns: readonly string[];
   readonly length: ProgramLength;
-  /** Shows the program, where SQLite makes another one for other values; null: it is always the same. */
+  /** The EXPLAIN statement, if the plan may depend on parameter values; null if it is always the same. */
   readonly explain: Statement | null;
   overflows: number;
 }
@@ -36,11 +35,11 @@ interface Known {
 export class InlineReader {
   readonly #connection: ReadConnection;
   #risks: PlanRisks | null = null;
-  /** Null: not for here. */
+  /** Null marks a statement that cannot run inline. */
   readonly #known = new Map<string, Known | null>();
-  /** A snapshot is held. */
+  /** Whether a snapshot is open. */
   #holding = false;
-  /** The end of the snapshot is scheduled. */
+  /** Whether the end of the snapshot is scheduled. */
   #ending = false;
   #closed = false;
 
@@ -49,37 +48,37 @@ export class InlineReader {
   }
 
   /**
-   * All rows, or null: ask a reader process.
-   * @param schemaVersion with another schema nothing is read.
+   * Returns all rows, or null if the query must go to a reader process.
+   * @param schemaVersion the query runs only under this schema version.
    */
   query(query: Query, schemaVersion?: number): WholeResult | null {
     const { sql, original } = query;
     if (this.#closed || sql.length > maxSqlLength || original !== undefined) return null;
     if (this.#known.get(sql) === null) return null;
     try {
-      this.#hold();
+      this.#beginSnapshot();
       if (schemaVersion !== undefined && schemaVersion !== this.#connection.schemaVersion) {
         return null;
       }
       let known = this.#known.get(sql);
       if (known === undefined) {
-        known = this.#learn(query);
+        known = this.#analyze(query);
         if (this.#known.size >= maxKnown) this.#known.clear();
         this.#known.set(sql, known);
       }
       return known === null ? null : this.#run(known, query);
     } catch {
-      // The reader process says what is wrong.
+      // The reader process will report the error.
       return null;
     }
   }
 
-  /** The schema as it is now. @returns null where it cannot be read. */
+  /** The current schema. @returns null if it cannot be read. */
   schema(): Pick<SchemaInfo, "version" | "statements"> | null {
     if (this.#closed) return null;
     try {
       this.refresh();
-      this.#hold();
+      this.#beginSnapshot();
       const statements = storedStatements(this.#connection);
       return { version: this.#connection.schemaVersion, statements };
     } catch {
@@ -88,12 +87,12 @@ export class InlineReader {
     }
   }
 
-  /** The tables have changed: what was not for here may be now. */
+  /** Call after a schema change: statements that could not run inline may now qualify. */
   forget(): void {
     this.#known.clear();
   }
 
-  /** The next query sees all that is committed by then. */
+  /** Ends the snapshot, so that the next query sees everything committed by then. */
   refresh(): void {
     if (!this.#holding) return;
     this.#holding = false;
@@ -115,10 +114,10 @@ export class InlineReader {
     this.#holding = false;
   }
 
-  #hold(): void {
+  #beginSnapshot(): void {
     if (this.#holding) return;
     if (this.#connection.begin()) {
-      // The tables are others, and with them what a statement takes.
+      // The schema changed, and with it the cost of statements.
       this.#known.clear();
       this.#risks = null;
     }
@@ -131,7 +130,7 @@ export class InlineReader {
     });
   }
 
-  #learn({ sql, parameters }: Query): Known | null {
+  #analyze({ sql, parameters }: Query): Known | null {
     refuseWrites(sql);
     const statement = this.#connection.prepare(sql);
     if (!statement.readonly || !statement.reader) return null;

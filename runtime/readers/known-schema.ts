@@ -1,6 +1,6 @@
 /**
- * The tables and views as a process of the node knows them. What runs a statement may meet newer ones
- * before their news come: then they are looked up in the database.
+ * One process's cached view of the schema. A statement may run into a newer schema before the change is announced; the
+ * schema is then re-read from the database.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { SchemaInfo, ServiceError } from "../service/node-service.ts";
@@ -24,7 +24,7 @@ export class KnownSchema {
     return () => this.#listeners.delete(changed);
   }
 
-  /** @param stored as the store told it; what can be read now may be newer. */
+  /** @param stored the schema as the store reported it; the database may already have a newer one. */
   take(stored: Omit<SchemaInfo, "version">): void {
     const before = this.#now;
     const { statements, version } = this.#inlineReader.schema() ?? { ...before, ...stored };
@@ -34,12 +34,12 @@ export class KnownSchema {
     for (const changed of this.#listeners) changed();
   }
 
-  /** Looks the schema up where an error says that the tables have changed. */
+  /** Re-reads the schema if the error says that it has changed. */
   learnFrom({ code }: ServiceError): void {
     if (code === "schema_changed") this.take(this.#now);
   }
 
-  /** Passes on what a query comes to, and learns from its error. @throws ServiceError */
+  /** Returns the query's result, and passes any error to `learnFrom` first. @throws ServiceError */
   async learning<T>(query: Promise<T>): Promise<T> {
     try {
       return await query;

@@ -1,4 +1,4 @@
-/** What the main thread asks of a reader process, and what it answers: one answer to each command but `cancel`. */
+/** Messages between the main thread and a reader process. Every command but `cancel` gets one answer. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
 import type { SentRows } from "./sent-rows.ts";
@@ -13,17 +13,17 @@ export type ReaderCommand =
       readonly type: "query";
       readonly id: number;
       readonly sql: string;
-      /** As of `Statement`. */
+      /** See `Statement`. */
       readonly original?: string | undefined;
       readonly parameters: Parameters;
-      /** Not null: go on after these rows, if they are the same still. */
+      /** If set, resume after these rows, provided that they are still the same. */
       readonly after: SentRows | null;
-      /** With another schema it is not begun. */
+      /** The query runs only under this schema version. */
       readonly schemaVersion?: number | undefined;
     }
-  /** The rows so far were taken: the next batch. */
+  /** Requests the next batch, once the previous rows have been consumed. */
   | { readonly type: "more"; readonly id: number }
-  /** Nobody wants the rest. What waits of this query is passed over. */
+  /** Drops the rest of a query. Its queued commands are skipped. */
   | { readonly type: "cancel"; readonly id: number }
   | {
       readonly type: "backup";
@@ -37,20 +37,20 @@ export type ReaderAnswer =
   | {
       readonly type: "rows";
       readonly id: number;
-      /** With the first batch. */
+      /** Only in the first batch. */
       readonly columns: readonly string[] | null;
       readonly rows: readonly Row[];
-      /** Null: there are no more. Else what to go on after, should this reader end. */
+      /** Null after the last batch. Otherwise the point to resume from if this reader dies. */
       readonly told: SentRows | null;
-      /** What it took of a core. */
+      /** The CPU time that this step took. */
       readonly workedMs?: number;
     }
-  /** It was cancelled before it was begun. */
+  /** The command was cancelled before it started. */
   | { readonly type: "skipped"; readonly id: number }
-  /** Of `open` when `id` is 0. */
+  /** An `id` of 0 means that `open` failed. */
   | { readonly type: "error"; readonly id: number; readonly error: PlainError };
 
-/** A batch holds so many rows at the most… */
+/** The most rows in a batch. */
 export const batchRows = 512;
-/** …and ends when it has so many bytes, about. */
+/** A batch also ends at about this many bytes. */
 export const batchBytes = 256 * 1024;

@@ -1,4 +1,4 @@
-/** A query between the one who asked it and the reader that answers. */
+/** A query in flight between its caller and a reader process. */
 import type { QueryRequest, QueryResult, ServiceError } from "../service/node-service.ts";
 import { errorOf } from "../service/result.ts";
 import type { ReaderAnswer, ReaderCommand, Row } from "./messages.ts";
@@ -8,29 +8,29 @@ import type { SentRows } from "./sent-rows.ts";
 export interface QueryOwner {
   /** The next batch is wanted. */
   more(query: PendingQuery): void;
-  /** Nobody wants the rest. */
+  /** The caller no longer wants the remaining rows. */
   dropped(query: PendingQuery): void;
 }
 
 export class PendingQuery {
   readonly request: QueryRequest;
-  /** `machineMs`; Infinity: none. */
+  /** On the `machineMs` clock; Infinity for no deadline. */
   readonly deadlineMs: number;
   readonly result: Promise<QueryResult>;
-  /** Where it runs; null while it waits. */
+  /** The reader that runs it; null while it is queued. */
   reader: PooledReader | null = null;
-  /** Its first batch was answered. */
+  /** Whether the first batch has arrived. */
   begun = false;
-  /** A batch is wanted that has not come. */
+  /** Whether a batch has been requested and has not arrived. */
   asking = true;
-  /** Readers that ended by themselves while they were at it. */
+  /** How many readers crashed while running this query. */
   crashes = 0;
   over = false;
   readonly #owner: QueryOwner;
   #resolve: (result: QueryResult) => void = () => {};
   #reject: (error: ServiceError) => void = () => {};
-  /** What was answered to it so far, should it go on in another reader. */
-  #told: SentRows | null = null;
+  /** The rows received so far, in case the query must resume in another reader. */
+  #sent: SentRows | null = null;
   #batch: readonly Row[] | null = null;
   #error: ServiceError | null = null;
   #wake: (() => void) | null = null;
@@ -49,7 +49,7 @@ export class PendingQuery {
   /** @param id of this run. */
   command(id: number): ReaderCommand {
     const { sql, original, parameters, schemaVersion } = this.request;
-    return { type: "query", id, sql, original, parameters, after: this.#told, schemaVersion };
+    return { type: "query", id, sql, original, parameters, after: this.#sent, schemaVersion };
   }
 
   answered(answer: Extract<ReaderAnswer, { type: "rows" | "error" }>): void {
@@ -60,7 +60,7 @@ export class PendingQuery {
     }
     this.asking = false;
     this.#batch = answer.rows;
-    this.#told = answer.told;
+    this.#sent = answer.told;
     this.#workedMs += answer.workedMs ?? 0;
     if (answer.told === null) this.over = true;
     if (this.begun) this.#wake?.();
@@ -71,7 +71,7 @@ export class PendingQuery {
     }
   }
 
-  /** Before the first batch the promise is rejected, later the next batch is. */
+  /** Rejects `result` if no batch has arrived yet; otherwise the next batch throws. */
   fail(error: ServiceError): void {
     if (this.over) return;
     this.over = true;
@@ -94,12 +94,12 @@ export class PendingQuery {
         }
         if (this.#error !== null) throw this.#error;
         const rows = this.#batch as readonly Row[];
-        const last = this.#told === null;
+        const last = this.#sent === null;
         this.#batch = null;
         if (rows.length > 0) yield rows;
         if (last) return;
         if (this.over) continue;
-        // Asked for only now: who takes rows slowly makes nobody read ahead.
+        // Request the next batch only now, so that a slow consumer causes no read-ahead.
         this.asking = true;
         this.#owner.more(this);
       }

@@ -1,20 +1,20 @@
 /**
- * Whether SQLite may plan a statement anew for other values. It does where the value of a parameter
- * says which index is of use: behind LIKE and GLOB, where an index holds a part of the rows only,
- * as a limit, and with statistics of values (sqlite.org/c3ref/prepare.html). Then what a program takes
- * is known for the values at hand alone. Too often yes costs time, too often no could keep a thread.
+ * Detects statements that SQLite may re-plan for other parameter values. It does so when a value decides which index is
+ * useful: with LIKE and GLOB, partial indexes, LIMIT, and value statistics (sqlite.org/c3ref/prepare.html). The cost of
+ * such a program is known only for the current values. A false positive costs time; a false negative could block a
+ * thread.
  */
 import type { ReadConnection } from "./read-connection.ts";
 
 const parameter = /[?:@$]/;
-/** As operators and as functions. A limit that is written out is the same in every run. */
+/** Matches both the operators and the functions. A literal LIMIT is the same in every run. */
 const planning = /\b(?:like|glob)\b/i;
 const limiting = /\b(?:limit|offset)\b/i;
 const planningView = /\b(?:like|glob|limit)\b/i;
 const partial = /\bwhere\b/i;
-/** Names that can be written in several ways. */
+/** A name with these characters can be quoted in several ways, so a text search could miss it. */
 const quotes = /["'`\]]/;
-/** Samples of values; what a node keeps itself has none. */
+/** Holds samples of values. The statistics that a node gathers itself have none. */
 const samples = "sqlite_stat4";
 
 interface SchemaRow {
@@ -25,9 +25,9 @@ interface SchemaRow {
 }
 
 export class PlanRisks {
-  /** Tables and views whose mention is a risk, in lower case. */
+  /** Tables and views that make a statement risky if it names them, in lower case. */
   readonly #names = new Set<string>();
-  /** Every parameter is a risk. */
+  /** Whether every statement with a parameter is risky. */
   readonly #everywhere: boolean;
 
   /** @param connection within a snapshot. */
@@ -41,7 +41,7 @@ export class PlanRisks {
     }
     for (const { name, sql } of views)
       if (planningView.test(sql)) this.#names.add(name.toLowerCase());
-    // A view on one of them is another.
+    // A view that uses a risky table or view is risky too.
     for (let before = -1; before < this.#names.size; ) {
       before = this.#names.size;
       for (const { name, sql } of views)

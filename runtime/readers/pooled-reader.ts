@@ -1,51 +1,51 @@
-/** One reader process as its parent sees it: what it was asked, in order, and what became of it. */
+/** One reader process as its parent sees it: the commands in flight, in order, and the process's state. */
 import { assert } from "../../core/base/assert.ts";
 import type { ReaderAnswer, ReaderCommand } from "./messages.ts";
 import type { PendingQuery } from "./pending-query.ts";
 import type { ReaderHost, ReaderProcess } from "./reader-host.ts";
 
 export interface ReaderOwner {
-  /** It can take more. */
+  /** The reader can take more work. */
   free(reader: PooledReader): void;
-  /** It has ended; these were with it. */
+  /** The reader has exited; `pending` are the queries that were open in it. */
   ended(reader: PooledReader, pending: readonly PendingQuery[], why: string | null): void;
 }
 
 /**
- * One attempt at a query, with a number of its own: a query that is taken away and comes back is another
- * run, and what is still answered to the first is nobody's.
+ * One attempt at a query, with its own id. A query that is taken away and later comes back is a new run, and late
+ * answers to the old run are ignored.
  */
 interface Run {
   readonly id: number;
   readonly query: PendingQuery;
-  /** Its first batch was answered: until then it can be begun elsewhere. */
+  /** Whether the first batch has arrived. Until then the query can be moved to another reader. */
   begun: boolean;
-  /** Nobody wants its answer any more. */
+  /** Whether its answer is no longer wanted. */
   dropped: boolean;
 }
 
-/** A reader that is at something that nobody wants may work at it for so long… */
+/** A reader may spend this much CPU time on a cancelled query. */
 const uselessWorkMs = 100;
-/** …or be at it for so long, where it waits for a disk or the system does not tell what it works. */
+/** The same limit in wall time, for a reader that waits for the disk or whose CPU time is unknown. */
 const uselessWaitMs = 2000;
 
 export class PooledReader {
   readonly #host: ReaderHost;
   readonly #process: ReaderProcess;
   readonly #owner: ReaderOwner;
-  /** Those whose answers are wanted. */
+  /** The runs whose answers are still wanted. */
   readonly #runs = new Map<PendingQuery, Run>();
   #lastRun = 0;
-  /** Asked and not answered, in order. The process is at the first. */
-  readonly #asked: Run[] = [];
+  /** Unanswered commands, in order. The process is working on the first. */
+  readonly #inFlight: Run[] = [];
   #opening = true;
   #killed = false;
-  /** Something useless that it was found at. */
+  /** The cancelled run that the reader was last seen working on, and since when. */
   #seen: { readonly run: Run; readonly atMs: number; readonly workedMs: number | null } | null =
     null;
   #failure: string | null = null;
   idleSinceMs: number;
-  /** When it began with what it is at. */
+  /** When it started on its current command. */
   headSinceMs = 0;
 
   constructor(path: string, host: ReaderHost, owner: ReaderOwner) {
@@ -53,7 +53,7 @@ export class PooledReader {
     this.#owner = owner;
     this.idleSinceMs = host.nowMs();
     this.#process = host.start({
-      answer: (answer) => this.#answer(answer),
+      answer: (answer) => this.#onMessage(answer),
       ended: () => this.#ended(),
     });
     this.#process.send({ type: "open", path });
@@ -63,18 +63,18 @@ export class PooledReader {
     return this.#process.pid;
   }
 
-  /** The query that it is at; null: none that is wanted. */
+  /** The query that it is working on; null if there is none or it was cancelled. */
   get at(): PendingQuery | null {
-    const head = this.#asked[0];
+    const head = this.#inFlight[0];
     return head === undefined || head.dropped ? null : head.query;
   }
 
-  /** Commands under way. */
+  /** The number of commands in flight. */
   get depth(): number {
-    return this.#asked.length;
+    return this.#inFlight.length;
   }
 
-  /** Queries that are open, most of them waiting for their reader. */
+  /** The number of open queries. Most are waiting for their clients. */
   get open(): number {
     return this.#runs.size;
   }
@@ -83,7 +83,7 @@ export class PooledReader {
     return this.#opening;
   }
 
-  /** It has been ended; what it is at is lost. */
+  /** Whether it has been killed, losing its current work. */
   get killed(): boolean {
     return this.#killed;
   }
@@ -101,7 +101,7 @@ export class PooledReader {
     this.#ask(run, { type: "more", id: run.id });
   }
 
-  /** Lets go of a query: what was asked of it and has not begun is passed over, and answered as such. */
+  /** Cancels a query. Its commands that have not started are answered with `skipped`. */
   drop(query: PendingQuery): void {
     const run = this.#runs.get(query);
     if (run === undefined) return;
@@ -111,23 +111,23 @@ export class PooledReader {
     if (this.#runs.size === 0) this.idleSinceMs = this.#host.nowMs();
   }
 
-  /** It has nothing to do. */
+  /** Whether it has nothing to do. */
   get idle(): boolean {
     if (this.#killed) return false;
-    return this.#runs.size === 0 && this.#asked.length === 0 && !this.#opening;
+    return this.#runs.size === 0 && this.#inFlight.length === 0 && !this.#opening;
   }
 
-  /** It is at something that nobody wants any more. */
+  /** Whether it is working on a cancelled query. */
   get useless(): boolean {
-    return !this.#killed && this.#asked[0]?.dropped === true;
+    return !this.#killed && this.#inFlight[0]?.dropped === true;
   }
 
   /**
-   * Whether SQLite keeps it at something that nobody wants, as seen from one call to the next. A process
-   * that only waits for a core will pass it over by itself: under load that takes long.
+   * Whether the reader is stuck inside SQLite on a cancelled query, judged across successive calls. A process that is
+   * only waiting for a CPU will skip the query by itself, though under load that takes long.
    */
   isStuck(): boolean {
-    const head = this.#asked[0];
+    const head = this.#inFlight[0];
     if (!this.useless || head === undefined) return false;
     const [nowMs, workedMs] = [this.#host.nowMs(), this.#process.workedMs()];
     if (this.#seen?.run !== head) {
@@ -139,14 +139,14 @@ export class PooledReader {
     return workedMs !== null && before !== null && workedMs - before >= uselessWorkMs;
   }
 
-  /** Some query waits here behind another. */
+  /** Whether any query that has not started is queued behind another. */
   get hasWaiting(): boolean {
-    return this.#asked.some((run, i) => i > 0 && waits(run));
+    return this.#inFlight.some((run, i) => i > 0 && waits(run));
   }
 
-  /** Queries that wait behind one that takes long, to be run elsewhere. */
+  /** Removes and returns the queries queued behind a slow one, to be run elsewhere. */
   takeWaiting(): PendingQuery[] {
-    const waiting = this.#asked
+    const waiting = this.#inFlight
       .slice(1)
       .filter(waits)
       .map(({ query }) => query);
@@ -160,12 +160,12 @@ export class PooledReader {
   }
 
   #ask(run: Run, command: ReaderCommand): void {
-    if (this.#asked.length === 0) this.headSinceMs = this.#host.nowMs();
-    this.#asked.push(run);
+    if (this.#inFlight.length === 0) this.headSinceMs = this.#host.nowMs();
+    this.#inFlight.push(run);
     this.#process.send(command);
   }
 
-  #answer(answer: ReaderAnswer): void {
+  #onMessage(answer: ReaderAnswer): void {
     if (answer.type === "opened") {
       this.#opening = false;
       this.headSinceMs = this.#host.nowMs();
@@ -177,7 +177,7 @@ export class PooledReader {
       this.kill();
       return;
     }
-    const run = this.#asked.shift();
+    const run = this.#inFlight.shift();
     assert(run?.id === answer.id, "a reader answers in the order in which it was asked");
     this.headSinceMs = this.#host.nowMs();
     if (!run.dropped) {
@@ -196,10 +196,10 @@ export class PooledReader {
 
   #ended(): void {
     const pending = [...this.#runs.keys()];
-    const head = this.#asked[0];
+    const head = this.#inFlight[0];
     if (!this.#killed && head !== undefined) head.query.crashes++;
     this.#runs.clear();
-    this.#asked.length = 0;
+    this.#inFlight.length = 0;
     this.#owner.ended(this, pending, this.#failure);
   }
 }

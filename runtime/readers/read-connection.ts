@@ -1,13 +1,13 @@
 /**
- * A connection that only reads, one snapshot at a time. SQLite looks at the schema when a statement
- * runs, not when it is prepared: a statement that was kept, and even a new one, can still tell the
- * columns and the plan of tables as they were. So each snapshot is asked for its schema first, and a
- * connection that knows another is replaced, with all that was prepared on it.
+ * A read-only connection that reads one snapshot at a time. SQLite checks the schema when a statement runs, not when it
+ * is prepared, so a cached statement, or even a new one, can report the columns and plan of an old schema. Each
+ * snapshot therefore checks the schema version first. If that has changed, the connection is replaced, along with all
+ * its prepared statements.
  */
 import type { Db, Statement } from "../store/file/db.ts";
 import { openReader } from "../store/local/reader.ts";
 
-/** Statements kept prepared; past it all are forgotten. */
+/** The size of the statement cache. It is cleared when full. */
 const maxPrepared = 128;
 
 interface Open {
@@ -29,12 +29,12 @@ export class ReadConnection {
     this.#cacheKiB = cacheKiB;
   }
 
-  /** Of the last snapshot, as SQLite counts the changes of a file's schema. */
+  /** SQLite's `schema_version` in the last snapshot. */
   get schemaVersion(): number {
     return this.#open?.schemaVersion ?? -1;
   }
 
-  /** Everything until `end` is read from the state of this moment. @returns whether all that was prepared is gone. */
+  /** Opens a snapshot that lasts until `end`. @returns whether all prepared statements were discarded. */
   begin(): boolean {
     let open = this.#open;
     if (open !== null) {
@@ -45,14 +45,14 @@ export class ReadConnection {
     open = this.#connect();
     open.begin.run();
     open.schemaVersion = open.version.get() as number;
-    // Makes SQLite read the schema of this snapshot, whatever it had looked at before.
+    // Forces SQLite to load this snapshot's schema, whatever it had cached.
     open.db.prepare("SELECT 1 FROM sqlite_schema").get();
     return true;
   }
 
-  /** Outside of a snapshot nothing happens. */
+  /** Ends the snapshot, if one is open. */
   end(): void {
-    // An error amid a query may have ended it.
+    // An error during a query may already have ended the transaction.
     if (this.#open?.db.inTransaction === true) this.#open.commit.run();
   }
 
@@ -67,7 +67,7 @@ export class ReadConnection {
     return statement;
   }
 
-  /** The next snapshot begins on a new one. */
+  /** The next snapshot opens a new connection. */
   close(): void {
     this.#open?.db.close();
     this.#open = null;

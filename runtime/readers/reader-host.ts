@@ -1,11 +1,11 @@
-/** What reader processes and their pool stand on: the machine, or what a test puts in its place. */
+/** The clock, timers and process spawning that the reader pool uses: the real machine, or a test double. */
 import { Child } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import type { ReaderAnswer, ReaderCommand } from "./messages.ts";
 
 export interface ReaderEvents {
   answer(answer: ReaderAnswer): void;
-  /** The process has ended, and everything that it answered was handed over. */
+  /** The process has exited, and all its answers have been delivered. */
   ended(): void;
 }
 
@@ -13,13 +13,13 @@ export interface ReaderProcess {
   readonly pid: number;
   send(command: ReaderCommand): void;
   kill(): void;
-  /** How long it has worked so far; null where that is not known. */
+  /** CPU time used so far; null if unknown. */
   workedMs(): number | null;
 }
 
 export interface ReaderHost {
   nowMs(): number;
-  /** @returns how to forget the call. */
+  /** @returns a function that cancels the call. */
   later(delayMs: number, call: () => void): () => void;
   start(events: ReaderEvents): ReaderProcess;
 }
@@ -29,7 +29,7 @@ const longestDelayMs = 2 ** 31 - 1;
 export const thisMachine: ReaderHost = {
   nowMs: machineMs,
   later: (delayMs, call) => {
-    // After a standstill of this thread what readers have answered meanwhile is heard first.
+    // If this thread was stalled, handle the answers that arrived meanwhile before the timeout.
     const due = (): void => void setImmediate(call);
     const timer = setTimeout(due, Math.min(Math.max(1, Math.ceil(delayMs)), longestDelayMs));
     timer.unref();

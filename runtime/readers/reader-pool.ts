@@ -1,8 +1,8 @@
 /**
- * Readers, started when there is something to read and ended when there was nothing for a while.
- * Short queries are handed to a reader several at a time; when one of them takes long, those behind
- * it go to another. A query past its time is cancelled where it waits for its reader to take rows,
- * and ends its process where it keeps SQLite busy; queries that had not begun there run elsewhere.
+ * A pool of reader processes, started on demand and stopped when idle. Short queries are pipelined to a reader; if one
+ * turns out slow, those behind it move to another reader. A query that times out is cancelled if it is waiting for its
+ * rows to be consumed. If it is busy inside SQLite, its process is killed, and queries that had not started there run
+ * elsewhere.
  */
 import { resolve } from "node:path";
 import { type QueryRequest, type QueryResult, ServiceError } from "../service/node-service.ts";
@@ -15,40 +15,40 @@ import { type ReaderHost, thisMachine } from "./reader-host.ts";
 export interface ReaderPoolOptions {
   readonly path: string;
   readonly maxReaders: number;
-  /** Queries open at one reader, most of them waiting for their clients: past it a query waits for its turn. */
+  /** The most open queries per reader, most of them waiting for their clients. Further queries are queued. */
   readonly maxOpen?: number;
-  /** One that had nothing to do for so long is ended… */
+  /** A reader that is idle for this long is stopped. */
   readonly idleMs: number;
-  /** …and the last one after this: who asked once will ask again, and a start takes a while. */
+  /** The same for the last reader. It stays longer, because more queries are likely and a start is slow. */
   readonly lastIdleMs: number;
   /** Default: this machine. */
   readonly host?: ReaderHost;
 }
 
-/** Handed to one reader at a time: what hides the way there and back. */
+/** Commands in flight per reader. Pipelining hides the round trip. */
 const depth = 8;
-/** A query that takes longer holds up those behind it no further. */
+/** Once a query has run this long, those behind it move to another reader. */
 const slowMs = 15;
 const usualMaxOpen = 32;
 /** Queries that wait for a reader; more are refused. */
 const maxQueued = 4096;
-/** How often a reader is looked at that is at something that nobody wants any more. */
+/** How often to check a reader that is working on a cancelled query. */
 const lookMs = 25;
-/** Readers that end by themselves so often in a row are not started again for a query. */
+/** After this many failed starts in a row, the queued queries fail. */
 const maxFailures = 3;
-/** A query that ends its reader so often is the reason for it. */
+/** A query that was running in this many reader crashes is taken to be their cause. */
 const maxCrashes = 2;
 
 export class ReaderPool implements QueryOwner {
   readonly #options: ReaderPoolOptions;
   readonly #readers = new Set<PooledReader>();
-  /** By the file that is written. */
+  /** By target path. */
   readonly #backups = new Map<string, BackupRun>();
   #queue: PendingQuery[] = [];
   #failures = 0;
   #closed = false;
   readonly #host: ReaderHost;
-  #forgetTimer: (() => void) | null = null;
+  #cancelTimer: (() => void) | null = null;
   #timerMs = Infinity;
   readonly #deadlines = new Set<PendingQuery>();
   kills = 0;
@@ -66,7 +66,7 @@ export class ReaderPool implements QueryOwner {
     return this.#queue.length;
   }
 
-  /** Copies the database to a new file, whole as of one moment. @throws ServiceError */
+  /** Writes a consistent copy of the database to a new file. @throws ServiceError */
   async backup(path: string, origin: BackupOrigin | null = null): Promise<void> {
     if (this.#closed) throw stopping();
     const to = resolve(path);
@@ -82,14 +82,14 @@ export class ReaderPool implements QueryOwner {
     }
   }
 
-  /** For want of memory: those that have nothing to do are started again when they are needed. */
+  /** Stops idle readers to free memory. They are restarted when needed. */
   endIdle(): void {
     for (const reader of this.#readers) if (reader.idle) reader.kill();
   }
 
   /**
-   * Ends a reader for the memory that it takes: the query that it is at is refused, others go on elsewhere.
-   * @returns false: it is none of these
+   * Kills a reader that uses too much memory. Its current query is refused; the others continue elsewhere.
+   * @returns false if the pid is not one of this pool's readers.
    */
   endTooLarge(pid: number): boolean {
     const reader = [...this.#readers].find((one) => one.pid === pid);
@@ -101,7 +101,7 @@ export class ReaderPool implements QueryOwner {
 
   close(): void {
     this.#closed = true;
-    this.#forgetTimer?.();
+    this.#cancelTimer?.();
     for (const query of this.#queue.splice(0)) query.fail(stopping());
     for (const reader of this.#readers) reader.kill();
     for (const backup of this.#backups.values()) backup.stop(stopping());
@@ -158,7 +158,7 @@ export class ReaderPool implements QueryOwner {
     this.#schedule();
   }
 
-  /** The one with the least to do; one that has been at something for long gets nothing more. */
+  /** Picks the least busy reader, skipping any that is on a slow query. */
   #choose(): PooledReader | null {
     const nowMs = this.#host.nowMs();
     const { maxOpen = usualMaxOpen } = this.#options;
@@ -191,14 +191,14 @@ export class ReaderPool implements QueryOwner {
 
   #ended(reader: PooledReader, pending: readonly PendingQuery[], why: string | null): void {
     this.#readers.delete(reader);
-    for (const query of pending) if (query.crashes >= maxCrashes) query.fail(endsReaders());
+    for (const query of pending) if (query.crashes >= maxCrashes) query.fail(crashedReaders());
     const left = pending.filter((query) => !query.over);
     if (this.#closed) {
       for (const query of left) query.fail(stopping());
       return;
     }
     for (const query of left) query.reader = null;
-    // The others have rows to hand on, and are run again when more are wanted.
+    // The others still have rows to deliver, and are re-run when more are requested.
     this.#queue.unshift(...left.filter(({ asking }) => asking));
     if (reader.opening && ++this.#failures >= maxFailures) {
       this.#failures = 0;
@@ -209,7 +209,7 @@ export class ReaderPool implements QueryOwner {
     this.#dispatch();
   }
 
-  /** One timer, for whatever comes first: a deadline, a slow query, a reader to be ended. */
+  /** One timer for whatever comes first: a deadline, a slow query, or a reader to stop. */
   #schedule(): void {
     let atMs = Infinity;
     for (const query of this.#deadlines) {
@@ -222,24 +222,24 @@ export class ReaderPool implements QueryOwner {
       if (reader.idle) atMs = Math.min(atMs, reader.idleSinceMs + this.#idleLimitMs());
     }
     const soonest = Math.max(atMs, this.#host.nowMs() + 1);
-    if (this.#forgetTimer !== null && soonest >= this.#timerMs) return;
-    this.#forgetTimer?.();
-    this.#forgetTimer = null;
+    if (this.#cancelTimer !== null && soonest >= this.#timerMs) return;
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
     this.#timerMs = Infinity;
     if (soonest === Infinity || this.#closed) return;
     this.#timerMs = soonest;
-    this.#forgetTimer = this.#host.later(soonest - this.#host.nowMs(), () => this.#due());
+    this.#cancelTimer = this.#host.later(soonest - this.#host.nowMs(), () => this.#onTimer());
   }
 
-  #due(): void {
+  #onTimer(): void {
     if (this.#closed) return;
-    this.#forgetTimer = null;
+    this.#cancelTimer = null;
     this.#timerMs = Infinity;
     const nowMs = this.#host.nowMs();
     for (const query of this.#deadlines) if (query.deadlineMs <= nowMs) this.#timeOut(query);
     for (const reader of this.#readers) {
       if (reader.isStuck()) {
-        // SQLite is at it, and cannot be told to stop.
+        // SQLite is running the query and cannot be interrupted.
         this.kills++;
         reader.kill();
         continue;
@@ -249,7 +249,7 @@ export class ReaderPool implements QueryOwner {
       }
       if (reader.idle && nowMs - reader.idleSinceMs >= this.#idleLimitMs()) {
         reader.kill();
-        // The next one may be the last.
+        // One at a time: the next may be the last reader, which has a longer idle limit.
         break;
       }
     }
@@ -285,7 +285,7 @@ function tooLarge(): ServiceError {
   });
 }
 
-function endsReaders(): ServiceError {
+function crashedReaders(): ServiceError {
   return new ServiceError(
     "store_failed",
     `the process that ran this query ended, ${maxCrashes} times; it may take more memory than there is`,

@@ -1,7 +1,7 @@
 /**
- * Queries on read-only connections. A query whose rows are not all taken keeps a connection of its
- * own, so that the next one sees the newest state; between two steps the process listens, so that
- * what is cancelled while it waits is never begun.
+ * Runs queries on read-only connections. A query with unread rows keeps its own connection, so that the next query sees
+ * the newest state. The process reads its messages between steps, so a query that is cancelled while queued never
+ * starts.
  */
 import { beginWork } from "../process/clock.ts";
 import { assert } from "../../core/base/assert.ts";
@@ -23,21 +23,21 @@ import { ReadConnection } from "./read-connection.ts";
 
 /** Connections kept for the next query; more are closed. */
 const maxIdle = 2;
-/** A process has several of them, and there are several processes. */
+/** Small, because each of several processes has several connections. */
 const cacheKiB = 4096;
 
 interface OpenQuery {
   readonly connection: ReadConnection;
   readonly rows: Iterator<unknown[]>;
   told: SentRows;
-  /** What ended the rows: told after those that were found before. */
+  /** An error that cut the rows short. It is reported after the rows found before it. */
   failure: unknown;
 }
 
 const changed = new Error("what was told is not so any more");
 const otherSchema = new Error("the tables or views have changed meanwhile; nothing was read");
 
-/** What is done in its turn. */
+/** The commands that are queued and run in order. */
 type Step = Exclude<ReaderCommand, { type: "cancel" }>;
 
 export class ReaderServer {
@@ -49,10 +49,10 @@ export class ReaderServer {
   readonly #open = new Map<number, OpenQuery>();
   readonly #idle: ReadConnection[] = [];
   #scheduled = false;
-  /** Tells what the command at hand has taken of a core so far. */
+  /** Returns the CPU time that the current command has used so far. */
   #workedMs = (): number => 0;
 
-  /** @param soon calls back when what has arrived by then was taken. */
+  /** @param soon calls back after the messages that have already arrived are handled. */
   constructor(
     answer: (answer: ReaderAnswer) => void,
     soon: (step: () => void) => void = setImmediate,
@@ -61,7 +61,7 @@ export class ReaderServer {
     this.#soon = soon;
   }
 
-  /** Ends what is open, for whoever goes on without this process. */
+  /** Closes all queries and connections, for callers that keep running afterwards. */
   close(): void {
     for (const [id, open] of this.#open) this.#close(id, open);
     for (const connection of this.#idle.splice(0)) connection.close();
@@ -137,11 +137,11 @@ export class ReaderServer {
         throw after === null ? otherSchema : changed;
       }
       const statement = connection.prepare(sql);
-      // SQLite says of the plan of a write what it says of the write.
+      // SQLite reports the EXPLAIN of a write as a write too.
       const readonly = statement.readonly || isExplaining(sql);
       if (!readonly || !statement.reader) throw notReadonly;
       let columns = statement.columns().map(({ name }) => name);
-      // A column without a name is called as it is written, its variables included.
+      // An unnamed column is named after its SQL text, including its variables.
       if (original !== sql && columns.some((name) => /[?:]/.test(name))) {
         columns = connection
           .prepare(original)
@@ -151,7 +151,7 @@ export class ReaderServer {
       const rows = statement.raw().safeIntegers().iterate(bound(parameters)) as Iterator<unknown[]>;
       const open = { connection, rows, failure: null, told: nothingSent(columns) };
       this.#open.set(id, open);
-      if (after !== null) goOn(open, after);
+      if (after !== null) skipSentRows(open, after);
       this.#more(id, columns);
     } catch (error) {
       if (!this.#open.has(id)) this.#release(connection);
@@ -195,8 +195,8 @@ export class ReaderServer {
   }
 }
 
-/** Passes over what was told by a reader that has ended. @throws when it would be something else now */
-function goOn(open: OpenQuery, { batches, digest }: SentRows): void {
+/** Skips the rows that a dead reader already sent. @throws if they are different now. */
+function skipSentRows(open: OpenQuery, { batches, digest }: SentRows): void {
   for (let i = 0; i < batches; i++) {
     const rows: Row[] = [];
     if (open.failure !== null || fill(rows, open)) throw changed;
@@ -205,7 +205,7 @@ function goOn(open: OpenQuery, { batches, digest }: SentRows): void {
   if (open.told.digest !== digest) throw changed;
 }
 
-/** Takes a batch of rows. @returns whether they were the last. @throws what SQLite throws before the first. */
+/** Reads a batch of rows. @returns whether it was the last. @throws SQLite's error if it comes before any row. */
 function fill(rows: Row[], open: OpenQuery): boolean {
   let bytes = 0;
   try {
@@ -243,7 +243,7 @@ function queryFailure(error: unknown): PlainError {
     const hint = "send what writes to /v1/transactions";
     return { code: "not_readonly", message: notReadonly.message, sqlite: null, hint };
   }
-  // A backup has no room where it is to be; all else that is wrong with that place is for the caller to mend.
+  // The backup's destination is full. Any other problem with the destination is the caller's to fix.
   if (error instanceof StoreOpenError && error.sqlite?.startsWith("SQLITE_FULL") === true) {
     return sqlFailure({ code: error.sqlite, message: error.message });
   }

@@ -1,6 +1,6 @@
 /**
- * What a client was told so far of a query's rows, in short: a reader that goes on where another ended
- * runs the query again, and may go on only if it finds the same.
+ * A digest of the rows sent to a client so far. A reader that takes over from a dead one runs the query again, and may
+ * continue only if it gets the same rows.
  */
 import { hash } from "node:crypto";
 import { serialize } from "node:v8";
@@ -17,7 +17,7 @@ export function nothingSent(columns: readonly string[]): SentRows {
 }
 
 export function withSent({ batches, digest }: SentRows, rows: readonly Row[]): SentRows {
-  // Half the time, where JSON tells all values apart.
+  // JSON takes half the time, so use it if it can distinguish all the values.
   const bytes = rows.every((row) => row.every(isPlain)) ? JSON.stringify(rows) : serialize(rows);
   return { batches: batches + 1, digest: hash("sha1", digest + hash("sha1", bytes)) };
 }

@@ -1,20 +1,20 @@
 /**
- * Whether the clocks of this machine and of its peers agree, as the stamps of versions tell that come by
- * broadcast, which takes moments. A stamp from the future is proof. One from the past may have been on its
- * way: so a clock is behind only when nothing newer has come from it for a while.
+ * Detects clock skew between this machine and its peers from the stamps of broadcast versions, which arrive within
+ * moments. A stamp from the future proves skew. An old stamp may just have been delayed, so a clock counts as behind
+ * only if nothing newer has come from it for a while.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import { defaultDriftMs, farCounter } from "../../core/clock/hybrid-clock.ts";
 
-/** Stamps follow the fastest clock up to the drift bound: only past it they tell whose is off. */
+/** Stamps follow the fastest clock up to the drift bound, so only a larger offset shows whose clock is off. */
 const farMs = defaultDriftMs + 1000;
 const windowMs = 60_000;
-/** Of who has written nothing for so long nothing is known. */
+/** An author that has written nothing for this long is forgotten. */
 const forgetMs = 5 * 60_000;
 const maxAuthors = 4096;
 
-/** Newest stamp against this clock: the largest difference in a window, and in the one before. */
+/** The offset of an author's stamps from this clock: the maximum in the current window and in the previous one. */
 interface Author {
   sinceMs: number;
   lastMs: number;
@@ -23,16 +23,16 @@ interface Author {
 }
 
 export type ClockFinding =
-  /** This machine's clock against those of most others: ahead, or behind with a minus. */
+  /** This machine's clock is ahead of most peers' by `seconds`; negative if behind. */
   | { readonly type: "own"; readonly seconds: number }
   | { readonly type: "other"; readonly actor: ActorId; readonly seconds: number };
 
 export class ClockWatch {
   readonly #authors = new Map<ActorId, Author>();
 
-  /** A version has just come by broadcast. */
+  /** Records a version that has just arrived by broadcast. */
   add(nowMs: number, wallMs: number, actor: ActorId, stamp: Hlc): void {
-    // It overwrites what another's clock has stamped.
+    // This stamp was raised to overwrite one from another clock, so it says nothing about the author's.
     if (stamp.counter >= farCounter) return;
     const offMs = stamp.ms - wallMs;
     const author = this.#authors.get(actor);
@@ -50,15 +50,17 @@ export class ClockWatch {
     }
   }
 
-  /** Where most others differ alike it is this clock that is off; else each that differs is told. */
+  /**
+   * If most peers are off in the same direction, this clock is the one at fault. Otherwise lists each peer that is off.
+   */
   findings(nowMs: number): ClockFinding[] {
     const offs = new Map<ActorId, number>();
     for (const [actor, author] of this.#authors) {
       if (nowMs - author.lastMs > forgetMs) this.#authors.delete(actor);
-      else offs.set(actor, offOf(author));
+      else offs.set(actor, clockOffsetOf(author));
     }
     const sorted = [...offs.values()].sort((a, b) => a - b);
-    // Of an even number the one nearer to agreement.
+    // The median. With an even count, take the middle value nearer to zero.
     const [low, high] = [(sorted.length - 1) >> 1, sorted.length >> 1].map((i) => sorted[i] ?? 0);
     const most = Math.abs(low as number) < Math.abs(high as number) ? low : high;
     if (most !== undefined && most !== 0) return [{ type: "own", seconds: seconds(-most) }];
@@ -68,8 +70,8 @@ export class ClockWatch {
   }
 }
 
-/** 0: it agrees, or nothing can be said yet. */
-function offOf({ offMs, beforeMs }: Author): number {
+/** The author's clock offset; 0 if it is within bounds or not yet known. */
+function clockOffsetOf({ offMs, beforeMs }: Author): number {
   const newest = Math.max(offMs, beforeMs ?? -Infinity);
   if (newest > farMs) return newest;
   return beforeMs !== null && newest < -farMs ? newest : 0;

@@ -1,7 +1,7 @@
 /**
- * The protocol's timers: a heap and one timer of the event loop. What has arrived is handled before
- * what is due: after a standstill a node first hears what it missed and only then believes its
- * timers. The event loop runs timers first, so those that are due wait for its check phase.
+ * The protocol's timers: a heap and one event loop timer. Incoming messages are handled before due timers, so that
+ * after a stall a node reads what it missed before acting on timeouts. The event loop runs timers before I/O, so due
+ * timers are deferred to its check phase.
  */
 import { KeyedHeap } from "../../core/base/heap.ts";
 
@@ -13,7 +13,7 @@ export class DueTimers {
   #timerMs = Infinity;
   #stopped = false;
 
-  /** @param late is told by how much each round of timers was late, in ms: the delay of the loop. */
+  /** @param late receives the event loop delay: how late each round of timers ran, in ms */
   constructor(fire: (token: number) => void, late: (ms: number) => void) {
     this.#fire = fire;
     this.#late = late;
@@ -50,7 +50,7 @@ export class DueTimers {
     this.#late(Math.max(0, nowMs - this.#timerMs));
     this.#timer = null;
     this.#timerMs = Infinity;
-    // Timers that these set are for the next round, however short.
+    // Timers set by these callbacks wait for the next round, however short their delay.
     for (let left = this.#heap.size; left > 0 && this.#heap.minKey <= nowMs; left--) {
       const token = this.#heap.pop();
       if (this.#stopped || token === undefined) return;

@@ -1,11 +1,11 @@
 /**
- * Stands between the transport and the replica where versions are signed: what is not proven to be
- * its author's never gets as far as the replica, so it is neither applied nor passed on. Messages of
- * one peer and channel stay in order; those that carry no versions wait for nobody unless others of
- * the same peer and channel are before them. Datagrams of the membership never come here.
+ * Sits between the transport and the replica if versions are signed. A version without a valid signature never reaches
+ * the replica, so it is neither applied nor forwarded. Messages of one peer and channel stay in order. A message
+ * without versions passes at once unless it is queued behind others of the same peer and channel. Membership datagrams
+ * bypass the gate.
  *
- * What travels without a signature is dealt with here too: row states (repair) are turned away,
- * since nothing proves whose they are; markers need a witness (`marker-witness.ts`).
+ * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their author, and markers
+ * need a witness (`marker-witness.ts`).
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Chunk } from "../../core/node/store.ts";
@@ -28,20 +28,20 @@ export interface GateOptions {
   readonly pace: Pace;
   /** Monotonic. */
   readonly nowMs: () => number;
-  /** To the replica. `more`: others follow at once. */
+  /** Passes a message to the replica. `more`: whether others follow at once. */
   readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array, more: boolean) => void;
-  /** Asks a peer to prove keys, by their ids; `learnt` is to be called when it did. */
+  /** Asks a peer for the credentials of these keys. Call `learnt` when they arrive. */
   readonly ask: (peer: Address, keyIds: readonly string[]) => void;
-  /** Whether a version under a key of a former authority may be taken from this peer. */
+  /** Whether a version signed under a former authority may be accepted from this peer. */
   readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
-  /** For log, metric and alarm: `count` chunks or messages of this peer were turned away. */
+  /** For logs, metrics and alarms: `count` chunks or messages from this peer were rejected. */
   readonly rejected: (from: Peer, why: string, count: number) => void;
-  /** Other members that are believed to be up: of this node's region alone, or all. */
+  /** The number of other members believed to be up, in this node's region or in all. */
   readonly others: (ofRegion: boolean) => number;
 }
 
 export interface GateStats {
-  /** Chunks, or messages without any, turned away. */
+  /** Rejected chunks, plus rejected messages that had no chunks. */
   readonly rejected: number;
   /** Messages dropped because too many waited. */
   readonly overflowed: number;
@@ -52,18 +52,18 @@ interface Item {
   readonly from: Peer;
   readonly channel: GatedChannel;
   readonly bytes: Uint8Array;
-  /** What stands before them in a message to one region; null: it is to all. */
+  /** The regional header that preceded `bytes`; null if the message is not regional. */
   readonly head: Uint8Array | null;
 }
 
 /** A message whose chunks are being checked. */
 interface Checked {
   readonly item: Item;
-  /** Null: its peer is not listened to, and its chunks are not looked at. */
+  /** Null if the peer is under penalty: its chunks are not even decoded. */
   readonly chunks: readonly Chunk[] | null;
 }
 
-/** What waits of one peer and channel, and how it behaved. */
+/** The queue of one peer and channel. */
 interface Lane {
   items: Item[];
   bytes: number;
@@ -71,17 +71,19 @@ interface Lane {
 }
 
 interface Conduct {
-  /** Until then its versions are turned away unread. */
+  /** Until this time the peer's versions are rejected unread. */
   untilMs: number;
   penaltyMs: number;
 }
 
-/** Bytes that wait of one peer and channel. Overflow policy: more is dropped; anti-entropy brings it again. */
+/**
+ * Most bytes queued per peer and channel. Overflow policy: new messages are dropped; anti-entropy brings them again.
+ */
 const maxLaneBytes = 16 * 1024 * 1024;
-/** A peer that sent a version whose author does not prove it is not listened to for so long, doubled each time. */
+/** A peer that sent a version with an invalid signature is ignored for this long, doubled each time. */
 const firstPenaltyMs = 1000;
 const maxPenaltyMs = 60_000;
-/** How long a proof of a key is waited for; after that its peer is not asked for it for as long. */
+/** How long to wait for a key's credential. If none comes, that peer is not asked for it again for as long. */
 export const proofWaitMs = 2000;
 /** Keys that peers did not prove. Overflow policy: all are forgotten, and are asked for again. */
 const maxUnprovenKeys = 4096;
@@ -94,7 +96,7 @@ export class SealGate {
   readonly #witnesses = new MarkerWitnesses();
   /** Until when a peer is not asked again for a key that it did not prove. */
   readonly #unproven = new Map<string, number>();
-  /** Called when keys were learnt. */
+  /** Callbacks that wait for new keys. */
   #wakeUps: (() => void)[] = [];
   #rejected = 0;
   #overflowed = 0;
@@ -108,7 +110,7 @@ export class SealGate {
     return { rejected: this.#rejected, overflowed: this.#overflowed, waiting: this.#waiting };
   }
 
-  /** More has arrived than is checked in a turn. It is about to be: nobody else has to do anything for it. */
+  /** Whether more has arrived than one turn can check. The gate catches up by itself. */
   get behind(): boolean {
     return this.#options.pace.behind;
   }
@@ -136,7 +138,7 @@ export class SealGate {
     if (!lane.busy) void this.#run(name, lane);
   }
 
-  /** Keys were proven: what waits for them goes on. */
+  /** Call when new keys are known: resumes the checks that wait for them. */
   learnt(): void {
     this.#unproven.clear();
     const wakeUps = this.#wakeUps;
@@ -146,14 +148,14 @@ export class SealGate {
 
   async #run(name: string, lane: Lane): Promise<void> {
     lane.busy = true;
-    // What one turn of the event loop brings is checked, applied and passed on together.
+    // Messages from one turn of the event loop are checked, applied and forwarded together.
     await Promise.resolve();
     while (lane.items.length > 0) await this.#batch(lane);
-    // A lane is there only while something waits in it, so that all others go straight through.
+    // A lane exists only while it has queued messages, so that other messages can pass straight through.
     this.#lanes.delete(name);
   }
 
-  /** Checks what waits at the front, as much as one turn takes, all at once, and hands on what is good. */
+  /** Checks one turn's worth of messages from the front of the lane together, and delivers the valid ones. */
   async #batch(lane: Lane): Promise<void> {
     if (this.#options.pace.left <= 0) await this.#options.pace.turn();
     const batch: Checked[] = [];
@@ -161,7 +163,7 @@ export class SealGate {
     for (const item of lane.items) {
       const { left } = this.#options.pace;
       if (left <= 0 || (batch.length > 0 && item.bytes.length > left)) break;
-      const shunned = carriesChunks(kindOf(item.bytes)) && this.#isShunned(item.from);
+      const shunned = carriesChunks(kindOf(item.bytes)) && this.#isPenalized(item.from);
       const found = shunned ? null : chunksOf(item);
       const count = found?.length ?? 0;
       batch.push({ item, chunks: found });
@@ -181,7 +183,7 @@ export class SealGate {
       }
       const verdicts = whys.slice(at, at + own.length);
       at += own.length;
-      const proven = this.#proven(item, verdicts);
+      const proven = this.#filterMessage(item, verdicts);
       if (proven !== null) good.push(proven);
     }
     good.forEach(({ from, channel, bytes, head }, i) => {
@@ -197,7 +199,7 @@ export class SealGate {
     });
     if (wanted.length > 0) {
       ask(from.address, wanted);
-      await this.#proofOf(chunks);
+      await this.#waitForKeys(chunks);
       if (this.#unproven.size > maxUnprovenKeys) this.#unproven.clear();
       for (const keyId of check.unknownKeys(chunks)) {
         this.#unproven.set(`${from.address} ${keyId}`, nowMs() + proofWaitMs);
@@ -206,8 +208,8 @@ export class SealGate {
     return check.check(chunks, (author, version) => mayTake(from, author, version));
   }
 
-  /** Ends when all keys are known, or none came for some time. */
-  #proofOf(chunks: readonly Chunk[]): Promise<void> {
+  /** Resolves when all keys of the chunks are known, or after `proofWaitMs`. */
+  #waitForKeys(chunks: readonly Chunk[]): Promise<void> {
     const { check } = this.#options;
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, proofWaitMs);
@@ -223,12 +225,12 @@ export class SealGate {
     });
   }
 
-  /** The message as the replica may have it; null: it is turned away. */
-  #proven(item: Item, verdicts: readonly (string | null)[]): Item | null {
+  /** The message in the form that the replica may see; null if it is rejected. */
+  #filterMessage(item: Item, verdicts: readonly (string | null)[]): Item | null {
     const { from } = item;
     const bad = verdicts.filter((why) => why !== null);
     if (bad.length > 0) {
-      if (bad.some((why) => why !== unconfirmed)) this.#misbehaved(from);
+      if (bad.some((why) => why !== unconfirmed)) this.#penalize(from);
       this.#reject(from, bad[0] as string, bad.length);
       return null;
     }
@@ -237,11 +239,11 @@ export class SealGate {
       this.#reject(from, "rows without signatures (repair)", 1);
       return null;
     }
-    return kind === "syncDone" ? { ...item, bytes: this.#believed(item) } : item;
+    return kind === "syncDone" ? { ...item, bytes: this.#filterMarkers(item) } : item;
   }
 
-  /** The end of an answer with those markers alone that a witness confirms. */
-  #believed({ from, bytes, head }: Item): Uint8Array {
+  /** Rewrites a `syncDone` message to keep only the markers that a witness confirms. */
+  #filterMarkers({ from, bytes, head }: Item): Uint8Array {
     const decoded = decodeMessage(bytes, syncDecoders, maxSyncBytes);
     if (decoded.type !== "message" || decoded.message.type !== "done") return bytes;
     const { id, failed, overwritten, rest } = decoded.message;
@@ -261,7 +263,7 @@ export class SealGate {
     this.#options.rejected(from, why, count);
   }
 
-  #misbehaved(from: Peer): void {
+  #penalize(from: Peer): void {
     const nowMs = this.#options.nowMs();
     if (this.#conduct.size >= maxPeers) this.#conduct.clear();
     const before = this.#conduct.get(from.address);
@@ -270,7 +272,7 @@ export class SealGate {
     this.#conduct.set(from.address, { untilMs: nowMs + penaltyMs, penaltyMs });
   }
 
-  #isShunned(from: Peer): boolean {
+  #isPenalized(from: Peer): boolean {
     const conduct = this.#conduct.get(from.address);
     return conduct !== undefined && this.#options.nowMs() < conduct.untilMs;
   }

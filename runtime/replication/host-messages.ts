@@ -1,7 +1,6 @@
 /**
- * What hosts say to each other beside the protocol, on the channel `host`. Byte 0 is the version of
- * this channel, byte 1 the kind. Kinds that are not known are passed over, so that hosts of
- * different programs go together.
+ * Messages between hosts outside the protocol, on the channel `host`. Byte 0 is the channel's version and byte 1 the
+ * kind. Unknown kinds are ignored, so that different releases can work together.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { Reader } from "../../core/wire/reader.ts";
@@ -13,7 +12,7 @@ export interface Past {
   readonly version: number;
 }
 
-/** A live query that somebody follows. */
+/** A live query that has a subscriber. */
 export interface LiveQuery {
   readonly id: string;
   readonly sql: string;
@@ -27,11 +26,14 @@ export type HostMessage =
       readonly actor: ActorId;
       readonly version: number;
     }
-  /** `past`: the peer's own author, and its last version at that moment. Not told by older programs. */
+  /** `past`: the peer's own author and its latest version at that moment. Older releases omit it. */
   | { readonly kind: "applied"; readonly id: number; readonly past?: Past }
   /** How are your replicated tables declared? */
   | { readonly kind: "askSchema"; readonly id: number }
-  /** `sharedStatements` that `isTellable`. Id 0: nobody has asked; my schema differs from yours. */
+  /**
+   * The sender's `sharedStatements`, if they pass `isTellable`. Id 0 is an unsolicited hint: my schema differs from
+   * yours.
+   */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
   /** Which of your live queries name one of these tables and views? */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
@@ -110,13 +112,13 @@ export function encodeHost(message: HostMessage): Uint8Array {
   return w.finish();
 }
 
-/** Whether they are no more and no longer than a message takes. */
+/** Whether the statements fit the count and size limits of a message. */
 export function isTellable(statements: readonly string[]): boolean {
   const chars = statements.reduce((sum, { length }) => sum + length, 0);
   return (
     statements.length <= maxStatements &&
     chars <= maxSchemaChars &&
-    // A character takes three bytes at most for each of its units.
+    // A UTF-16 code unit takes at most three bytes in UTF-8.
     statements.every(({ length }) => length * 3 <= maxStatementBytes)
   );
 }

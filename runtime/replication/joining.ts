@@ -1,6 +1,4 @@
-/**
- * How a node comes into its cluster: through whom, whom it still knows from before, and when it is in.
- */
+/** Joins the cluster: finds the seeds, remembers peers from earlier runs, and decides when the node is ready. */
 import type { Address } from "../../core/base/ids.ts";
 import type { NetOptions } from "./net-messages.ts";
 import { KnownPeers } from "./known-peers.ts";
@@ -18,7 +16,7 @@ export interface JoiningOptions {
   readonly reports: Reports;
 }
 
-/** Often at first: a node of a healthy cluster is in within moments. */
+/** Poll often at first: a node joins a healthy cluster within moments. */
 const soonMs = 20;
 const soonForMs = 2000;
 const laterMs = 250;
@@ -31,8 +29,8 @@ export class Joining {
   readonly #readiness: Readiness;
   readonly #beganMs = performance.now();
   #seeds: readonly Address[] = [];
-  #told: string | null | undefined;
-  /** The last reason in the log, its numbers left out. */
+  #reported: string | null | undefined;
+  /** The last reason logged, with its numbers removed. */
   #logged = "";
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
@@ -73,13 +71,13 @@ export class Joining {
 
   async start(): Promise<void> {
     await this.#watch.start();
-    this.#look();
+    this.#poll();
   }
 
-  /** Somebody came, went, or is in another state. */
+  /** Call when a member joins, leaves or changes state. */
   memberChanged(): void {
     this.#known.changed();
-    if (this.#timer !== null) this.#look();
+    if (this.#timer !== null) this.#poll();
   }
 
   unreached(to: Address, why: string): void {
@@ -93,7 +91,7 @@ export class Joining {
     await this.#known.close();
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#stopped) return;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
@@ -109,13 +107,13 @@ export class Joining {
         beganEmpty,
         isReseeded: net.gossip.reseedId !== null,
         written: host.ownHead > 0,
-        told: this.#regionHasTold(nowMs) ? catchUp.peers : 0,
+        told: this.#regionHasReported(nowMs) ? catchUp.peers : 0,
         missing: catchUp.missing() + (regional?.catchUp.missing() ?? 0),
         total: catchUp.total + (regional?.catchUp.total ?? 0),
       },
       host.received,
     );
-    this.#tell(why);
+    this.#report(why);
     if (this.#readiness.settled) {
       catchUp.end();
       regional?.catchUp.end();
@@ -127,24 +125,27 @@ export class Joining {
       return;
     }
     const waitMs = nowMs - this.#beganMs < soonForMs ? soonMs : laterMs;
-    this.#timer = setTimeout(() => this.#look(), waitMs);
+    this.#timer = setTimeout(() => this.#poll(), waitMs);
   }
 
-  /** Those of its region have the rows of regional tables; one without such tables never tells. */
-  #regionHasTold(nowMs: number): boolean {
+  /**
+   * Whether a peer of this region has reported its regional versions. Times out: a peer without regional tables never
+   * does.
+   */
+  #regionHasReported(nowMs: number): boolean {
     const { regional } = this.#options.host.replica;
     if (regional === null || regional.peers === 0 || regional.catchUp.peers > 0) return true;
     return nowMs - this.#beganMs >= regionHasMs;
   }
 
-  #tell(why: string | null): void {
-    if (why === this.#told) return;
-    const first = this.#told === undefined;
-    this.#told = why;
+  #report(why: string | null): void {
+    if (why === this.#reported) return;
+    const first = this.#reported === undefined;
+    this.#reported = why;
     const { reports } = this.#options;
     reports.send({ type: "joining", why });
     if (why === null) reports.log("info", "the node is ready");
-    // Most are ready in a moment; and a line for each second that is left tells nothing new.
+    // Skip the first reason, as most nodes are ready in a moment, and reasons that differ only in a number.
     const reason = why?.replace(/\d+/g, "") ?? null;
     if (first || reason === null || reason === this.#logged) return;
     this.#logged = reason;

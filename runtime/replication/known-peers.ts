@@ -1,7 +1,7 @@
 /**
- * Whom this node knew, in a file beside its database: it asks them when it starts again, so that the
- * one node that all others name as their seed finds them too. The file only helps: whatever is wrong
- * with it, the node starts without.
+ * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
+ * that all others name as their seed can find the cluster. The file is optional: if anything is wrong with it, the node
+ * starts without it.
  */
 import { open, rename } from "node:fs/promises";
 import { readFileSync } from "node:fs";
@@ -9,16 +9,18 @@ import type { Address } from "../../core/base/ids.ts";
 import { maxRemembered, someOf } from "../../core/swim/acquaintances.ts";
 import { parseHostPort } from "../transport/address.ts";
 
-/** Those last seen so long before the latest are forgotten. Not counted to today: a fleet may rest for a week. */
+/**
+ * Peers last seen this long before the newest entry are dropped. Not measured from now: a fleet may be off for a week.
+ */
 const keptMs = 24 * 3_600_000;
-/** Members come and go in crowds. */
+/** Delay before saving, because membership changes come in bursts. */
 const settleMs = 1000;
 const maxBytes = 64 * 1024;
 
 export interface KnownPeersOptions {
   readonly dbPath: string;
   readonly clusterId: number;
-  /** Others that are alive. */
+  /** The other members that are alive. */
   alive(): readonly Address[];
   failed(why: string): void;
 }
@@ -30,7 +32,7 @@ export function knownPeersPath(dbPath: string): string {
 export class KnownPeers {
   readonly #options: KnownPeersOptions;
   readonly #path: string;
-  /** When each was seen last, since 1970. */
+  /** When each peer was last seen, in ms since 1970. */
   #seen: Map<Address, number>;
   #timer: NodeJS.Timeout | null = null;
   #writing: Promise<void> = Promise.resolve();
@@ -42,12 +44,12 @@ export class KnownPeers {
     this.#seen = read(this.#path, options.clusterId);
   }
 
-  /** Of the last start, the latest seen first. */
+  /** The known peers, most recently seen first. */
   get addresses(): readonly Address[] {
     return [...this.#seen.keys()];
   }
 
-  /** Somebody came or went: what is so in a moment is written. */
+  /** Call when a member joins or leaves. Schedules a save. */
   changed(): void {
     if (this.#timer !== null) return;
     this.#timer = setTimeout(() => {
@@ -57,7 +59,7 @@ export class KnownPeers {
     this.#timer.unref();
   }
 
-  /** Before this node leaves: whoever it knows now is who it will look for. */
+  /** Saves the current peers for the next start. Call it before the node leaves. */
   async close(): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#save();
@@ -67,7 +69,7 @@ export class KnownPeers {
   #save(): void {
     const nowMs = Date.now();
     const alive = someOf(this.#options.alive());
-    // Who is alone keeps those whom it knew.
+    // A node that is alone keeps its previous list.
     if (alive.length === 0) return;
     const all = new Map([...this.#seen, ...alive.map((one) => [one, nowMs] as const)]);
     this.#seen = latest(all);
@@ -82,7 +84,7 @@ export class KnownPeers {
   }
 }
 
-/** Not too many, not too old, the latest first. */
+/** Sorts the most recent first, and drops entries that are too old or too many. */
 function latest(seen: ReadonlyMap<Address, number>): Map<Address, number> {
   const sorted = [...seen].sort(([, a], [, b]) => b - a);
   const newest = sorted[0]?.[1] ?? 0;
@@ -95,7 +97,7 @@ function read(path: string, clusterId: number): Map<Address, number> {
     const text = readFileSync(path, "utf8");
     if (text.length > maxBytes) return seen;
     const file = JSON.parse(text) as { cluster_id?: unknown; seen?: unknown };
-    // The node was given to another cluster: nobody there knows these.
+    // The node was moved to another cluster, so these peers are irrelevant.
     if (file.cluster_id !== clusterId) return seen;
     for (const [address, ms] of Object.entries(file.seen as object)) {
       if (typeof ms === "number" && parseHostPort(address) !== null) {
@@ -108,7 +110,7 @@ function read(path: string, clusterId: number): Map<Address, number> {
   return latest(seen);
 }
 
-/** Whoever reads it finds the old text or the new one, whole, whatever happens meanwhile. */
+/** Writes atomically: a reader finds the whole old text or the whole new one, even after a crash. */
 async function replace(path: string, text: string): Promise<void> {
   const fresh = `${path}.new`;
   const file = await open(fresh, "w", 0o600);

@@ -2,7 +2,7 @@
 import type { ActorId } from "../../core/base/ids.ts";
 
 const windowMs = 5 * 60_000;
-/** Samples kept of one author; of more, the newest. */
+/** Samples kept per author; older ones are overwritten. */
 const samplesKept = 1024;
 /** Authors with samples; a fleet has hundreds. */
 const maxAuthors = 4096;
@@ -31,14 +31,14 @@ class Samples {
 export class LagWindow {
   readonly #authors = new Map<ActorId, Samples>();
 
-  /** @param lagMs a clock that is ahead of ours would make it negative: then it is 0. */
+  /** @param lagMs counts as 0 if negative, as when the author's clock is ahead */
   add(nowMs: number, author: ActorId, lagMs: number): void {
     let samples = this.#authors.get(author);
     if (samples === undefined) {
       if (this.#authors.size >= maxAuthors) this.#dropOldest();
       samples = new Samples();
     } else this.#authors.delete(author);
-    // The map's order is that of the last sample.
+    // Keeps the map ordered by time of the last sample.
     this.#authors.set(author, samples);
     samples.add(nowMs, Math.max(0, lagMs));
   }

@@ -1,4 +1,6 @@
-/** Asks peers which of their live queries read certain tables, and answers them. Older programs pass it over. */
+/**
+ * Asks peers which of their live queries read certain tables, and answers such questions. Older releases ignore them.
+ */
 import type { Address } from "../../core/base/ids.ts";
 import {
   type HostMessage,
@@ -8,12 +10,12 @@ import {
 } from "./host-messages.ts";
 
 const answerWithinMs = 2000;
-/** Operators ask, and each once: nobody asks more. */
+/** Only operators' commands ask, once each, so a low limit is enough. */
 const maxAnswersPerSecond = 5;
 
 export interface LiveAnswers {
   readonly told: readonly (LiveQuery & { readonly peer: Address })[];
-  /** Those that have not answered. */
+  /** Peers that did not answer. */
   readonly silent: readonly Address[];
 }
 
@@ -31,7 +33,7 @@ export class LiveQuestions {
   #second = 0;
   #answers = 0;
 
-  /** @param asked is told what a peer wants to know, and answers with `tell`. */
+  /** @param asked receives a peer's question; answer it with `tell` */
   constructor(
     send: (to: Address, message: HostMessage) => void,
     asked: (peer: Address, id: number, names: readonly string[]) => void,
@@ -64,7 +66,7 @@ export class LiveQuestions {
     this.#send(peer, { kind: "live", id, queries });
   }
 
-  /** @returns whether the message was one of these. */
+  /** @returns whether the message was about live queries */
   heard(nowMs: number, from: Address, message: HostMessage): boolean {
     if (message.kind === "askLive") {
       if (this.#mayAnswer(nowMs)) this.#asked(from, message.id, message.names);

@@ -1,6 +1,6 @@
 /**
- * How late the network thread's timers were lately: what a peer waits for an answer on top of the
- * network. Taken from the protocol's own timers, so that measuring wakes nobody.
+ * The recent event loop delay of the network thread, which a peer waits for on top of the network latency. Measured on
+ * the protocol's own timers, so it causes no extra wake-ups.
  */
 import { quantile } from "./lag-window.ts";
 
@@ -11,7 +11,7 @@ export class LoopDelay {
   readonly #delays = new Float64Array(samplesKept);
   readonly #times = new Float64Array(samplesKept);
   #count = 0;
-  /** Since the start. */
+  /** The maximum since startup. */
   max = 0;
 
   add(nowMs: number, delayMs: number): void {
@@ -21,7 +21,7 @@ export class LoopDelay {
     if (delayMs > this.max) this.max = delayMs;
   }
 
-  /** Of the last minute. */
+  /** Over the last minute. */
   recent(nowMs: number): { readonly p99: number; readonly max: number } {
     const delays: number[] = [];
     for (let i = 0; i < Math.min(this.#count, samplesKept); i++) {

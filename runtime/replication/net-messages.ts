@@ -1,6 +1,6 @@
 /**
- * What the main thread and the network thread say to each other. Transactions of clients do not come
- * by here: the main thread hands them to the store process itself.
+ * The messages between the main thread and the network thread. Client transactions do not pass through here: the main
+ * thread sends them straight to the store process.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { TransportStats, TransportTls } from "../transport/transport.ts";
@@ -25,13 +25,13 @@ export interface NetOptions {
   readonly db: {
     readonly path: string;
     readonly synchronous: "full" | "normal";
-    /** Pages of the database that the writer keeps in memory. */
+    /** The size of the writer's page cache. */
     readonly pagesKiB: number;
     readonly scrubHours: number;
     readonly idempotencyHours: number;
     readonly forgetAfterMinutes: number;
   };
-  /** Where the store process finds the main thread. */
+  /** The socket on which the store process connects to the main thread. */
   readonly clientSocket: SocketKey;
   readonly schema: readonly SchemaSource[];
   readonly name: string;
@@ -39,9 +39,9 @@ export interface NetOptions {
     readonly addr: string;
     readonly externalAddr: string | null;
     readonly bootstrap: readonly string[];
-    /** Under which authors sign, for ever. */
+    /** The id that signatures cover. It never changes. */
     readonly clusterId: number;
-    /** Under which peers meet since the cluster was brought back to a snapshot; null: under `clusterId`. */
+    /** The id used between peers since the cluster was restored from a snapshot; null: `clusterId` is used. */
     readonly reseedId: number | null;
     readonly region: string;
     readonly profile: "lan" | "wan" | "fast";
@@ -49,9 +49,9 @@ export interface NetOptions {
     readonly transport: "auto" | "quic" | "tcp";
   };
   readonly tls: TransportTls | null;
-  /** With TLS: versions are signed, and only signed ones are taken. */
+  /** With TLS: whether versions are signed, and only signed ones accepted. */
   readonly sign: boolean;
-  /** No TLS, and not on loopback alone. */
+  /** Allows running without TLS on addresses other than loopback. */
   readonly plaintextAnywhere: boolean;
 }
 
@@ -65,11 +65,11 @@ export interface NetStatus
   readonly rows: number;
   readonly store: StoreInfo | null;
   readonly transport: TransportStats | null;
-  /** How late its timers were lately, in ms. */
+  /** The network thread's recent event loop delay, in ms. */
   readonly loopDelay: { readonly p99: number; readonly max: number };
 }
 
-/** Asked with a number, answered with `reply` under the same. */
+/** Sent with an id, and answered by a `reply` with the same id. */
 export type NetRequest =
   | {
       readonly type: "waitApplied";
@@ -101,7 +101,7 @@ export type NetRequest =
   | { readonly type: "askLive"; readonly names: readonly string[] }
   | { readonly type: "ping" };
 
-/** Those that write what the whole cluster follows. */
+/** Requests whose changes apply to the whole cluster. */
 export type ClusterRequest = Extract<
   NetRequest,
   { type: "changeSchema" | "undoSchema" | "orderCanary" }
@@ -110,16 +110,16 @@ export type ClusterRequest = Extract<
 export type NetCommand =
   | { readonly type: "request"; readonly id: number; readonly request: NetRequest }
   | { readonly type: "trace"; readonly wanted: boolean }
-  /** The snapshot that was asked for is made; or why it is not. */
+  /** The requested snapshot is ready, or `why` says why it failed. */
   | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
-  /** Which live queries a peer has asked for. */
+  /** The answer to a peer's question about live queries. */
   | {
       readonly type: "liveTold";
       readonly peer: string;
       readonly id: number;
       readonly queries: readonly LiveQuery[];
     }
-  /** The snapshot that was taken is no good. */
+  /** The received snapshot is unusable. */
   | { readonly type: "refuseSnapshot"; readonly why: string }
   /** End the store process and start it again. */
   | { readonly type: "restartStore"; readonly why: string }
@@ -135,9 +135,9 @@ export interface NetReplies {
   readonly undoSchema: MigrateReply;
   readonly orderCanary: MigrateReply;
   readonly check: readonly { readonly where: string; readonly what: string }[];
-  /** Why the certificates were not taken over; null: they were. */
+  /** Why the new certificates were refused; null if they are in use. */
   readonly rotate: string | null;
-  /** Statements of its replicated tables and their UNIQUE indexes; null: it does not tell. */
+  /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
   readonly askSchema: readonly string[] | null;
   readonly hintSchema: null;
   readonly askLive: LiveAnswers;
@@ -160,12 +160,12 @@ export type PlanReply =
 
 export type NetLogLevel = "debug" | "info" | "warn" | "error";
 
-/** A snapshot of a peer's database, in a file here. */
+/** A snapshot of a peer's database, in a local file. */
 export interface PeerSnapshot {
   readonly path: string;
-  /** Where the others are in forgetting deleted rows, as enough of them say. */
+  /** The era of tombstone collection that enough members report. */
   readonly era: number;
-  /** SHA-256 in hex digits, as its giver told it. */
+  /** SHA-256 in hex, according to the sender. */
   readonly digest: string;
 }
 
@@ -177,41 +177,41 @@ export type NetReport =
       readonly address: Address;
       readonly listening: string;
       readonly schema: StoredSchema;
-      /** The database had another one before. */
+      /** Whether opening changed the database's schema. */
       readonly schemaGrew: boolean;
-      /** Why it writes under another actor than before; null: it does not. */
+      /** Why the node has switched to a fresh actor; null if it has not. */
       readonly freshAuthor: string | null;
-      /** Of which it has the rows of regional tables. */
+      /** The region whose rows of regional tables the node holds. */
       readonly region: string;
     }
   /** The cluster's schema has changed, and this node's with it. */
   | { readonly type: "schema"; readonly schema: StoredSchema }
-  /** It writes as another author from now on. */
+  /** The node writes as a different author from now on. */
   | {
       readonly type: "author";
       readonly actorId: string;
       readonly why: string;
-      /** Where it has moved to. */
+      /** The new region, if the node has moved. */
       readonly region?: string;
     }
-  /** Why it has not come into its cluster; null: it has. */
+  /** Why the node has not joined its cluster; null once it has. */
   | { readonly type: "joining"; readonly why: string | null }
-  /** A copy of the database is wanted in this new file. */
+  /** Asks for a copy of the database in this new file. */
   | { readonly type: "makeSnapshot"; readonly path: string }
   /**
-   * The others have forgotten deleted rows without this node. `snapshot`: with which it is to be rebuilt; null: it
-   * is on its way.
+   * The peers have collected tombstones without this node, so it must be rebuilt. `snapshot` is null until one has
+   * arrived.
    */
   | { readonly type: "leftBehind"; readonly why: string; readonly snapshot: PeerSnapshot | null }
-  /** Why the store could not take what peers send, this time; null: it can again. */
+  /** Why the store failed to write the latest data from peers; null once it works again. */
   | { readonly type: "storing"; readonly failing: string | null }
-  /** By how much this machine's clock is ahead of most others', or behind with a minus; null: it is not far off. */
+  /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   | { readonly type: "clock"; readonly offSeconds: number | null }
-  /** It cannot begin, or not go on. */
+  /** The node cannot start or continue. */
   | { readonly type: "failed"; readonly why: string; readonly code: NetFailure }
-  /** The hash of a peer's schema that differs from this node's; null: it does not any longer. */
+  /** The hash of a peer's schema that differs from this node's; null once it matches again. */
   | { readonly type: "otherSchema"; readonly peer: string; readonly hash: string | null }
-  /** A peer says that something differs which the hash does not cover. */
+  /** A peer reports a schema difference that the hash does not cover. */
   | { readonly type: "schemaHint"; readonly peer: string }
   /** A peer asks which live queries name one of these tables and views. */
   | {
@@ -233,5 +233,5 @@ export type NetReport =
   | { readonly type: "trace"; readonly events: readonly LiveEvent[] }
   | { readonly type: "stopped" };
 
-/** `certificate`: one of the node's own files. */
+/** `certificate`: a problem with one of the node's own certificate files. */
 export type NetFailure = "schema" | "open" | "damaged" | "disk" | "bug" | "listen" | "certificate";

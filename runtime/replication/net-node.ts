@@ -1,6 +1,6 @@
 /**
- * What runs on the network thread: transport, replica and the way to the store process, put
- * together and driven by what the main thread asks for.
+ * The top level of the network thread: wires together the transport, the replica and the store client, and runs the
+ * main thread's commands.
  */
 import type { ActorId, Address, NodeId } from "../../core/base/ids.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
@@ -38,9 +38,9 @@ import { isRefusal } from "./readiness.ts";
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
 const epochAgainMs = 1000;
-/** Between two rounds of collection that this node would begin. */
+/** The least time between two rounds of collection that this node starts. */
 const collectEveryMs = 10_000;
-/** …and where they come to nothing. */
+/** The limit to which that interval backs off while rounds fail. */
 const collectEveryMaxMs = 120_000;
 const damageTold =
   "the database is damaged: stop the node and restore a backup, or move the file away to begin empty and be filled by the peers";
@@ -49,9 +49,9 @@ const movingTold =
   "the node stays in its former region until another node, which stays there, has all that it holds of regional tables; if there is none, start one";
 const faultTold =
   "data from the network triggered a bug in Patina, and that connection was closed: please report it";
-/** The store may finish what it is at when the node ends. */
+/** How long the store gets to finish its work at shutdown. */
 const storeGraceMs = 2000;
-/** What waits to be sent when the node ends has this long. */
+/** How long queued messages get to be sent at shutdown. */
 const closeGraceMs = 500;
 
 export class NetNode {
@@ -61,12 +61,12 @@ export class NetNode {
   readonly #parts: NodeParts;
   readonly #requests: NetRequests;
   readonly #rtts = new Map<Address, number>();
-  /** Not told to the main thread yet. */
+  /** Round-trip times not yet reported to the main thread. */
   readonly #freshRtts = new Map<Address, number>();
   #joining: Joining | null = null;
   #left: (() => void) | null = null;
   #stopping = false;
-  /** The identity epoch taken last, while the node runs. */
+  /** The latest identity epoch taken since startup. */
   #newestEpoch = 0;
 
   constructor(options: NetOptions, report: (report: NetReport) => void, transport: OpenTransport) {
@@ -100,19 +100,19 @@ export class NetNode {
   );
 
   readonly #clocks: ClockReports;
-  /** The store was asked to let go of its region. */
+  /** Whether a request to change region is pending in the store. */
   #moving = false;
   #collectedMs = -Infinity;
   #collectEveryMs = collectEveryMs;
   readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
-    look: () => this.#look(),
+    look: () => this.#tick(),
     forgettable: () => this.#collect(),
     damaged: (what) => this.#reports.log("error", damageTold, { what }),
   });
 
-  /** Opens the database, listens, and begins to join. What goes wrong is reported. */
+  /** Opens the database, listens, and begins to join. Errors are reported to the main thread. */
   async start(): Promise<void> {
     try {
       this.#signing = signingKeyOf(this.#options);
@@ -138,7 +138,7 @@ export class NetNode {
     if (movesTo !== null) this.#reports.log("warn", movingTold, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);
-    if (doubt === "none") this.#mayWrite(null);
+    if (doubt === "none") this.#admitWrites(null);
     this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
     this.#requests.quarantined.replace(opened.quarantined);
     this.#requests.schemas.statements = schema.statements;
@@ -165,7 +165,7 @@ export class NetNode {
       case "request":
         void this.#requests.answer(command.request).then(
           (value) => this.#reports.send({ type: "reply", id: command.id, value }),
-          (error: unknown) => this.#broke(error),
+          (error: unknown) => this.#failWithBug(error),
         );
         break;
       case "trace":
@@ -236,7 +236,7 @@ export class NetNode {
     this.#reports.send({ type: "schema", schema });
   }
 
-  /** An epoch that others have seen must never be used again, so it is kept before its first use. */
+  /** An epoch that peers have seen must never be reused, so it is stored before its first use. */
   async #saveEpoch(epoch: number): Promise<boolean> {
     const answer = await this.#parts.store?.call({ type: "saveEpoch", epoch });
     if (answer?.type === "done") return true;
@@ -246,8 +246,8 @@ export class NetNode {
     return false;
   }
 
-  /** Others see it already, so it is tried again until it is kept. */
-  async #keepEpoch(epoch: number): Promise<void> {
+  /** Peers already see this epoch, so storing it is retried until it succeeds. */
+  async #saveEpochWithRetry(epoch: number): Promise<void> {
     this.#newestEpoch = epoch;
     while (!this.#stopping && this.#newestEpoch === epoch) {
       const answer = await this.#parts.store?.call({ type: "saveEpoch", epoch });
@@ -355,8 +355,8 @@ export class NetNode {
           }
           done(response);
         }),
-      notice: (notice) => this.#noticed(notice),
-      author: (fresh) => this.#mayWrite(fresh),
+      notice: (notice) => this.#onNotice(notice),
+      author: (fresh) => this.#admitWrites(fresh),
       handedOver: (upTo) => this.#moveRegion(upTo),
       needsSnapshot: (need) => this.#snapshots.needs(need),
       quarantined: (version, why) => {
@@ -369,7 +369,7 @@ export class NetNode {
       moved: (actor) => this.#requests.moved(actor),
       trace: (event) => this.#reports.trace(event),
       late: (ms) => this.#requests.loopDelay.add(performance.now(), ms),
-      broke: (error) => this.#broke(error),
+      broke: (error) => this.#failWithBug(error),
     });
   }
 
@@ -380,8 +380,8 @@ export class NetNode {
     this.#parts.host?.handle({ type: "collect" });
   }
 
-  /** The database's author is this node's alone, or a fresh one is taken. */
-  #mayWrite(fresh: FreshAuthor | null): void {
+  /** Admits client writes. First switches to a fresh author, unless the database's author is this node's alone. */
+  #admitWrites(fresh: FreshAuthor | null): void {
     const { store, host, sealing, reports } = this.#parts;
     if (store === null || host === null) return;
     const address = host.replica.membership.identity.address;
@@ -414,7 +414,10 @@ export class NetNode {
     });
   }
 
-  /** Others hold what this node has of its region. @param upTo of its own versions there */
+  /**
+   * Called once peers hold all this node's regional data.
+   * @param upTo the last of its own regional versions that they hold
+   */
   #moveRegion(upTo: number): void {
     const { store, host, sealing, reports } = this.#parts;
     if (this.#moving || store === null || host === null) return;
@@ -437,11 +440,11 @@ export class NetNode {
     this.#reports.send({ type: "failed", why, code });
   }
 
-  #broke(error: unknown): void {
+  #failWithBug(error: unknown): void {
     this.#fail(error instanceof Error ? (error.stack ?? error.message) : String(error), "bug");
   }
 
-  /** @returns why the certificates are not taken over; null: they are. */
+  /** @returns why the new certificates were refused; null if they are in use */
   async #rotate(tls: TransportTls): Promise<string | null> {
     try {
       const signing = signingKeyOf({ ...this.#options, tls });
@@ -457,7 +460,7 @@ export class NetNode {
 
   // Notices
 
-  #noticed(notice: Notice): void {
+  #onNotice(notice: Notice): void {
     logNotice(notice, this.#reports);
     switch (notice.type) {
       case "member":
@@ -469,7 +472,7 @@ export class NetNode {
         }
         break;
       case "collected":
-        // A member of an older release never answers.
+        // Back off after a failed round: a member of an older release never answers.
         this.#collectEveryMs =
           notice.why === null
             ? collectEveryMs
@@ -486,8 +489,8 @@ export class NetNode {
         this.#left?.();
         break;
       case "renewed":
-        void this.#keepEpoch(notice.epoch);
-        // Nobody else tells a node who it is by now.
+        void this.#saveEpochWithRetry(notice.epoch);
+        // No `member` notice reports the node's own new identity, so report it here.
         this.#memberChanged(this.#parts.host?.replica.membership.identity.address as Address);
         break;
       default:
@@ -513,8 +516,8 @@ export class NetNode {
     this.#reports.send({ type: "members", list: [told] });
   }
 
-  /** Now and then: what waits here and has waited long enough. */
-  #look(): void {
+  /** Periodic work: checks clocks, expires waits, drives snapshots and reports round-trip times. */
+  #tick(): void {
     const { host } = this.#parts;
     if (host !== null) this.#clocks.look(performance.now(), host.clocks);
     this.#requests.sweep(performance.now());
@@ -524,9 +527,9 @@ export class NetNode {
     this.#freshRtts.clear();
   }
 
-  // End
+  // Shutdown
 
-  /** Leaves the cluster, ends what is under way, closes the database. */
+  /** Leaves the cluster, ends running work and closes the database. */
   async #stop(graceMs: number): Promise<void> {
     if (this.#stopping) return;
     this.#stopping = true;
@@ -557,13 +560,13 @@ export class NetNode {
   }
 }
 
-/** How sure it is that no other node writes as the database's author. */
+/** How likely it is that another node also writes as the database's author. */
 function doubtOf({ mayBeImage, addressBefore }: Opened, address: Address): AuthorDoubt {
   if (!mayBeImage) return "none";
   return addressBefore === "" || addressBefore === address ? "restarted" : "moved";
 }
 
-/** What to do about an address that cannot be had, where that is known. */
+/** Adds advice to the known errors of binding an address. */
 function listenReason(addr: string, why: string): string {
   if (why.includes("EADDRINUSE")) {
     return `${addr} is in use by another process; stop that one, or take another port`;

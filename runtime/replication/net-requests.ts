@@ -1,4 +1,4 @@
-/** What the main thread asks the network thread, beside transactions: waits, status, schema, checks. */
+/** Answers the main thread's requests to the network thread: waits, status, schema and checks. */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../transport/transport.ts";
@@ -26,7 +26,7 @@ import { QuarantinedVersions } from "./quarantined-versions.ts";
 import { SchemaQuestions } from "./schema-questions.ts";
 import { VersionWaits } from "./version-waits.ts";
 
-/** The parts of a node, those that are there. */
+/** The components of a node. Each is null until it has started. */
 export interface NodeParts {
   readonly reports: Reports;
   store: StoreClient | null;
@@ -36,20 +36,20 @@ export interface NodeParts {
   sealing: Sealing | null;
 }
 
-/** A peer's question is remembered for so long. */
+/** How long a wait on behalf of a peer is kept. */
 const peerQuestionMs = 120_000;
 const storeInfoKeptMs = 1000;
-/** An order about a canary waits so long for the others. */
+/** How long a canary order waits for the other nodes to apply it. */
 const canaryKnownMs = 5000;
 
 export class NetRequests {
   readonly loopDelay = new LoopDelay();
-  /** For one version… */
+  /** Waits for a single version. */
   readonly #versionWaits: VersionWaits;
-  /** …and for all of an author up to one. */
+  /** Waits for all of an author's versions up to a given one. */
   readonly #pastWaits: VersionWaits;
   readonly quarantined = new QuarantinedVersions();
-  /** Strangers and garbage turned away by the transport. */
+  /** Unknown peers and malformed data that the transport rejected. */
   rejectedDoors = 0;
   readonly schemas = new SchemaQuestions(
     (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
@@ -113,7 +113,7 @@ export class NetRequests {
     }
   }
 
-  /** A message of another host, beside the protocol. */
+  /** Handles a message on the `host` channel, outside the protocol. */
   hostMessage(from: Address, bytes: Uint8Array): void {
     let message: ReturnType<typeof decodeHost>;
     try {
@@ -150,13 +150,13 @@ export class NetRequests {
     });
   }
 
-  /** Something of this author was applied. */
+  /** Call when versions of this author were applied. */
   moved(actor: ActorId): void {
     this.#versionWaits.moved(actor);
     this.#pastWaits.moved(actor);
   }
 
-  /** Forgets waits whose time is over. */
+  /** Drops expired waits. */
   sweep(nowMs: number): void {
     this.#versionWaits.sweep(nowMs);
     this.#pastWaits.sweep(nowMs);
@@ -167,7 +167,7 @@ export class NetRequests {
       this.#peerWaits.applied(from, id);
       return;
     }
-    // What an older program had written by then nobody knows, so it decides nothing.
+    // An older release does not report its own head, so its answer cannot count for `decided`.
     if (past === undefined) return;
     const applied = (): void => this.#peerWaits.applied(from, id);
     if (past.version === 0) applied();
@@ -199,7 +199,7 @@ export class NetRequests {
     readonly applied: number;
   }> {
     const begunMs = performance.now();
-    // The client may have been answered before the protocol was told of its version.
+    // The client may have got its answer before the protocol learned of the version.
     if (author !== undefined) await this.#waitApplied(author as ActorId, version, timeoutMs);
     const leftMs = timeoutMs - (performance.now() - begunMs);
     return this.#askPeers(author as ActorId, version, peers, leftMs);
@@ -221,9 +221,9 @@ export class NetRequests {
     const asked = membership
       .members()
       .filter(({ address, state, region: theirs }) => {
-        // Nobody else gets what is written to regional tables.
+        // Writes to regional tables go only to members of the region.
         if (actor !== own && theirs !== region) return false;
-        // One that is cut off may be writing the same.
+        // `decided` includes down members: one that is cut off may be writing the same rows.
         return address !== self && (isReachable(state) || (isForDecision && state === "down"));
       })
       .map(({ address }) => address);
@@ -261,7 +261,7 @@ export class NetRequests {
     const nowMs = performance.now();
     if (this.#info !== null && nowMs - this.#info.at < storeInfoKeptMs) return this.#info.info;
     const { store } = this.#parts;
-    // A store that is busy for long would keep whoever asks for the status waiting.
+    // Do not make a status request wait behind a busy store.
     if (store === null || store.busyMs > storeInfoKeptMs) return this.#info?.info ?? null;
     const answer = await store.call({ type: "info" });
     if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };
@@ -289,13 +289,13 @@ export class NetRequests {
     this.#info = null;
     for (const { chunks, summary } of answer.versions) host?.committed(chunks, summary);
     const { schema: stored, versions } = answer;
-    const known = command.type === "orderCanary" ? await this.#knownBy(versions) : [];
+    const known = command.type === "orderCanary" ? await this.#awaitPeersOfOrder(versions) : [];
     const news = [...answer.news, ...known];
     return { type: "migrated", schema: stored, changed: versions.length > 0, news };
   }
 
-  /** Whoever has the answer may rely on it that the others know, or is told that some do not. */
-  async #knownBy([order]: readonly CommittedVersion[]): Promise<readonly string[]> {
+  /** Waits for the other nodes to apply the order, and reports how many did, so that the operator can rely on it. */
+  async #awaitPeersOfOrder([order]: readonly CommittedVersion[]): Promise<readonly string[]> {
     const version = order?.chunks[0]?.version;
     if (version === undefined) return [];
     const request = { type: "waitPeers", version, peers: "all", author: undefined } as const;
@@ -306,7 +306,7 @@ export class NetRequests {
     ];
   }
 
-  /** The store has this schema from now on. */
+  /** Records the store's new schema. */
   tookSchema({ schema, summary, quarantined }: SchemaNews): void {
     const { host } = this.#parts;
     host?.replica.schemaChanged(schema.hash, quarantined.length > 0);
@@ -334,7 +334,7 @@ function sealCounters(sealing: Sealing | null): Record<string, number> {
   return { ...totals(counts, "seals_"), seals_waiting: waiting, author_keys: keys };
 }
 
-/** Of a member in this state. */
+/** Whether a member in this state counts as reachable. */
 export function isReachable(state: string): boolean {
   return state === "alive" || state === "suspect";
 }

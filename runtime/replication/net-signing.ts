@@ -1,4 +1,4 @@
-/** Signed versions on the network thread: what is checked before the replica sees it, and another key. */
+/** Signed versions on the network thread: sets up the checks in front of the replica, and rotates the signing key. */
 import { regionalAuthor } from "../../core/node/region.ts";
 import { readCertificate } from "../security/certificate-info.ts";
 import { Sealing } from "./sealing.ts";
@@ -6,7 +6,7 @@ import type { SigningKey } from "../writer/signing-key.ts";
 import type { Opened } from "../writer/store-client.ts";
 import { isReachable, type NodeParts } from "./net-requests.ts";
 
-/** @param parts of the node; its replica and transport may come later. */
+/** @param parts the node's components; its replica and transport may be set later */
 export function makeSealing(
   parts: NodeParts,
   signing: SigningKey,
@@ -61,7 +61,7 @@ export function makeSealing(
   });
 }
 
-/** Signs with another key from now on. @returns why not; null: it does. */
+/** Switches to a new signing key. @returns why that failed; null on success */
 export async function rotateSigning(
   parts: NodeParts,
   signing: SigningKey,

@@ -1,4 +1,4 @@
-/** What the network thread knows of the node's state, in one piece. */
+/** Collects the network thread's part of the node's status. */
 import type { Transport } from "../transport/transport.ts";
 import type { StoreInfo } from "../writer/messages.ts";
 import type { StoreClient } from "../writer/store-client.ts";
@@ -55,7 +55,7 @@ export function netStatus(sources: StatusSources): NetStatus {
   };
 }
 
-/** What only grows, under the names that metrics have. */
+/** Converts counters to their metric names: snake case, with a prefix and `_total`. */
 export function totals(counters: object, prefix: string): Record<string, number> {
   return Object.fromEntries(
     Object.entries(counters).map(([name, value]) => {

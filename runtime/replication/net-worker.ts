@@ -1,4 +1,4 @@
-/** The network thread: a worker of the agent's process, so that nothing else delays its answers. */
+/** The network thread: a worker in the agent's process, so that other work cannot delay its answers to peers. */
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../core/base/assert.ts";
 import { collect } from "../process/idle-gc.ts";
@@ -10,7 +10,7 @@ import { NetNode } from "./net-node.ts";
 const port = parentPort;
 assert(port !== null, "this file is the start of a worker thread");
 
-// What loading has left goes before anybody can ping: later this thread never stops for that.
+// Collect the garbage from loading before any peer can ping. Later this thread never pauses for a forced collection.
 await collect();
 const node = new NetNode(
   workerData as NetOptions,

@@ -1,4 +1,4 @@
-/** What notices of the protocol say in the log. */
+/** Logs the protocol's notices. */
 import type { Notice } from "../../core/node/event.ts";
 import type { Reports } from "./reports.ts";
 

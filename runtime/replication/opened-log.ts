@@ -1,4 +1,6 @@
-/** What the log says of a database that was just opened: where its schema files do not fit it, and under which id it goes on. */
+/**
+ * Logs warnings about a database that was just opened: upgrades, mismatches with the schema files, and a change of id.
+ */
 import type { Opened } from "../writer/store-client.ts";
 
 export function logOpened(
@@ -44,7 +46,7 @@ export function logOpened(
   }
 }
 
-/** Why a node writes under another actor id than before, for people. */
+/** Readable reasons why a node has switched to a fresh actor id. */
 const reasons: Readonly<Record<string, string>> = {
   copy: "the database is a copy of a file that may be in use elsewhere",
   backup: "the database was restored from a backup",

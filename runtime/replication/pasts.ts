@@ -1,23 +1,26 @@
 /**
- * How far the past of an author reaches whose key is of a former authority. Whoever holds such a key may
- * have been shut out, and nothing that a node knows of the present authority proves the key; so such keys
- * tell what was, and add nothing to it on one member's word:
+ * Decides which versions signed under a former authority to accept. The holder of such a key may have been expelled,
+ * and the current authority does not vouch for the key. So it may prove history, but not extend it on one member's
+ * claim. Such a version is accepted:
  *
- * - below the newest version held, they fill what is missing;
- * - to a node that began empty they bring everything, for as long as something comes;
- * - beyond that a version is taken from the author's own node, or when two members have it, or when one has
- *   offered it for a while and the author's node is not there to ask.
+ * - if it fills a gap below the newest version held;
+ * - by a node that started empty, for as long as such versions keep arriving;
+ * - otherwise only from the author's own node, or when two members have it, or when one has offered it for a while and
+ *   the author's node is not up.
  */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import type { Peer } from "../transport/transport.ts";
 
-/** Members that have to offer what is further than this node knows. */
+/** How many members must offer a version beyond those that this node holds. */
 const witnesses = 2;
-/** One alone is believed after this long, where the author's own node is not up. */
+/** A single member is believed after this long, if the author's own node is not up. */
 const soleWitnessMs = 30_000;
-/** A node to which nothing of the past has come for so long has fetched it. */
+/** A node that started empty has finished fetching history once none has arrived for this long. */
 const fetchedMs = 600_000;
-/** Members remembered for one author, and authors. Overflow policy: all are forgotten, and have to say it again. */
+/**
+ * Most members remembered per author, and most authors. Overflow policy: all claims are forgotten and must be made
+ * again.
+ */
 const maxClaims = 64;
 const maxPasts = 65_536;
 
@@ -30,13 +33,13 @@ export interface PastsOptions {
   readonly head: (actor: ActorId) => number;
   /** Other members that are believed to be up. */
   readonly others: () => number;
-  /** Whether a member that is up bears this author. */
+  /** Whether the member that writes as this author is up. */
   readonly isUp: (actor: ActorId) => boolean;
 }
 
 export interface PastAuthor {
   readonly actor: ActorId;
-  /** Of its node. */
+  /** The name of the author's node. */
   readonly name: string;
 }
 
@@ -46,7 +49,7 @@ interface Claim {
 }
 
 interface Past {
-  /** Two members have said that it reaches so far. */
+  /** The confirmed end of the author's history. */
   upTo: number;
   readonly claims: Map<Address, Claim>;
 }
@@ -54,7 +57,7 @@ interface Past {
 export class Pasts {
   readonly #options: PastsOptions;
   readonly #pasts = new Map<ActorId, Past>();
-  /** When something of the past came last, while all of it is taken; null: this node knows what there is. */
+  /** While an empty node accepts all history: when some last arrived. Null once that phase is over. */
   #fetchingMs: number | null;
 
   constructor(options: PastsOptions) {
@@ -62,7 +65,7 @@ export class Pasts {
     this.#fetchingMs = options.isEmpty ? options.nowMs() : null;
   }
 
-  /** Whether a version that such a key has signed may be taken from this peer. */
+  /** Whether a version signed under a former authority may be accepted from this peer. */
   mayTake(from: Peer, { actor, name }: PastAuthor, version: number): boolean {
     const nowMs = this.#options.nowMs();
     if (this.#fetchingMs !== null && nowMs - this.#fetchingMs < fetchedMs) {
@@ -73,8 +76,8 @@ export class Pasts {
     if (version <= this.#options.head(actor) || from.name === name) return true;
     const past = this.#pastOf(actor);
     if (version <= past.upTo) return true;
-    this.#hear(past, from.address, version);
-    past.upTo = Math.max(past.upTo, this.#believed(actor, past));
+    this.#recordClaim(past, from.address, version);
+    past.upTo = Math.max(past.upTo, this.#confirmedUpTo(actor, past));
     return version <= past.upTo;
   }
 
@@ -87,7 +90,7 @@ export class Pasts {
     return past;
   }
 
-  #hear({ claims }: Past, from: Address, version: number): void {
+  #recordClaim({ claims }: Past, from: Address, version: number): void {
     const claim = claims.get(from);
     if (claim !== undefined) {
       claim.upTo = Math.max(claim.upTo, version);
@@ -97,8 +100,8 @@ export class Pasts {
     claims.set(from, { upTo: version, sinceMs: this.#options.nowMs() });
   }
 
-  /** How far it reaches by what members have offered. */
-  #believed(actor: ActorId, { claims }: Past): number {
+  /** The highest version that the members' claims confirm. */
+  #confirmedUpTo(actor: ActorId, { claims }: Past): number {
     const { nowMs, others, isUp } = this.#options;
     const said = [...claims.values()].sort((a, b) => b.upTo - a.upTo);
     const confirmed = said[witnesses - 1]?.upTo ?? 0;

@@ -1,13 +1,13 @@
-/** Asks peers to say when they have applied a version of this node, on behalf of clients who wait for it. */
+/** Asks peers to report when they have applied a version of this node, for clients that wait for it. */
 import type { Address } from "../../core/base/ids.ts";
 
-/** A question may be lost with a connection, or with the process that was asked: it is asked again, then seldom. */
+/** A question can be lost with its connection or with the peer's process, so it is repeated with backoff. */
 const firstAgainMs = 1000;
 const lastAgainMs = 30_000;
 
 interface PeersAsked {
   readonly wanted: number;
-  /** A peer counts once what it had written before is here as well. */
+  /** If set, a peer counts only once its own earlier writes have arrived here too. */
   readonly isForDecision?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Versions that the store holds without their rows, until it has a schema that knows them. */
+/** Versions that the store holds but has not applied, because its schema lacks a table or column that they need. */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { HeldVersion } from "../store/merge/quarantine.ts";
 
@@ -9,7 +9,7 @@ export class QuarantinedVersions {
     return this.#of.get(actor)?.has(version) ?? false;
   }
 
-  /** Whether one of this author's first `version` versions is among them. */
+  /** Whether any of this author's versions up to `version` is quarantined. */
   hasUpTo(actor: ActorId, version: number): boolean {
     for (const one of this.#of.get(actor) ?? []) if (one <= version) return true;
     return false;
@@ -21,7 +21,7 @@ export class QuarantinedVersions {
     else versions.add(version);
   }
 
-  /** These and no others are left. @returns the authors of which some were here before. */
+  /** Replaces the whole set. @returns the authors that had quarantined versions before */
   replace(left: readonly HeldVersion[]): readonly ActorId[] {
     const before = [...this.#of.keys()];
     this.#of.clear();

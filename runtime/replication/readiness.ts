@@ -1,44 +1,44 @@
 /**
- * Whether a node has come into its cluster, so that programs may be sent to it: it knows somebody and
- * holds what its peers held when it came, or it is meant to be first. Nobody waits for ever for others
- * that wait too: who is alone, and was turned away by nobody, begins after a while by itself.
+ * Decides whether a node has joined its cluster and may serve clients: it knows a peer and holds what its peers held
+ * when it arrived, or it is meant to be the first node. So that nodes never wait for each other forever, a node that is
+ * alone and was not refused by any seed starts by itself after a while.
  */
 import type { Address } from "../../core/base/ids.ts";
 import { explainRefusal } from "./other-cluster.ts";
 
-/** What is so at a moment. */
+/** The facts that readiness is decided from. */
 export interface Surroundings {
-  /** Others that are alive. */
+  /** How many other members are alive. */
   readonly peers: number;
-  /** Addresses through which it may join, itself left out. */
+  /** The addresses through which the node may join, without its own. */
   readonly seeds: readonly Address[];
-  /** Its own address is among those in its configuration: all nodes have the same list, and one begins. */
+  /** Whether its bootstrap list has its own address. All nodes then share the list, and one must start first. */
   readonly namesItself: boolean;
-  /** It held nothing when it was started. */
+  /** Whether its database was empty at startup. */
   readonly beganEmpty: boolean;
-  /** Its cluster was brought back to a snapshot: nodes of before that may still be up. */
+  /** Whether its cluster was restored from a snapshot. Nodes from before the reseed may still be up. */
   readonly isReseeded: boolean;
-  /** Clients have written here. */
+  /** Whether clients have written to this node. */
   readonly written: boolean;
-  /** Peers that have told what they hold; how many versions of that are missing, of how many. */
+  /** `told`: peers that have reported what they hold. `missing` of `total` versions are still to be fetched. */
   readonly told: number;
   readonly missing: number;
   readonly total: number;
 }
 
-/** All seeds say that nobody listens there: whoever may be first is. */
+/** If every seed refuses the connection, a node that may be the first starts after this long. */
 const firstAfterMs = 2000;
-/** Nobody answers, which may be a cut: a node with data serves what it has… */
+/** If no seed answers, as in a partition, a node with data starts serving it after this long. */
 const aloneWithDataMs = 5000;
-/** …one without waits for longer, if its list says that it may be the first… */
+/** An empty node waits longer, if its own address in the list says that it may be the first. */
 const aloneInListMs = 10_000;
-/** …and longest where it names others alone: it was meant to find them. */
+/** An empty node that lists only others waits longest: it was meant to find them. */
 const aloneOutsideMs = 30_000;
-/** So many peers are heard, if there are as many: one alone may have come just now, and be as empty. */
+/** Wait for reports from this many peers, if there are as many: a single one may be new and just as empty. */
 const peersHeard = 3;
-/** After the first has told, the others have so long. */
+/** How long to wait for the other reports after the first. */
 const othersHaveMs = 5000;
-/** Peers that tell nothing, or do not give what they told of, are not waited for any longer. */
+/** Stop waiting after this long without progress: the peers report nothing, or do not send what they reported. */
 const stuckMs = 60_000;
 
 const nobodyListens = "nobody listens there";
@@ -46,14 +46,14 @@ const nobodyListens = "nobody listens there";
 export class Readiness {
   readonly #beganMs: number;
   readonly #unreached = new Map<Address, string>();
-  /** It has come in: whatever happens to the others, it serves. */
+  /** The node has joined, and stays ready whatever happens to its peers. */
   #settled = false;
-  /** It began by itself, empty: it is ready as long as nobody comes who holds more. */
+  /** The node started alone and empty. It is ready unless a peer appears that holds more. */
   #first = false;
-  #toldMs: number | null = null;
+  #firstReportMs: number | null = null;
   #progress = "";
   #progressMs: number;
-  /** What it began without, for the log; 0: nothing. */
+  /** How many versions were still missing when the node stopped waiting, for the log. */
   gaveUp = 0;
 
   constructor(nowMs: number) {
@@ -65,21 +65,22 @@ export class Readiness {
     return this.#settled;
   }
 
-  /** One through whom it would join was not reached. */
+  /** Records why a seed could not be reached. */
   unreached(seed: Address, why: string): void {
     this.#unreached.set(seed, why);
   }
 
-  /** Why it is not ready; null: it is. @param activity changes while anything comes from peers. */
+  /** Why the node is not ready; null if it is. @param activity a number that changes while data arrives from peers */
   look(nowMs: number, around: Surroundings, activity: number): string | null {
     if (this.#first && around.written) this.#settled = true;
     if (this.#settled) return null;
-    // Whoever was to bring the rest may be gone just now.
-    if (around.peers > 0 || around.missing > 0) return this.#amongOthers(nowMs, around, activity);
-    return this.#alone(nowMs, around);
+    // Missing versions count even without peers: the one that was sending them may have just gone.
+    if (around.peers > 0 || around.missing > 0)
+      return this.#checkWithPeers(nowMs, around, activity);
+    return this.#checkAlone(nowMs, around);
   }
 
-  #alone(nowMs: number, around: Surroundings): string | null {
+  #checkAlone(nowMs: number, around: Surroundings): string | null {
     if (this.#first) return null;
     const { seeds, beganEmpty, namesItself, isReseeded } = around;
     const refusal = seeds.find((seed) => {
@@ -107,16 +108,18 @@ export class Readiness {
     return null;
   }
 
-  #amongOthers(nowMs: number, around: Surroundings, activity: number): string | null {
+  #checkWithPeers(nowMs: number, around: Surroundings, activity: number): string | null {
     const { peers, told, missing, total } = around;
     const progress = `${told} ${missing} ${activity}`;
     if (progress !== this.#progress) {
       this.#progress = progress;
       this.#progressMs = nowMs;
     }
-    if (told > 0) this.#toldMs ??= nowMs;
+    if (told > 0) this.#firstReportMs ??= nowMs;
     const wanted = Math.min(peers, peersHeard);
-    const heard = told >= wanted || (this.#toldMs !== null && nowMs - this.#toldMs >= othersHaveMs);
+    const heard =
+      told >= wanted ||
+      (this.#firstReportMs !== null && nowMs - this.#firstReportMs >= othersHaveMs);
     if ((heard && missing === 0) || nowMs - this.#progressMs >= stuckMs) {
       this.gaveUp = missing;
       this.#settled = true;
@@ -135,7 +138,7 @@ function isOfOtherCluster(why: string): boolean {
   return why.includes("it belongs to the cluster with id");
 }
 
-/** Whether somebody was there who wanted nothing to do with this node, or this node with it. */
+/** Whether the reason means that a peer was reached, but one side rejected the other. */
 export function isRefusal(why: string): boolean {
   if (why.includes("this very node")) return false;
   return /^(it turned this node away|turned away|its certificate|the authority's|it has no cert|it belongs to|it speaks|it calls itself)/.test(

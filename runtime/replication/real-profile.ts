@@ -1,23 +1,23 @@
-/** The protocol's settings for real machines: a profile, and what the simulator does not show of them. */
+/** The protocol's settings for real machines: a profile, adjusted for costs that the simulator does not model. */
 import { profileConfig, type ReplicaConfig } from "../../core/node/config.ts";
 import type { NetOptions } from "./net-messages.ts";
 
 /**
- * An announcement costs a packet and its acknowledgement on real machines, and there are more of them
- * than of pushes where they do not wait for company. A branch of the tree that breaks is found later by as much.
+ * On real machines an announcement costs a packet and its acknowledgement, and unbatched they outnumber the pushes. The
+ * price of batching: a broken branch of the tree is noticed this much later.
  */
 const announceDelayMs = 500;
 
 /**
- * Where programs wait for a core, one link or another looks slow by some turns of the scheduler. The
- * tree is changed for what is more than that: each change costs duplicates until it has settled.
+ * On busy machines some links look slow by a few scheduler slices. The tree is changed only for a larger gain, because
+ * each change costs duplicates until it has settled.
  */
 const noticeableMs = 50;
 
-/** Links to those whose round trip is the shortest gain less than that, and each has to be announced to. */
+/** Extra links to the nearest peers gain less than `noticeableMs`, and each one needs announcements. */
 const nearLinks = 0;
 
-/** @param signed versions are signed: a member may lie */
+/** @param signed whether versions are signed, in which case members are not trusted */
 export function realProfile(
   { profile, broadcast }: Pick<NetOptions["gossip"], "profile" | "broadcast">,
   forgetAfterMs: number,

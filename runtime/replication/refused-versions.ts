@@ -1,18 +1,15 @@
 /**
- * Versions that the store could not take. The protocol forgets them until a peer is asked anew, so that
- * the books alone do not know of them.
+ * Versions that the store failed to write. The protocol forgets them until it next asks a peer, so its ledger alone
+ * would not count them as missing.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Chunk } from "../../core/node/store.ts";
 
-/**
- * A version that nobody has sent again for so long, though whoever has it is asked every few seconds, has
- * nobody left who has it.
- */
+/** Peers are asked every few seconds. If none has resent a version for this long, none has it any more. */
 const forgottenMs = 120_000;
 
 interface Refused {
-  /** The highest: an author's numbers have no holes, so all below it are there too. */
+  /** The highest refused version. An author's numbers have no holes, so all lower ones exist too. */
   head: number;
   sinceMs: number;
 }
@@ -28,8 +25,8 @@ export class RefusedVersions {
   }
 
   /**
-   * How many lie above what is held. That the store takes some versions again says nothing of the
-   * others: a small one fits where a large one did not.
+   * How many refused versions lie above those held. A later successful write says nothing about them: a small version
+   * may fit where a large one did not.
    * @param headOf the highest version held of an author, or 0
    */
   above(nowMs: number, headOf: (actor: ActorId) => number): number {

@@ -1,7 +1,7 @@
 /**
- * The loop around a replica: what arrives, what is due and what the store has done become events;
- * effects go to the transport, the timers and the store. One event is handled after another, and
- * answers of the store in the order in which it did the work.
+ * The event loop around a replica. Messages, due timers and answers of the store become events. Effects go to the
+ * transport, the timers and the store. Events are handled one at a time, and the store's answers in the order in which
+ * it did the work.
  */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../core/clock/hlc.ts";
@@ -44,28 +44,31 @@ export interface ReplicaHostOptions {
   send(to: Address, plane: Plane, reliable: boolean, bytes: Uint8Array): void;
   store(request: StoreRequest, done: (response: StoreResponse) => void): void;
   notice(notice: Notice): void;
-  /** Whether the node may write as its author. @param fresh it is to take another one first */
+  /** Called when the node may start writing. @param fresh if set, it must switch to a fresh author first */
   author(fresh: FreshAuthor | null): void;
-  /** The node may move to another region, if it has written nothing to its present one behind this version. */
+  /** The node may move to another region, unless it has written to its current one after this version. */
   handedOver(upTo: number): void;
-  /** It is to be rebuilt from a snapshot of a peer's database; told again until it does. */
+  /** The node must be rebuilt from a peer's snapshot. Called repeatedly until it is. */
   needsSnapshot(need: SnapshotNeed): void;
-  /** The store holds this version, but not its rows. Told before `moved`. @param why null: it is meant to wait */
+  /**
+   * The store holds this version but has not applied it. Called before `moved`.
+   * @param why null if the wait is intended
+   */
   quarantined(version: HeldVersion, why: string | null): void;
   /** Versions of this author were applied or committed here. */
   moved(actor: ActorId): void;
   trace(event: LiveEvent): void;
-  /** Timers were so late. */
+  /** Reports how late timers ran. */
   late(ms: number): void;
-  /** A handler threw: a broken invariant. Nothing goes on after it. */
+  /** A handler threw, so an invariant is broken. The host has stopped. */
   broke(error: unknown): void;
 }
 
 export interface SnapshotNeed {
   readonly why: string;
-  /** Those that can give it. */
+  /** The peers that can supply a snapshot. */
   readonly peers: readonly Address[];
-  /** Where the others are in forgetting deleted rows, as enough of them say. */
+  /** The era of tombstone collection that enough members report. */
   readonly era: number;
 }
 
@@ -109,14 +112,14 @@ export class ReplicaHost {
     repairedRows: 0,
     collections: 0,
   };
-  /** Versions, and parts of them, that peers have brought. */
+  /** How many versions and partial versions were received from peers. */
   received = 0;
-  /** Somebody listens to the live trace. */
+  /** Whether the live trace has a listener. */
   tracing = false;
   readonly #options: ReplicaHostOptions;
   readonly #timers: DueTimers;
-  /** What this node commits, on its way out. */
-  readonly #own: SendBatcher<Extract<Effect, { type: "send" }>>;
+  /** Batches the outgoing messages for this node's own commits. */
+  readonly #commitBatcher: SendBatcher<Extract<Effect, { type: "send" }>>;
   readonly #refused = new RefusedVersions();
   readonly #now = { monoMs: 0, wallMs: 0 };
   readonly #out: Effect[] = [];
@@ -141,7 +144,7 @@ export class ReplicaHost {
       moves: opened.movesTo !== null,
     });
     const contention = new Contention();
-    this.#own = new SendBatcher(contention, (effect) => this.#send(effect));
+    this.#commitBatcher = new SendBatcher(contention, (effect) => this.#send(effect));
     this.#timers = new DueTimers(
       (token) => this.handle({ type: "timer", token }),
       (ms) => {
@@ -151,18 +154,18 @@ export class ReplicaHost {
     );
   }
 
-  /** The highest of this node's versions that the protocol has been told of. */
+  /** The highest version of this node that the protocol knows of. */
   get ownHead(): number {
     return this.replica.ledger.get(this.replica.actor)?.head ?? 0;
   }
 
-  /** The same of what it has written to regional tables. */
+  /** The same for its writes to regional tables. */
   get regionalHead(): number {
     const { regional } = this.replica;
     return regional?.ledger.get(regional.author)?.head ?? 0;
   }
 
-  /** @param more others that came with it follow at once. */
+  /** @param more whether other messages of the same batch follow at once */
   message(from: Address, plane: Plane, bytes: Uint8Array, more = false): void {
     if (this.tracing) {
       const msg = kindOf(bytes) ?? "unknown";
@@ -183,10 +186,10 @@ export class ReplicaHost {
       }
     }
     this.handle({ type: "committed", chunks, summary });
-    if (first !== undefined) this.#moved(first.actor);
+    if (first !== undefined) this.#reportApplied(first.actor);
   }
 
-  /** Handles an event, and those that come up meanwhile after it. */
+  /** Handles an event, then any events that were raised meanwhile. */
   handle(event: Event): void {
     if (this.#stopped) return;
     if (this.#handling) {
@@ -195,9 +198,9 @@ export class ReplicaHost {
     }
     this.#handling = true;
     try {
-      this.#one(event);
+      this.#handleOne(event);
       for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
-        this.#one(next);
+        this.#handleOne(next);
       }
     } catch (error) {
       this.stop();
@@ -207,18 +210,18 @@ export class ReplicaHost {
     }
   }
 
-  /** What was committed here leaves now: somebody waits for it to arrive. */
+  /** Sends the batched commits now, because somebody is waiting for them to arrive. */
   hurry(): void {
-    this.#own.flush();
+    this.#commitBatcher.flush();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#own.flush();
+    this.#commitBatcher.flush();
     this.#timers.stop();
   }
 
-  #one(event: Event): void {
+  #handleOne(event: Event): void {
     const now = this.#now;
     now.monoMs = performance.now();
     now.wallMs = Date.now();
@@ -227,13 +230,13 @@ export class ReplicaHost {
     const own = event.type === "committed";
     for (let i = 0; i < out.length; i++) {
       const effect = out[i] as Effect;
-      if (own && effect.type === "send") this.#own.put(effect);
-      else this.#carryOut(effect);
+      if (own && effect.type === "send") this.#commitBatcher.put(effect);
+      else this.#runEffect(effect);
     }
     out.length = 0;
   }
 
-  #carryOut(effect: Effect): void {
+  #runEffect(effect: Effect): void {
     switch (effect.type) {
       case "send":
         this.#send(effect);
@@ -261,7 +264,7 @@ export class ReplicaHost {
         this.#options.handedOver(effect.upTo);
         break;
       case "notify":
-        this.#noticed(effect.notice);
+        this.#onNotice(effect.notice);
         break;
     }
   }
@@ -337,15 +340,15 @@ export class ReplicaHost {
           break;
       }
     }
-    for (const actor of moved) this.#moved(actor);
+    for (const actor of moved) this.#reportApplied(actor);
   }
 
-  #moved(actor: ActorId): void {
+  #reportApplied(actor: ActorId): void {
     if (this.tracing) this.#options.trace(this.state());
     this.#options.moved(actor);
   }
 
-  #noticed(notice: Notice): void {
+  #onNotice(notice: Notice): void {
     const { counters } = this;
     switch (notice.type) {
       case "rejected":
@@ -394,7 +397,7 @@ export class ReplicaHost {
     return { heads, gaps };
   }
 
-  /** Versions that the store could not take yet, beyond the gaps in the books. */
+  /** Versions that the store has failed to write, in addition to the gaps in the ledger. */
   refusedVersions(): number {
     const headOf = (actor: ActorId): number => this.replica.booksOf(actor)?.head ?? 0;
     return this.#refused.above(performance.now(), headOf);

@@ -1,8 +1,8 @@
-/** What the network thread tells the main thread: trace lines together, log lines bounded. */
+/** Sends the network thread's reports to the main thread. Batches trace events and rate-limits log lines. */
 import type { LiveEvent } from "../observe/live-trace.ts";
 import type { NetLogLevel, NetReport } from "./net-messages.ts";
 
-/** Of one message at most so many log lines in this time: what strangers cause must not fill a disk. */
+/** Rate limit per log message, so that unknown peers cannot fill the disk. */
 const rareEveryMs = 10_000;
 const rarePerWindow = 5;
 
@@ -30,7 +30,7 @@ export class Reports {
     this.send({ type: "log", level, message, fields });
   }
 
-  /** As `log`, but of one message only some lines in a while; the last says that more follow unsaid. */
+  /** Like `log`, but rate-limited per message. The last line of a window says that more are suppressed. */
   rareLog(level: NetLogLevel, message: string, fields: object): void {
     const nowMs = performance.now();
     let window = this.#rare.get(message);

@@ -1,16 +1,16 @@
-/** Asks peers how their tables are declared, and answers them. Programs from before this question pass it over. */
+/** Asks peers how their tables are declared, and answers such questions. Older releases ignore them. */
 import type { Address } from "../../core/base/ids.ts";
 import { type HostMessage, isTellable } from "./host-messages.ts";
 import { sharedStatements } from "./unique-differences.ts";
 
 const answerWithinMs = 10_000;
-/** Answers a second, whoever asks: a whole cluster may find one node that differs. */
+/** A limit for all peers together: a whole cluster may be asking the one node that differs. */
 const maxAnswersPerSecond = 20;
-/** No question has this number. */
+/** Marks a hint: no question has this id. */
 const hintId = 0;
 
 export class SchemaQuestions {
-  /** Of this node's replicated tables and their UNIQUE indexes; null: it has too many to tell. */
+  /** The statements of this node's replicated tables and their UNIQUE indexes; null if too large to send. */
   #statements: readonly string[] | null = null;
   readonly #send: (to: Address, message: HostMessage) => void;
   readonly #hinted: (peer: Address) => void;
@@ -22,7 +22,7 @@ export class SchemaQuestions {
   #second = 0;
   #answers = 0;
 
-  /** @param hinted is told of a peer that has found a difference. */
+  /** @param hinted called when a peer reports that it has found a difference */
   constructor(
     send: (to: Address, message: HostMessage) => void,
     hinted: (peer: Address) => void = () => {},
@@ -37,12 +37,12 @@ export class SchemaQuestions {
     this.#statements = isTellable(shared) ? shared : null;
   }
 
-  /** Tells a peer that its schema differs from this node's, which it may find out by asking. */
+  /** Tells a peer that its schema differs from this node's. It can then ask for the details. */
   hint(peer: Address): void {
     this.#send(peer, { kind: "schema", id: hintId, statements: [] });
   }
 
-  /** `sharedStatements` of a peer; null: it does not tell. */
+  /** A peer's `sharedStatements`; null if it does not answer. */
   ask(peer: Address): Promise<readonly string[] | null> {
     const id = this.#nextId++;
     return new Promise((resolve) => {
@@ -58,7 +58,7 @@ export class SchemaQuestions {
     });
   }
 
-  /** @returns whether the message was one of these. */
+  /** @returns whether the message was about schemas */
   heard(nowMs: number, from: Address, message: HostMessage): boolean {
     if (message.kind === "askSchema") {
       if (this.#statements === null || !this.#mayAnswer(nowMs)) return true;

@@ -1,8 +1,7 @@
 /**
- * Tells people that nodes have different schemas, in what, and on which node. Files are rolled out node
- * by node, and tables and columns may be added at any time: what some have and others lack is told as
- * news while nodes change their schemas, and as a fault where none does. Everything else, such as another
- * type of a column, no reload brings about and none mends: that is a fault at once.
+ * Reports which nodes have a different schema, and how it differs. Schema files are rolled out node by node, so a table
+ * or column that only some nodes have is logged as info while nodes keep changing, and as a warning once they stop. Any
+ * other difference, such as a column's type, is a warning at once: a reload neither causes nor fixes it.
  */
 import { parseSchema } from "../../core/crdt/parse-schema.ts";
 import {
@@ -16,31 +15,31 @@ import { uniqueDifferences, uniqueIndex } from "./unique-differences.ts";
 export interface SchemaWatchOptions {
   /** Statements of this node's replicated tables and their UNIQUE indexes. */
   own(): readonly string[];
-  /** Those of a peer; null: it does not answer, as a program from before this question. */
+  /** A peer's statements; null if it does not answer, as with an older release. */
   ask(peer: string): Promise<readonly string[] | null>;
-  /** Has a peer ask too. */
+  /** Prompts a peer to compare schemas too. */
   hint(peer: string): void;
-  /** All that are here, but this node. */
+  /** All alive or suspect members except this node. */
   peers(): readonly string[];
   nameOf(peer: string): string;
-  /** Neither down nor gone. */
+  /** Whether the peer is alive or suspect. */
   isHere(peer: string): boolean;
-  /** It has only just come: that it differs does not say that it has changed. */
+  /** Whether the peer has only just appeared. A difference then does not mean that it changed its schema. */
   isNew(peer: string): boolean;
   log(level: "info" | "warn", message: string, fields: object): void;
 }
 
 const lookEveryMs = 2000;
-/** Who differs for a shorter time than this is not worth a word. */
+/** Differences that last less than this are not logged. */
 const tellAfterMs = 5000;
-/** A roll-out in which no node has followed for so long has got stuck. */
+/** A rollout is stuck if no node has changed its schema for this long. */
 const stuckAfterMs = 600_000;
-/** Digests tell when a peer has another schema again, but in a large cluster only after minutes. */
+/** Digests also reveal that a peer's schema changed again, but in a large cluster only after minutes. */
 const askAgainMs = 30_000;
 const asksAtOnce = 16;
-/** Of those whose hash is the same: enough to find somebody with other UNIQUE indexes. */
+/** Peers to compare even if their hash matches: enough to find one with different UNIQUE indexes. */
 const maxCompared = 64;
-/** In one line of the log, and of the status. */
+/** Most items listed in one line of the log or the status. */
 const maxTold = 12;
 
 const faultHint =
@@ -48,28 +47,28 @@ const faultHint =
 const rolloutHint = "put the same schema files on all nodes and reload";
 
 interface Other {
-  /** Its hash is the same: only UNIQUE indexes can differ, and it is nobody else until they do. */
+  /** Whether its hash matches. Only UNIQUE indexes can differ then, and it counts as different only if they do. */
   readonly alike: boolean;
   readonly sinceMs: number;
   askedMs: number;
-  /** Undefined: nobody has asked yet. Null: its program does not say. */
+  /** Undefined: not asked yet. Null: its release does not answer. */
   differences: readonly SchemaDifference[] | null | undefined;
 }
 
 export class SchemaWatch {
   readonly #options: SchemaWatchOptions;
   readonly #others = new Map<string, Other>();
-  /** What the log says, each with the level at which it was told; it is over when nobody differs. */
-  readonly #told = new Map<string, "info" | "warn">();
+  /** The differences logged so far, with their level. Cleared when no peer differs. */
+  readonly #logged = new Map<string, "info" | "warn">();
   /** When a node was last seen to change its schema. */
-  #movedMs = -Infinity;
+  #lastChangeMs = -Infinity;
   #timer: NodeJS.Timeout | null = null;
 
   constructor(options: SchemaWatchOptions) {
     this.#options = options;
   }
 
-  /** A line for each kind of difference: on which nodes, and what. */
+  /** One line per kind of difference: which nodes, and what differs. */
   get lines(): readonly string[] {
     return this.#groups(Infinity).map(({ what, nodes }) => `${listed(nodes)}: ${what}`);
   }
@@ -83,7 +82,7 @@ export class SchemaWatch {
     return count;
   }
 
-  /** By a digest, a peer has another schema; null: the same as this node. */
+  /** A digest showed a peer's schema hash. `hash` is null if it matches this node's. */
   heard(nowMs: number, peer: string, hash: string | null): void {
     const before = this.#others.get(peer);
     if (hash === null) {
@@ -93,13 +92,13 @@ export class SchemaWatch {
       return;
     }
     const isKnown = before !== undefined && differs(before);
-    if (isKnown || !this.#options.isNew(peer)) this.#movedMs = nowMs;
+    if (isKnown || !this.#options.isNew(peer)) this.#lastChangeMs = nowMs;
     const sinceMs = before?.sinceMs ?? nowMs;
     this.#others.set(peer, { sinceMs, askedMs: -Infinity, differences: undefined, alike: false });
-    this.#lookSoon();
+    this.#schedulePoll();
   }
 
-  /** Asks a peer what it has, though its hash may be the same. */
+  /** Asks a peer for its schema, even if its hash matches. */
   compare(peer: string, nowMs = performance.now()): void {
     if (!this.#options.isHere(peer)) return;
     const known = this.#others.get(peer);
@@ -109,10 +108,10 @@ export class SchemaWatch {
     }
     const asked = { askedMs: -Infinity, differences: undefined, alike: true };
     this.#others.set(peer, { sinceMs: nowMs, ...asked });
-    this.#lookSoon();
+    this.#schedulePoll();
   }
 
-  /** In a large cluster a part of them, each time another. */
+  /** Compares with all peers, or with a random sample in a large cluster. */
   compareAll(nowMs: number): void {
     const peers = [...this.#options.peers()];
     for (let left = Math.min(maxCompared, peers.length); left > 0; left--) {
@@ -124,49 +123,49 @@ export class SchemaWatch {
   /** The peer has the same schema, or will not be back. */
   forget(nowMs: number, peer: string): void {
     if (!this.#others.delete(peer)) return;
-    this.#movedMs = nowMs;
-    this.#end();
+    this.#lastChangeMs = nowMs;
+    this.#logIfResolved();
   }
 
-  /** This node has another schema: everybody is compared with it anew. */
+  /** Call when this node's schema has changed: all peers are compared again. */
   ownChanged(nowMs: number): void {
-    this.#movedMs = nowMs;
+    this.#lastChangeMs = nowMs;
     for (const other of this.#others.values()) {
       other.askedMs = -Infinity;
       other.differences = undefined;
     }
     this.compareAll(nowMs);
-    this.#lookSoon();
+    this.#schedulePoll();
   }
 
-  #lookSoon(): void {
+  #schedulePoll(): void {
     if (this.#timer !== null || this.#others.size === 0) return;
     this.#timer = setTimeout(() => {
       this.#timer = null;
-      void this.look(performance.now()).then(() => this.#lookSoon());
+      void this.look(performance.now()).then(() => this.#schedulePoll());
     }, lookEveryMs);
     this.#timer.unref();
   }
 
-  /** Every few seconds while somebody differs. */
+  /** Runs every few seconds while any peer differs. */
   async look(nowMs: number): Promise<void> {
     const due = [...this.#others]
       .filter(([peer, other]) => isDue(nowMs, other) && this.#options.isHere(peer))
       .sort(([, a], [, b]) => a.askedMs - b.askedMs)
       .slice(0, asksAtOnce);
     await Promise.all(due.map(([peer, other]) => this.#ask(nowMs, peer, other)));
-    // A line names all nodes that differ alike, so it waits until each has been asked.
+    // A log line names all nodes with the same difference, so wait until each has been asked.
     const isAsked = ([peer, { differences }]: [string, Other]): boolean =>
       differences !== undefined || !this.#options.isHere(peer);
     if (![...this.#others].every(isAsked)) return;
-    for (const group of this.#groups(nowMs - tellAfterMs)) this.#tell(nowMs, group);
-    this.#end();
+    for (const group of this.#groups(nowMs - tellAfterMs)) this.#logGroup(nowMs, group);
+    this.#logIfResolved();
   }
 
   async #ask(nowMs: number, peer: string, other: Other): Promise<void> {
     other.askedMs = nowMs;
     const theirs = await this.#options.ask(peer);
-    // It may be over meanwhile, or begin anew.
+    // The entry may have been removed or replaced meanwhile.
     if (this.#others.get(peer) !== other) return;
     if (theirs === null) {
       if (!other.alike) other.differences ??= null;
@@ -182,7 +181,7 @@ export class SchemaWatch {
     }
     const same = other.differences?.length === 0;
     other.differences = [...schemaDifferences(tablesOf(own), tablesOf(theirs)), ...uniques];
-    if (same !== (other.differences.length === 0)) this.#movedMs = nowMs;
+    if (same !== (other.differences.length === 0)) this.#lastChangeMs = nowMs;
   }
 
   #heardUniques(
@@ -195,17 +194,17 @@ export class SchemaWatch {
     other.differences = uniques;
     if (uniques.length === 0) {
       this.#others.delete(peer);
-      if (!isNews) this.#movedMs = nowMs;
-    } else if (isNews && !this.#options.isNew(peer)) this.#movedMs = nowMs;
+      if (!isNews) this.#lastChangeMs = nowMs;
+    } else if (isNews && !this.#options.isNew(peer)) this.#lastChangeMs = nowMs;
   }
 
-  #tell(nowMs: number, { what, nodes, fault }: Group): void {
-    const still = fault === false && nowMs - this.#movedMs >= stuckAfterMs;
+  #logGroup(nowMs: number, { what, nodes, fault }: Group): void {
+    const still = fault === false && nowMs - this.#lastChangeMs >= stuckAfterMs;
     const level = fault === true || still ? "warn" : "info";
-    const before = this.#told.get(what);
+    const before = this.#logged.get(what);
     if (before === level || before === "warn") return;
-    if (this.#told.size >= 64) this.#told.clear();
-    this.#told.set(what, level);
+    if (this.#logged.size >= 64) this.#logged.clear();
+    this.#logged.set(what, level);
     const message =
       fault === true
         ? "nodes have different schemas and may show other rows"
@@ -217,20 +216,20 @@ export class SchemaWatch {
     this.#options.log(level, message, { nodes: shown, differences: what, hint });
   }
 
-  /** Says so when nobody differs any longer of whom the log has told. */
-  #end(): void {
-    if (this.#told.size === 0) return;
+  /** Logs the end of the reported differences, once no peer differs. */
+  #logIfResolved(): void {
+    if (this.#logged.size === 0) return;
     for (const other of this.#others.values()) if (differs(other)) return;
-    this.#told.clear();
+    this.#logged.clear();
     this.#options.log("info", "nodes have the same schema again", {});
   }
 
-  /** Those that are here and differ since then, by what they differ in. */
+  /** The reachable peers that have differed at least since `sinceMs`, grouped by their differences. */
   #groups(sinceMs: number): Group[] {
     const groups = new Map<string, Group>();
     for (const [peer, other] of this.#others) {
       const { differences } = other;
-      // Hashes tell apart what is no difference, such as tables in another order.
+      // Hashes can differ for equal schemas, such as with tables in another order.
       if (differences === undefined || differences?.length === 0) continue;
       if (other.sinceMs > sinceMs || !this.#options.isHere(peer)) continue;
       const what =
@@ -250,7 +249,7 @@ export class SchemaWatch {
 interface Group {
   readonly what: string;
   readonly nodes: string[];
-  /** Null: nobody knows. */
+  /** Whether the difference is one that a reload cannot fix; null if unknown. */
   readonly fault: boolean | null;
 }
 
@@ -268,7 +267,7 @@ function listed(all: readonly string[], between = ", "): string {
   return more > 0 ? `${shown}${between}${more} more` : shown;
 }
 
-/** Each by itself: one that this program cannot read hides no other. */
+/** Parses each statement separately, so that one that this release cannot read does not hide the others. */
 function tablesOf(statements: readonly string[]): TableSchema[] {
   return statements.flatMap((sql) => {
     const parsed = parseSchema([sql]);

@@ -1,7 +1,6 @@
 /**
- * Signed versions for a host: the gate, the keys known, and what hosts tell each other about them, in
- * one piece. It is handed what the transport brings on the channels gossip, sync and host, and hands
- * on what the replica may see.
+ * Everything that a host needs for signed versions: the gate, the known keys, and the exchange of credentials. Takes
+ * the transport's messages on the channels gossip, sync and host, and passes on those that the replica may see.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Peer } from "../transport/transport.ts";
@@ -26,13 +25,13 @@ export interface SealingOptions
   readonly credentials: readonly Uint8Array[];
   /** Sends a message of the host channel, reliably. */
   readonly send: (to: Address, bytes: Uint8Array) => void;
-  /** Keeps a credential that was learnt, in the database. */
+  /** Stores a newly learned credential in the database. */
   readonly save: (keyId: Uint8Array, credential: Uint8Array) => void;
-  /** For the log: a key of a former authority was taken on this peer's word. */
+  /** For the log: a key of a former authority was accepted because this peer vouched for it. */
   readonly vouched: (by: Peer, credential: Credential) => void;
 }
 
-/** Questions to peers whose answers count. Overflow policy: all are forgotten, and are asked again. */
+/** Most key requests remembered, to match answers against. Overflow policy: all are forgotten, and are asked again. */
 const maxAsked = 4096;
 
 export interface SealingStats extends GateStats, SealCounts {
@@ -44,10 +43,10 @@ export class Sealing {
   readonly #authors: Authors;
   readonly #check: SealCheck;
   readonly #gate: SealGate;
-  /** Peers and the keys that they were asked for, since they have versions that these have signed. */
+  /** Which peer was asked for which key, after it sent versions signed with that key. */
   readonly #asked = new Set<string>();
 
-  /** @throws CertificateError when the authority's certificate is none. */
+  /** @throws CertificateError if the authority's certificate is invalid */
   constructor(options: SealingOptions) {
     const { clusterId, nowMs, deliver, rejected, others, send } = options;
     this.#options = options;
@@ -81,12 +80,12 @@ export class Sealing {
     return { ...this.#gate.stats(), ...this.#check.counts, keys: this.#authors.size };
   }
 
-  /** More has arrived than is checked in one turn of the event loop; it waits for the next. */
+  /** Whether more has arrived than one turn of the event loop can check. The rest waits for the next. */
   get behind(): boolean {
     return this.#gate.behind;
   }
 
-  /** A version, or anything else of these channels. */
+  /** Handles any message of the gossip or sync channel. */
   message(from: Peer, channel: GatedChannel, bytes: Uint8Array): void {
     this.#gate.message(from, channel, bytes);
   }
@@ -96,7 +95,7 @@ export class Sealing {
     const message = decodeCredentialMessage(bytes);
     if (message === null) return false;
     if (message.type === "wanted") {
-      this.#prove(from, message.keyIds);
+      this.#sendCredentials(from, message.keyIds);
       return true;
     }
     const before = this.#authors.size;
@@ -105,19 +104,22 @@ export class Sealing {
     return true;
   }
 
-  /** This node writes as another author. */
+  /** Adds the credential of this node's new author. */
   own(credential: Uint8Array): void {
     this.#authors.load([credential]);
   }
 
-  /** This node's certificate was replaced. @throws CertificateError when the authority's is none. */
+  /**
+   * Call when this node's certificate was replaced.
+   * @throws CertificateError if the authority's certificate is invalid
+   */
   adopt(ca: string, credential: Uint8Array): void {
     this.#authors.trust(ca);
     this.#authors.load([credential]);
     this.#gate.learnt();
   }
 
-  #prove(from: Peer, keyIds: readonly string[]): void {
+  #sendCredentials(from: Peer, keyIds: readonly string[]): void {
     const known = keyIds.flatMap((keyId) => this.#authors.credential(keyId) ?? []);
     if (known.length > 0) this.#options.send(from.address, encodeCredentials(known));
   }

@@ -1,9 +1,8 @@
 /**
- * Keeps the seeds of a node right: names in `gossip.bootstrap` are looked up at the start, again
- * while one of them is not known, and again while the node is alone, so that a cluster whose machines
- * have all got other addresses is found by its names. Addresses need no looking up and are told once.
- * A name by which a member calls itself is its own seed: its addresses would look like nodes that
- * were never met, and be knocked at for ever.
+ * Keeps a node's seeds current. Names in `gossip.bootstrap` are resolved at startup, and again while one fails to
+ * resolve or the node is alone. So a cluster is still found after all its machines change address. IP addresses need no
+ * lookup and are reported once. A name that a member uses as its own address stays unresolved as a seed: its IP
+ * addresses would look like unknown nodes and be dialled forever.
  */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
@@ -12,41 +11,41 @@ import { formatHostPort, parseHostPort } from "../transport/address.ts";
 
 export interface SeedWatchOptions {
   readonly bootstrap: readonly string[];
-  /** What peers dial this node by. */
+  /** The address at which peers dial this node. */
   readonly self: Address;
   /** Whether a member, alive or not, is known by this address. */
   knows(address: Address): boolean;
-  /** Nobody else is known to be alive. */
+  /** Whether no other member is known to be alive. */
   alone(): boolean;
-  /** All seeds, whenever they are others than those told before; the first time in any case. */
+  /** Receives all seeds after the first lookup, and whenever they change. */
   tell(seeds: readonly Address[]): void;
-  /** A name could not be looked up, told once until it can: null. */
+  /** Called once when a name fails to resolve, and with null when it resolves again. */
   failing(name: string, why: string | null): void;
   readonly find?: FindAddresses;
   readonly times?: Partial<SeedTimes>;
 }
 
 export interface SeedTimes {
-  /** A name that is not known is looked up again after this long, doubled up to… */
+  /** The first retry delay for a name that does not resolve. It doubles up to `aloneMs`. */
   readonly retryMs: number;
-  /** …this, while the node is alone. */
+  /** The time between lookups while the node is alone. */
   readonly aloneMs: number;
-  /** In company only names that are not known are looked up. */
+  /** The time between lookups once the node has peers. They run only while a name does not resolve. */
   readonly companyMs: number;
 }
 
-/** Names of containers and instances change within seconds; resolvers answer such a question in one. */
+/** Names of containers and instances change within seconds, and resolvers answer within one. */
 const usual: SeedTimes = { retryMs: 1000, aloneMs: 10_000, companyMs: 60_000 };
 
 export class SeedWatch {
   readonly #options: SeedWatchOptions;
   readonly #times: SeedTimes;
-  /** What each name, or address, of the configuration meant when it was known last. */
+  /** The last known addresses of each configured name or address. */
   readonly #found = new Map<Address, readonly Address[]>();
   readonly #failing = new Set<string>();
-  #told: readonly Address[] | null = null;
+  #reported: readonly Address[] | null = null;
   #retryMs: number;
-  #lookedMs = 0;
+  #resolvedMs = 0;
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
 
@@ -56,9 +55,9 @@ export class SeedWatch {
     this.#retryMs = this.#times.retryMs;
   }
 
-  /** Resolves when the seeds were looked up and told for the first time. */
+  /** Resolves when the seeds have been looked up and reported for the first time. */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#resolve();
   }
 
   stop(): void {
@@ -66,19 +65,19 @@ export class SeedWatch {
     if (this.#timer !== null) clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #resolve(): Promise<void> {
     const { bootstrap, self, find } = this.#options;
     const seeds = await resolveSeeds(bootstrap, self, find);
     if (this.#stopped) return;
-    this.#lookedMs = performance.now();
-    this.#note(seeds.failed);
-    // The addresses that a name had may still be right while nobody can tell them.
+    this.#resolvedMs = performance.now();
+    this.#reportFailures(seeds.failed);
+    // A name that fails to resolve keeps its old addresses, which may still be right.
     for (const [name, addresses] of seeds.found) this.#found.set(name, addresses);
-    this.#tell();
+    this.#reportSeeds();
     if (hasNames(bootstrap)) this.#schedule();
   }
 
-  #tell(): void {
+  #reportSeeds(): void {
     const options = this.#options;
     const seeds = new Set<Address>();
     for (const [name, addresses] of this.#found) {
@@ -87,12 +86,12 @@ export class SeedWatch {
     }
     seeds.delete(options.self);
     const sorted = [...seeds].sort();
-    if (this.#told !== null && equal(sorted, this.#told)) return;
-    this.#told = sorted;
+    if (this.#reported !== null && equal(sorted, this.#reported)) return;
+    this.#reported = sorted;
     options.tell(sorted);
   }
 
-  #note(failed: Seeds["failed"]): void {
+  #reportFailures(failed: Seeds["failed"]): void {
     const now = new Set(failed.map(({ name }) => name));
     for (const { name, why } of failed) {
       if (!this.#failing.has(name)) this.#options.failing(name, why);
@@ -114,14 +113,14 @@ export class SeedWatch {
   }
 
   #due(): void {
-    const sinceMs = performance.now() - this.#lookedMs;
+    const sinceMs = performance.now() - this.#resolvedMs;
     const due =
       this.#options.alone() || (this.#failing.size > 0 && sinceMs >= this.#times.companyMs);
     if (due) {
-      void this.#look();
+      void this.#resolve();
       return;
     }
-    this.#tell();
+    this.#reportSeeds();
     this.#schedule();
   }
 }
@@ -131,7 +130,7 @@ function equal(a: readonly Address[], b: readonly Address[]): boolean {
 }
 
 export interface Seeds {
-  /** Of each name that is known, and of each address itself. */
+  /** The addresses of each name that resolved. An IP address maps to itself. */
   readonly found: ReadonlyMap<Address, readonly Address[]>;
   /** Names that could not be looked up, and why. */
   readonly failed: readonly { readonly name: string; readonly why: string }[];
@@ -143,7 +142,7 @@ export type FindAddresses = (host: string) => Promise<readonly string[]>;
 const bySystem: FindAddresses = async (host) =>
   (await lookup(host, { all: true })).map((found) => found.address);
 
-/** All addresses of all names but `self`. */
+/** Resolves every name except `self` to all its addresses. */
 export async function resolveSeeds(
   names: readonly string[],
   self: Address,
@@ -173,7 +172,7 @@ export async function resolveSeeds(
   return { found, failed };
 }
 
-/** Whether any of them has to be looked up. */
+/** Whether any entry is a host name rather than an IP address. */
 function hasNames(bootstrap: readonly string[]): boolean {
   return bootstrap.some((name) => {
     const parts = parseHostPort(name);

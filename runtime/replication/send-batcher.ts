@@ -1,15 +1,14 @@
 /**
- * On a machine that has more to do than it can, a wake-up of a program that has not run for a while
- * costs many times what it does once it runs, and every version wakes two programs on every node. So
- * where this node's timers are late, which tells that its cores are taken, what it commits waits a
- * little for more of the like, and goes out together: the others take it together too, with one
- * signature to check and one transaction. Where there is time, nothing waits.
+ * Batches this node's commits when the machine is overloaded. Waking an idle process then costs many times the work it
+ * does, and every version wakes two processes on every node. So if this node's timers run late, a sign that its cores
+ * are busy, commits wait briefly and go out together. Peers then handle them together too, with one signature check and
+ * one transaction. On a machine with spare CPU nothing waits.
  */
 import type { Contention } from "../transport/contention.ts";
 
-/** On a busy machine. A batch has passed thirty nodes on two cores when the next one leaves. */
+/** The wait on a fully busy machine. A batch has reached thirty nodes on two cores by the time the next one leaves. */
 const maxWaitMs = 50;
-/** So many go without more company: sending them takes a few milliseconds. */
+/** A batch of this size leaves at once: sending it takes a few milliseconds. */
 const maxItems = 256;
 
 export class SendBatcher<T> {
@@ -19,7 +18,7 @@ export class SendBatcher<T> {
   #timer: NodeJS.Timeout | null = null;
   #dueMs = 0;
 
-  /** @param release is handed what was put in, in its order. */
+  /** @param release receives the items in the order in which they were put */
   constructor(contention: Contention, release: (item: T) => void) {
     this.#contention = contention;
     this.#release = release;
@@ -39,7 +38,7 @@ export class SendBatcher<T> {
     }
   }
 
-  /** Lets go of what waits. */
+  /** Releases all waiting items. */
   flush(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;

@@ -1,6 +1,6 @@
 /**
- * That the store cannot take what peers sent or clients wrote, as with a full disk: logged when it
- * begins, when the reason is another, every minute while it lasts, and when it is over.
+ * Logs that the store cannot write data from peers or clients, as with a full disk: when that starts, when the reason
+ * changes, every minute while it lasts, and when it ends.
  */
 
 const againMs = 60_000;
@@ -25,9 +25,9 @@ export class StoreFailures {
   readonly #state: (why: string | null) => void;
   readonly #words: FailureWords;
   #why: string | null = null;
-  #toldMs = 0;
+  #reportedMs = 0;
 
-  /** @param state is told of each failure and, with null, when it is over. */
+  /** @param state called with each failure, and with null when failures end */
   constructor(
     log: (level: "error" | "info", message: string, fields: object) => void,
     state: (why: string | null) => void,
@@ -38,13 +38,13 @@ export class StoreFailures {
     this.#words = words;
   }
 
-  /** @param why null: it was taken. */
+  /** @param why null if the write succeeded */
   note(nowMs: number, why: string | null): void {
     if (why === null) {
       if (this.#why !== null) this.#log("info", this.#words.over, {});
-    } else if (this.#why !== why || nowMs - this.#toldMs >= againMs) {
+    } else if (this.#why !== why || nowMs - this.#reportedMs >= againMs) {
       this.#log("error", this.#words.failing, { why });
-      this.#toldMs = nowMs;
+      this.#reportedMs = nowMs;
     }
     if (this.#why === null && why === null) return;
     this.#why = why;
@@ -53,24 +53,23 @@ export class StoreFailures {
 }
 
 /**
- * What peers send is tried again every few seconds, as long as one has something. Who has heard of no
- * failure for so long has no such peer left, and nothing that waits for the disk. A client that is
- * kept away by the failure of another's transaction is let in again after it, to try.
+ * A failure expires after this long. Data from peers is retried every few seconds, so no new failure means that nothing
+ * is waiting for the disk. Clients kept away by another's failed transaction are then let in to try again.
  */
 const forgottenMs = 120_000;
 
 export class Storing {
   #why: string | null = null;
-  #toldMs = 0;
+  #reportedMs = 0;
 
-  /** @param why the store took nothing, this time; null: it did. */
+  /** @param why why the latest write failed; null if it succeeded */
   note(nowMs: number, why: string | null): void {
     this.#why = why;
-    this.#toldMs = nowMs;
+    this.#reportedMs = nowMs;
   }
 
-  /** Why it cannot; null: it can. */
+  /** Why the store cannot write; null if it can. */
   whyNot(nowMs: number): string | null {
-    return nowMs - this.#toldMs < forgottenMs ? this.#why : null;
+    return nowMs - this.#reportedMs < forgottenMs ? this.#why : null;
   }
 }

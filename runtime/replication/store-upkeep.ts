@@ -1,19 +1,19 @@
-/** Has the store do its upkeep, in slices: at once while there is more to do, and seldom where nothing is written. */
+/** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
 import type { StoreClient } from "../writer/store-client.ts";
 
 const everyMs = 1000;
-/** Slices follow one another after this long, while there is more to do. */
+/** The pause between slices while there is more to do. */
 const pauseMs = 20;
-/** Where nothing is written the store is asked all the same so often: it may have something to do by itself. */
+/** Upkeep runs this often even without writes: the store may have timed work of its own. */
 const idleMs = 60_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
-  /** Each time it looks, whether the store has anything to do or not. */
+  /** Called on every round, whether or not the store has work. */
   readonly look: () => void;
-  /** It remembers so many deleted rows that a round of collection is worth it. */
+  /** Called when there are enough tombstones to be worth a round of collection. */
   readonly forgettable: () => void;
-  /** The store found damage: a line each. */
+  /** Called with one line for each damage that the store found. */
   readonly damaged: (what: string) => void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Nodes with different UNIQUE indexes put other rows aside. The hash of a schema does not cover indexes,
- * as released programs compare it, so they are compared by their statements.
+ * Finds differences in UNIQUE indexes, which make nodes put different rows aside. The schema hash cannot cover indexes,
+ * because existing releases compare it, so indexes are compared by their statements.
  */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { SchemaDifference } from "../../core/crdt/schema-difference.ts";
@@ -8,10 +8,10 @@ import type { Token } from "../../core/crdt/sql-tokens.ts";
 import { type SchemaObject, splitSchema } from "../store/sql/schema-source.ts";
 import { isPunctuation } from "../store/sql/quoting.ts";
 
-/** What such a difference is about. */
+/** The `what` of such a difference. */
 export const uniqueIndex = "UNIQUE index";
 
-/** Of `CREATE` statements those that all nodes should have alike: replicated tables and their UNIQUE indexes. */
+/** Picks the `CREATE` statements that must match on all nodes: replicated tables and their UNIQUE indexes. */
 export function sharedStatements(all: readonly string[]): string[] {
   const objects = all.flatMap(objectsOf);
   const isShared = ({ kind, local }: SchemaObject): boolean => kind === "table" && !local;
@@ -21,7 +21,7 @@ export function sharedStatements(all: readonly string[]): string[] {
     .map(({ sql }) => sql);
 }
 
-/** Of the tables that both have. @param here as `sharedStatements` gives them, and `there` too. */
+/** Compares the tables that both nodes have. @param here from `sharedStatements`, as is `there` */
 export function uniqueDifferences(
   here: readonly string[],
   there: readonly string[],
@@ -50,7 +50,7 @@ export function uniqueDifferences(
 
 interface TableIndexes {
   readonly name: string;
-  /** What each is over, by that without its layout. */
+  /** The definition of each index from its column list on, keyed by its normalized form. */
   readonly indexes: Map<string, string>;
 }
 
@@ -75,7 +75,7 @@ function indexesOf(statements: readonly string[]): Map<string, TableIndexes> {
   return tables;
 }
 
-/** None for what this program cannot read. */
+/** Empty for a statement that this release cannot parse. */
 function objectsOf(statement: string): readonly SchemaObject[] {
   const split = splitSchema([{ name: "schema", text: statement }]);
   return split.ok ? split.objects : [];

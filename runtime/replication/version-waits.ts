@@ -1,4 +1,4 @@
-/** Who waits for a version to be applied here: clients of this node, and peers on behalf of theirs. */
+/** Waits for versions to be applied here, for this node's clients and for peers on behalf of theirs. */
 import type { ActorId } from "../../core/base/ids.ts";
 
 interface Wait {
@@ -7,7 +7,7 @@ interface Wait {
   readonly untilMs: number;
 }
 
-/** Waits at one time; more are turned away. */
+/** Most concurrent waits; more are refused. */
 const maxWaits = 65_536;
 
 export class VersionWaits {
@@ -23,7 +23,10 @@ export class VersionWaits {
     return this.#size;
   }
 
-  /** Calls `applied` when the version is here, perhaps at once; never after `untilMs`. False: too many wait. */
+  /**
+   * Calls `applied` when the version is here, perhaps at once. `sweep` drops the wait after `untilMs`. False if too
+   * many wait.
+   */
   add(actor: ActorId, version: number, untilMs: number, applied: () => void): boolean {
     if (this.#holds(actor, version)) {
       applied();
@@ -37,7 +40,7 @@ export class VersionWaits {
     return true;
   }
 
-  /** Something of this author was applied. */
+  /** Call when versions of this author were applied. */
   moved(actor: ActorId): void {
     const waits = this.#waits.get(actor);
     if (waits === undefined) return;
@@ -51,7 +54,7 @@ export class VersionWaits {
     for (const { applied } of ready) applied();
   }
 
-  /** Forgets those whose time is over. */
+  /** Drops expired waits. */
   sweep(nowMs: number): void {
     for (const [actor, waits] of this.#waits) {
       const left = waits.filter(({ untilMs }) => untilMs > nowMs);

@@ -1,4 +1,4 @@
-/** Who a caller is, by the token that it shows. */
+/** Identifies a caller by its token. */
 import { timingSafeEqual } from "node:crypto";
 import type { TokenConfig } from "../config/node-config.ts";
 import { hashToken } from "./token.ts";
@@ -7,20 +7,20 @@ import { hashToken } from "./token.ts";
 export type TableSet = ReadonlySet<string>;
 
 export interface Principal {
-  /** The token's name; null where the API is open and nobody shows one. */
+  /** The token's name; null if the API is open and needs no token. */
   readonly name: string | null;
   readonly read: TableSet;
   readonly write: TableSet;
-  /** Everything, the node's own tables included. */
+  /** May do everything, including access to the node's own tables. */
   readonly admin: boolean;
 }
 
 const everything: TableSet = new Set(["*"]);
 
-/** Whoever comes, where no tokens are configured. */
+/** The principal of every caller when no tokens are configured. */
 const anyone: Principal = { name: null, read: everything, write: everything, admin: true };
 
-/** Whoever is let in by other means than tokens, such as the rights of a file. */
+/** The principal of a caller admitted without a token, for example by file permissions. */
 export const operator: Principal = { ...anyone, name: null };
 
 interface Known {
@@ -30,11 +30,11 @@ interface Known {
 
 export class Authenticator {
   #known = new Map<string, Known>();
-  /** Those of `#known`. */
+  /** The principals in `#known`. */
   #current: ReadonlySet<Principal> = new Set();
   readonly #mayBeOpen: boolean;
 
-  /** @param mayBeOpen without tokens everybody may do everything; else nobody may do anything. */
+  /** @param mayBeOpen if there are no tokens: true allows everything to everybody, false allows nothing. */
   constructor(tokens: readonly TokenConfig[], mayBeOpen: boolean) {
     this.#mayBeOpen = mayBeOpen;
     this.reload(tokens);
@@ -44,7 +44,7 @@ export class Authenticator {
     return this.#mayBeOpen && this.#known.size === 0;
   }
 
-  /** From now on these are the tokens; what is not among them is revoked. */
+  /** Replaces the tokens. Any token that is not listed is revoked. */
   reload(tokens: readonly TokenConfig[]): void {
     this.#known = new Map(
       tokens.map((token) => {
@@ -60,19 +60,19 @@ export class Authenticator {
     this.#current = new Set([...this.#known.values()].map(({ principal }) => principal));
   }
 
-  /** Whether what was authenticated at some time is what it would be now. */
+  /** Whether a principal that was authenticated earlier is still valid. */
   isCurrent(principal: Principal): boolean {
     if (principal === operator) return true;
     return this.open ? principal === anyone : this.#current.has(principal);
   }
 
-  /** @returns null for a stranger. */
+  /** @returns null if the token is missing or unknown. */
   authenticate(token: string | null): Principal | null {
     if (this.open) return anyone;
     if (token === null) return null;
     const hash = hashToken(token);
     const known = this.#known.get(hash);
-    // The map compares hashes in a time that tells something of them, but nobody can choose a hash.
+    // The map lookup leaks timing about the hashes, but an attacker cannot choose a hash.
     return known !== undefined && timingSafeEqual(known.hash, Buffer.from(hash))
       ? known.principal
       : null;

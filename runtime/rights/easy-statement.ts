@@ -1,13 +1,12 @@
 /**
- * Whether SQLite understands a statement within a few milliseconds, told from its words before SQLite is
- * asked. What it takes to plan one grows with the square, the cube and more of some of its parts: 30 joins
- * in 1 kB took 1.2 s of CPU time, 900 windows in 35 kB 5.9 s, and nothing interrupts it. So only a
- * statement with few of them may be prepared where others wait. What is counted too often, such as commas
- * in the arguments of a function, costs a way to another process.
+ * Estimates from a statement's words, without asking SQLite, whether it can be prepared within a few milliseconds.
+ * Planning time grows quadratically, cubically or worse in some constructs: 30 joins in 1 kB took 1.2 s of CPU time,
+ * 900 windows in 35 kB took 5.9 s, and nothing can interrupt it. So only statements with few of these may be prepared
+ * on a shared thread. Overcounting, such as commas in function arguments, only costs a round trip to another process.
  */
 import { eachPart } from "../store/sql/sql-text.ts";
 
-/** Names, terms and values are as many as fit. */
+/** Names, terms and values are not counted; only the length limits them. */
 const maxLength = 4096;
 const maxTables = 5;
 const maxQueries = 6;
@@ -15,7 +14,7 @@ const maxWindows = 3;
 /** One window over 400 columns took 70 ms. */
 const maxWindowedLength = 1000;
 
-/** After these no tables are listed. */
+/** Keywords that end a list of tables. */
 const endsTables = new Set(["WHERE", "GROUP", "ORDER", "HAVING", "LIMIT", "SET", "VALUES", "ON"]);
 const writes = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
@@ -23,19 +22,19 @@ const writes = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
 export interface Definition {
   readonly type: string;
   readonly name: string;
-  /** What a trigger is on. */
+  /** The table that a trigger is on. */
   readonly table: string;
   readonly sql: string;
 }
 
-/** How much there is of what takes long to plan. */
+/** Counts of the constructs that are slow to plan. */
 interface Size {
   tables: number;
   queries: number;
   windows: number;
 }
 
-/** Views stand for what they select, and a write for what its triggers do. */
+/** A view counts as its SELECT, and a write includes the triggers that it fires. */
 export class EasyStatements {
   readonly #views = new Map<string, readonly string[]>();
   readonly #triggers = new Map<string, string[]>();
@@ -66,7 +65,7 @@ export class EasyStatements {
         if (inTables) size.tables++;
         return;
       }
-      // One build of SQLite has variables such as $a(…), in which a quote is no quote.
+      // One build of SQLite has variables such as $a(…), inside which a quote does not start a string.
       if (/^[:@$#]/.test(text) && /[(:]/.test(sql.charAt(at + text.length))) size.tables = Infinity;
       const word = text.toUpperCase();
       if (word === "FROM" || word === "JOIN") {
@@ -88,7 +87,7 @@ export class EasyStatements {
     return size;
   }
 
-  /** What the definitions of this name come to. */
+  /** The combined size of the definitions with this name. */
   #sizeOfNamed(definitions: ReadonlyMap<string, readonly string[]>, name: string): Size | null {
     if (definitions.size === 0) return null;
     const folded = name.toLowerCase();
@@ -98,7 +97,7 @@ export class EasyStatements {
     const known = this.#sizes.get(key);
     if (known !== undefined) return known;
     const size = { tables: 0, queries: 0, windows: 0 };
-    // Each names itself, and triggers may write to the table that they are on.
+    // Cache first to stop recursion: a definition names itself, and a trigger may write to its own table.
     this.#sizes.set(key, size);
     for (const text of texts) add(size, this.#sizeOf(text));
     return size;

@@ -1,7 +1,7 @@
 /**
- * What statements do (`sql-inspector.ts`), found without keeping anybody waiting: easy ones on this
- * thread, all others in a process that is ended when one takes too long. It looks at one after another,
- * and at those of different tokens in turn, so that nobody's hard statements hold up everybody's.
+ * Inspects statements (`sql-inspector.ts`) without blocking others: easy ones on this thread, the rest in a process
+ * that is killed if one takes too long. The process handles one at a time and alternates between tokens, so that one
+ * caller's hard statements cannot delay everybody else.
  */
 import { Child } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
@@ -10,17 +10,17 @@ import type { Inspected, InspectorAnswer, InspectorCommand } from "./inspector-m
 import { namesOwn } from "./own-tables.ts";
 import { SqlInspector } from "./sql-inspector.ts";
 
-/** What SQLite may work at understanding one statement, and for each character: a long list of rows takes long to read… */
+/** The CPU time allowed for preparing a statement, plus some per character: long row lists are slow to parse. */
 const maxWorkMs = 2_000;
 const maxWorkMsOfCharacter = 0.25e-3;
-/** …and how long that may take where the system does not tell what it works. */
+/** The limit in wall time, if the system does not report CPU time. */
 const maxWaitMs = 20_000;
-/** On a machine with much to do the process may take so long to start. */
+/** How long the process may take to start on a busy machine. */
 const maxStartMs = 60_000;
 const maxStarts = 3;
 const lookEveryMs = 100;
 const idleMs = 300_000;
-/** Longer texts are inspected each time anew. */
+/** Longer statements are not cached. */
 const maxCachedLength = 16_384;
 const maxCached = 2_048;
 
@@ -33,9 +33,9 @@ interface Waiting {
 
 interface Head extends Waiting {
   sinceMs: number;
-  /** The process has said that it is at this one. */
+  /** Whether the process has confirmed that it started on this statement. */
   isBegun: boolean;
-  /** CPU time of the process when it began; null: it has not begun, or the system does not tell. */
+  /** The process's CPU time when it started on the statement; null before that, or if unknown. */
   workedMs: number | null;
 }
 
@@ -50,7 +50,7 @@ const tooHard: Inspected = {
   prompt: false,
 };
 
-/** The process did not come to it. */
+/** The result if the process never got to the statement. */
 const noProcess: Inspected = {
   inspection: {
     type: "refused",
@@ -64,24 +64,24 @@ export class Inspections {
   readonly #schema: () => readonly string[];
   readonly #workMs: number;
   readonly #inline: SqlInspector;
-  /** Null: not made since the schema changed. */
+  /** Built on first use after each schema change. */
   #easy: EasyStatements | null = null;
   readonly #cache = new Map<string, Inspected>();
   #queue: Waiting[] = [];
-  /** What the process is at, and since when. */
+  /** The statement that the process is working on, and since when. */
   #head: Head | null = null;
   #process: Process | null = null;
-  /** Times that it ended before it had begun with anything. */
+  /** How often in a row the process exited before starting on a statement. */
   #failedStarts = 0;
-  /** The process has been told of the schema as it is. */
-  #told = false;
-  /** The schema has changed since the process began with what it is at. */
+  /** Whether the process has been sent the current schema. */
+  #hasSchema = false;
+  /** Whether the schema has changed since the current statement was sent. */
   #stale = false;
   #timer: NodeJS.Timeout | null = null;
 
   /**
    * @param schema `CREATE` statements, see `SchemaInfo`.
-   * @param workMs what SQLite may work at understanding one statement.
+   * @param workMs the CPU time allowed for preparing one statement.
    */
   constructor(schema: () => readonly string[], workMs = maxWorkMs) {
     this.#workMs = workMs;
@@ -90,8 +90,8 @@ export class Inspections {
   }
 
   /**
-   * @param who whose it is: the name of a token.
-   * @param texts whether to tell as well which variables meet TEXT.
+   * @param who the name of the caller's token.
+   * @param texts whether to also report the variables that are stored in or compared with TEXT columns.
    */
   inspect(sql: string, who: string | null, texts = false): Inspected | Promise<Inspected> {
     const known = this.#cache.get(sql);
@@ -100,11 +100,11 @@ export class Inspections {
     if (this.#easy.isEasy(sql)) {
       const found = {
         inspection: this.#inline.inspect(sql),
-        // The view of all conflicts is as long as the schema.
+        // The conflicts view grows with the schema, so it may be slow to prepare.
         prompt: !namesOwn(sql),
         texts: texts ? this.#inline.textVariables(sql) : undefined,
       };
-      this.#keep(sql, found);
+      this.#addToCache(sql, found);
       return found;
     }
     return new Promise((done) => {
@@ -113,12 +113,12 @@ export class Inspections {
     });
   }
 
-  /** The schema has changed: what was found no longer holds. */
+  /** Call after a schema change, which invalidates all cached results. */
   forget(): void {
     this.#inline.forget();
     this.#easy = null;
     this.#cache.clear();
-    this.#told = false;
+    this.#hasSchema = false;
     this.#stale = true;
   }
 
@@ -126,19 +126,19 @@ export class Inspections {
     this.#inline.close();
     const waiting = this.#queue;
     this.#queue = [];
-    this.#end();
+    this.#stopProcess();
     for (const { done } of waiting) done(tooHard);
-    this.#answer(tooHard);
+    this.#finish(tooHard);
   }
 
-  /** @param last whose turn it was. */
+  /** @param last the token that was served last. */
   #next(last: string | null): void {
     if (this.#head !== null || this.#queue.length === 0) return;
     const other = this.#queue.findIndex(({ who }) => who !== last);
     const [waiting] = this.#queue.splice(Math.max(other, 0), 1) as [Waiting];
     const process = (this.#process ??= this.#start());
-    if (!this.#told) process.send({ type: "schema", statements: this.#schema() });
-    this.#told = true;
+    if (!this.#hasSchema) process.send({ type: "schema", statements: this.#schema() });
+    this.#hasSchema = true;
     this.#stale = false;
     this.#head = { ...waiting, sinceMs: machineMs(), isBegun: false, workedMs: null };
     process.send({ type: "inspect", sql: waiting.sql, texts: waiting.texts });
@@ -146,12 +146,12 @@ export class Inspections {
   }
 
   #start(): Process {
-    this.#told = false;
+    this.#hasSchema = false;
     const process: Process = new Child<InspectorCommand, InspectorAnswer>({
       script: new URL("./inspector-main.ts", import.meta.url),
       frame: (answer) => {
         if (this.#process !== process) return;
-        if (answer.type === "found") this.#answer(answer.found);
+        if (answer.type === "found") this.#finish(answer.found);
         else if (this.#head !== null) {
           this.#failedStarts = 0;
           this.#head.isBegun = true;
@@ -163,18 +163,18 @@ export class Inspections {
         if (this.#process !== process) return;
         this.#process = null;
         if (this.#head?.isBegun === false) this.#startAgain(this.#head);
-        // It ran out of memory, or was ended for it.
-        else this.#answer(tooHard);
+        // The process ran out of memory, or was killed over this statement.
+        else this.#finish(tooHard);
       },
     });
     return process;
   }
 
-  /** The statement is not to blame where the process has not begun with it. */
+  /** Retries: the process died before it started on the statement, so the statement is not to blame. */
   #startAgain(head: Head): void {
     if (++this.#failedStarts >= maxStarts) {
       this.#failedStarts = 0;
-      this.#answer(noProcess);
+      this.#finish(noProcess);
       return;
     }
     this.#head = null;
@@ -182,20 +182,20 @@ export class Inspections {
     this.#next(null);
   }
 
-  #answer(found: Inspected): void {
+  #finish(found: Inspected): void {
     const head = this.#head;
     if (head === null) return;
     this.#head = null;
     if (this.#stale && found !== tooHard) this.#queue.unshift(head);
     else {
-      if (found !== noProcess) this.#keep(head.sql, found);
+      if (found !== noProcess) this.#addToCache(head.sql, found);
       head.done(found);
     }
     this.#next(head.who);
     if (this.#head === null) this.#watch(idleMs);
   }
 
-  #keep(sql: string, found: Inspected): void {
+  #addToCache(sql: string, found: Inspected): void {
     if (sql.length > maxCachedLength) return;
     if (this.#cache.size >= maxCached) this.#cache.clear();
     this.#cache.set(sql, found);
@@ -203,14 +203,14 @@ export class Inspections {
 
   #watch(delayMs: number): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#look(), delayMs);
+    this.#timer = setTimeout(() => this.#checkTimeout(), delayMs);
     this.#timer.unref();
   }
 
-  #look(): void {
+  #checkTimeout(): void {
     const head = this.#head;
     if (head === null) {
-      this.#end();
+      this.#stopProcess();
       return;
     }
     const workedMs = this.#process?.workedMs() ?? null;
@@ -222,7 +222,7 @@ export class Inspections {
     else this.#watch(lookEveryMs);
   }
 
-  #end(): void {
+  #stopProcess(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
     const process = this.#process;

@@ -1,14 +1,14 @@
-/** The process that inspects statements which may take SQLite long to understand. */
+/** The process that inspects statements which may be slow to prepare. */
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { ParentPipe } from "../process/parent-pipe.ts";
 import type { InspectorAnswer, InspectorCommand } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { type Inspection, SqlInspector } from "./sql-inspector.ts";
 
-/** Of CPU time, for SQLite to have understood a statement at once. */
+/** A statement that is prepared within this much CPU time counts as `prompt`. */
 const promptMs = 3;
 
-// The parent ends this process; what a terminal sends to all of them is the parent's to answer.
+// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 let statements: readonly string[] = [];
@@ -21,11 +21,11 @@ const pipe: ParentPipe<InspectorCommand> = new ParentPipe((command) => {
     return;
   }
   const { sql, texts: wanted } = command;
-  // The copies of the schema are made before the time counts.
+  // Build the copies of the schema before timing starts.
   inspector.inspect("SELECT 1");
   send({ type: "begun" });
   let [inspection, workedMs] = timed(sql);
-  // The first of its kind may have waited for code to be compiled.
+  // Measure again: the first statement of its kind may have waited for code to be compiled.
   if (workedMs > promptMs && workedMs < 20 * promptMs) [inspection, workedMs] = timed(`${sql} `);
   const texts = wanted ? inspector.textVariables(sql) : undefined;
   send({

@@ -1,4 +1,4 @@
-/** What goes to the process that inspects statements, and what comes back: to each `inspect` both answers. */
+/** Messages to and from the inspector process. Each `inspect` gets both answers: `begun`, then `found`. */
 import type { Inspection } from "./sql-inspector.ts";
 
 export type InspectorCommand =
@@ -6,13 +6,13 @@ export type InspectorCommand =
   | { readonly type: "inspect"; readonly sql: string; readonly texts: boolean };
 
 export type InspectorAnswer =
-  /** It begins with the statement now. */
+  /** The process has started on the statement. */
   { readonly type: "begun" } | { readonly type: "found"; readonly found: Inspected };
 
 export interface Inspected {
   readonly inspection: Inspection;
-  /** SQLite understood it at once, and would again. */
+  /** Whether SQLite prepared it quickly, and so will again. */
   readonly prompt: boolean;
-  /** The variables that meet TEXT (`text-variables.ts`), where that was asked. */
+  /** The variables stored in or compared with TEXT columns (`text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;
 }

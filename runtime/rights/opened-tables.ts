@@ -1,8 +1,7 @@
 /**
- * Which tables a statement reads, where SQLite's authorizer does not tell rightly. It names common tables as well,
- * which are called as the statement likes, so also as a table that is never read. And it does not name a table that
- * is joined by USING or NATURAL and not mentioned otherwise. The program of the statement tells: it opens what it
- * reads (sqlite.org/opcode.html).
+ * Corrects the authorizer's list of the tables that a statement reads. The authorizer also reports CTEs, which may
+ * share the name of a table that is never read. And it omits a table that is joined by USING or NATURAL and not
+ * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
 
@@ -13,15 +12,15 @@ const explaining = /^\s*explain(?:\s+query\s+plan)?\b/i;
 
 export class OpenedTables {
   readonly #copy: DatabaseSync;
-  /** In lower case, by the first page of the table or of one of its indexes. */
+  /** Table names in lower case, by the root page of the table or of one of its indexes. */
   readonly #byRoot = new Map<number, string>();
-  /** Tables that modules make up, and virtual tables of the schema: no page is theirs. */
+  /** Eponymous virtual tables and the schema's virtual tables. They have no root page. */
   readonly #modules: ReadonlySet<string>;
-  /** Some view or trigger has common tables, or joins that hide a table. */
+  /** Whether some view or trigger has CTEs, or joins that hide a table. */
   readonly #namesInSchema: boolean;
   readonly #hidesInSchema: boolean;
 
-  /** @param copy an empty database with the schema, which no authorizer watches yet. */
+  /** @param copy an empty database with the schema and no authorizer yet. */
   constructor(copy: DatabaseSync) {
     this.#copy = copy;
     const objects = copy.prepare("SELECT type, tbl_name, rootpage, sql FROM sqlite_schema").all();
@@ -39,7 +38,7 @@ export class OpenedTables {
     this.#modules = new Set(madeUp.map((name) => String(name).toLowerCase()));
   }
 
-  /** What the statement may read. @param named by the authorizer. */
+  /** The tables that the statement may read. @param named the tables that the authorizer reported. */
   readBy(named: ReadonlySet<string>, sql: string): ReadonlySet<string> {
     const names = this.#namesInSchema || mayName.test(sql);
     const hides = this.#hidesInSchema || mayHide.test(sql);
@@ -48,13 +47,13 @@ export class OpenedTables {
     if (opened === null) return named;
     const { read, written } = opened;
     const isRead = (table: string): boolean =>
-      !names || read.has(table) || written.has(table) || this.#isMadeUp(table);
-    // What is written is looked through as well, which is no reading of the statement's.
+      !names || read.has(table) || written.has(table) || this.#isVirtualOrBuiltIn(table);
+    // A written table is scanned too, but that does not count as a read by the statement.
     const hidden = hides ? [...read].filter((table) => !written.has(table)) : [];
     return new Set([...[...named].filter(isRead), ...hidden]);
   }
 
-  #isMadeUp(table: string): boolean {
+  #isVirtualOrBuiltIn(table: string): boolean {
     return /^(?:sqlite_|pragma_)/.test(table) || this.#modules.has(table);
   }
 
@@ -64,7 +63,7 @@ export class OpenedTables {
     try {
       const [read, written] = [new Set<string>(), new Set<string>()];
       for (const { opcode, p2, p3 } of this.#copy.prepare(`EXPLAIN ${sql}`).all()) {
-        // Databases: 0 is the main one.
+        // `p3` is the database; 0 is `main`.
         if (p3 !== 0 || !opens.has(String(opcode))) continue;
         const table = this.#byRoot.get(Number(p2));
         if (table === undefined) continue;

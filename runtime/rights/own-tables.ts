@@ -1,7 +1,6 @@
 /**
- * What a token may read of the node's own tables: the rows that merges left in conflict, so that a program
- * can settle them. The inspector knows these tables by stand-ins, as its copies of the schema have no others
- * of the node's own.
+ * Which of the node's own tables a token may read: the rows that merges left in conflict, so that a program can resolve
+ * them. The inspector's copies of the schema lack the node's own tables, so it uses stand-ins for these.
  */
 import type { DatabaseSync } from "node:sqlite";
 import { corrosionViews } from "../store/local/corrosion-views.ts";
@@ -10,19 +9,19 @@ import { quoteName } from "../store/sql/quoting.ts";
 
 const conflicts = "patina_conflicts";
 const asidePrefix = "patina_aside_";
-/** What the views for clients of Corrosion stand on, as it is called here alone. */
+/** The stand-in table behind the views for Corrosion's clients. The name exists only here. */
 const holdings = "patina_holdings";
 
 /**
- * For which table a token needs the right to read, to read this one; "*": for all, as it has rows of all.
- * Null: no such right is enough.
+ * The table whose read right grants access to this internal table; "*" if it has rows of all tables. Null if no read
+ * right is enough.
  */
 export function rightToOwn(table: string): string | null {
   if (table === conflicts || table === holdings) return "*";
   return table.startsWith(asidePrefix) ? table.slice(asidePrefix.length) : null;
 }
 
-/** It is there for connections that only read. */
+/** Whether the table exists only on read-only connections. */
 export function isForQueries(table: string): boolean {
   return table === holdings;
 }
@@ -39,7 +38,7 @@ export function addConflicts(copy: DatabaseSync): void {
   copy.exec(`CREATE TABLE ${conflicts} (${conflictColumns})`);
 }
 
-/** Where the schema has a table with such a name, that one is meant. */
+/** A schema table with the same name takes precedence over the view. */
 export function addCorrosionViews(copy: DatabaseSync): void {
   copy.exec(`CREATE TABLE ${holdings} (a, b, c)`);
   const taken = copy.prepare("SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE");
@@ -50,7 +49,7 @@ export function addCorrosionViews(copy: DatabaseSync): void {
   }
 }
 
-/** For every table one with the same columns; nobody asks for those that a node does not have. */
+/** Adds an aside stand-in with the same columns for every table. Those that the node lacks are never asked for. */
 export function addAsides(copy: DatabaseSync): void {
   const tables = copy.prepare(
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage <> 0 AND name NOT LIKE 'sqlite~_%' ESCAPE '~' AND name NOT LIKE 'patina~_%' ESCAPE '~'",

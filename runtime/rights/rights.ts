@@ -1,4 +1,4 @@
-/** Whether a caller may run a statement: by what the statement really reads and writes. */
+/** Decides whether a caller may run a statement, based on the tables that it really reads and writes. */
 import { holds, type Principal } from "./authenticator.ts";
 import { rightToOwn } from "./own-tables.ts";
 import type { Inspection } from "./sql-inspector.ts";
@@ -26,7 +26,7 @@ export function whyDenied(principal: Principal, inspection: Inspection): Denial 
   return null;
 }
 
-/** What a statement touches is not known: only who may touch everything may run it. */
+/** It is unknown which tables the statement touches, so it needs rights to all of them. */
 function deniedOpaque(
   principal: Principal,
   inspection: Extract<Inspection, { type: "opaque" }>,
@@ -40,7 +40,7 @@ function deniedOpaque(
   };
 }
 
-/** What SQLite itself knows of the schema and of the file. */
+/** SQLite's built-in tables about the schema and the file. */
 const ofSqlite = /^(?:sqlite_|pragma_|dbstat$)/;
 
 const ownHint = "the node's own tables are for tokens with admin = true";

@@ -1,10 +1,9 @@
 /**
- * What a statement really reads and writes, as SQLite itself finds when it prepares it: the
- * authorizer of `node:sqlite` on an empty copy of the schema in memory. Views, triggers, foreign key
- * actions, subqueries and common tables are all seen through.
+ * Finds what a statement really reads and writes, by preparing it on an empty in-memory copy of the schema with the
+ * authorizer of `node:sqlite`. This sees through views, triggers, foreign key actions, subqueries and CTEs.
  *
- * The node's data is in the hands of another build of SQLite. What that one understands and this one
- * does not (UPDATE … LIMIT, say) is told apart from what is wrong by a copy in that build.
+ * The node's data is handled by a different build of SQLite. A second copy of the schema in that build distinguishes
+ * SQL that only it accepts (such as UPDATE … LIMIT) from invalid SQL.
  */
 import { constants, DatabaseSync } from "node:sqlite";
 import BetterSqlite from "better-sqlite3";
@@ -22,43 +21,43 @@ import { withoutTargets } from "./upsert-targets.ts";
 export type Inspection =
   | {
       readonly type: "statement";
-      /** Changes nothing. */
+      /** Whether the statement changes nothing. */
       readonly readonly: boolean;
       /** Tables, folded to lower case; views are seen through and not named. */
       readonly reads: readonly string[];
       readonly writes: readonly string[];
-      /** Sets a mark in a transaction or goes back to one. */
+      /** Whether it is a savepoint statement. */
       readonly savepoint: boolean;
     }
-  /** Good SQL, but what it touches cannot be told. `own`: it names tables of the node's own. */
+  /** Valid SQL, but the tables that it touches are unknown. `own`: it names the node's own tables. */
   | {
       readonly type: "opaque";
       readonly readonly: boolean;
       readonly own: boolean;
       readonly why: string;
     }
-  /** Nobody may do that here. */
+  /** Not allowed for any caller. */
   | { readonly type: "refused"; readonly why: string; readonly hint: string | null }
-  /** Bad SQL, in SQLite's words. */
+  /** Invalid SQL, with SQLite's message. */
   | { readonly type: "error"; readonly message: string };
 
-/** Texts longer than this are inspected each time anew. */
+/** Longer statements are not cached. */
 const maxCachedLength = 16_384;
 const maxCached = 2_048;
 /**
- * Columns and subqueries that a statement may come to once views and common tables are put in their
- * places. Common tables that use each other twice double with each step: a dozen steps keep SQLite
- * busy for seconds, thirty for ever. No statement that a person or a library writes comes near.
+ * The most column references and subqueries in a statement, with views and CTEs expanded. CTEs that each use the
+ * previous one twice double at every step: a dozen steps keep SQLite busy for seconds, thirty forever. No statement
+ * that a person or a library writes comes close.
  */
 const maxReferences = 6_000;
 
-/** Complaints that another build of SQLite may not share; the rest is wrong everywhere. */
+/** Errors that the other build of SQLite may not raise. Any other error applies to both. */
 const dependsOnBuild =
   /syntax error|no such (function|table|module|column|collation)|wrong number of arguments|unrecognized token|incomplete input|contains no statements/;
 
-/** Functions in FROM that read nothing but their arguments. */
+/** Table-valued functions that read only their arguments. */
 const argumentTables = new Set(["json_each", "json_tree", "jsonb_each", "jsonb_tree"]);
-/** As `sqlite_schema` is called inside SQLite. */
+/** SQLite's internal names for `sqlite_schema`. */
 const schemaTables = new Set(["sqlite_master", "sqlite_temp_master"]);
 
 const writing: ReadonlySet<number> = new Set([
@@ -75,18 +74,18 @@ const schemaHint = "tables, indexes, views and triggers come from schema files; 
 export class SqlInspector {
   readonly #schema: () => readonly string[];
   readonly #cache = new Map<string, Inspection>();
-  /** Without foreign keys: what is read to keep them is not what the statement reads. */
+  /** The copy with foreign keys off: reads that enforce them do not count as the statement's reads. */
   #copy: DatabaseSync | null = null;
-  /** With them: what they change along is what the statement writes. */
-  #linked: DatabaseSync | null = null;
-  #twin: BetterSqlite.Database | null = null;
+  /** The copy with foreign keys on: cascaded changes do count as the statement's writes. */
+  #copyWithForeignKeys: DatabaseSync | null = null;
+  #otherBuild: BetterSqlite.Database | null = null;
   #opened: OpenedTables | null = null;
   /** The copy without foreign keys has stand-ins for the tables in which rows stand aside. */
   #hasAsides = false;
   #views: ReadonlySet<string> = new Set();
   #tables: ReadonlySet<string> = new Set();
   #definitions: readonly Definition[] = [];
-  /** Something of the schema could not be made here, a trigger perhaps: what a write does is not known. */
+  /** Whether part of the schema, perhaps a trigger, failed to build here. The effects of a write are then unknown. */
   #incomplete = false;
   #probe: Probe = new Probe();
   #triggers = new VirtualTriggers([]);
@@ -95,16 +94,16 @@ export class SqlInspector {
     this.#schema = schema;
   }
 
-  /** After a change of the schema: what was found no longer holds. */
+  /** Call after a schema change, which invalidates all cached results. */
   forget(): void {
     this.#cache.clear();
     this.#incomplete = false;
     this.#copy?.close();
     this.#copy = null;
-    this.#linked?.close();
-    this.#linked = null;
-    this.#twin?.close();
-    this.#twin = null;
+    this.#copyWithForeignKeys?.close();
+    this.#copyWithForeignKeys = null;
+    this.#otherBuild?.close();
+    this.#otherBuild = null;
   }
 
   close(): void {
@@ -120,7 +119,7 @@ export class SqlInspector {
   inspect(sql: string): Inspection {
     const known = this.#cache.get(sql);
     if (known !== undefined) return known;
-    const found = this.#look(sql);
+    const found = this.#analyze(sql);
     if (sql.length <= maxCachedLength) {
       this.#cache.set(sql, found);
       if (this.#cache.size > maxCached) this.#forgetOldest();
@@ -128,7 +127,7 @@ export class SqlInspector {
     return found;
   }
 
-  /** The numbers of the variables that meet TEXT; none where this build does not understand the statement. */
+  /** The numbers of the variables stored in or compared with TEXT; none if this build cannot prepare the statement. */
   textVariables(sql: string): readonly number[] {
     const copy = this.#copyFor(sql);
     this.#probe = new Probe();
@@ -147,7 +146,7 @@ export class SqlInspector {
     }
   }
 
-  #look(sql: string): Inspection {
+  #analyze(sql: string): Inspection {
     const verb = firstWord(sql);
     const refusal = refusedVerbs[verb];
     if (refusal !== undefined) {
@@ -158,20 +157,21 @@ export class SqlInspector {
       this.#prepare(this.#copyFor(sql), sql, probe);
       const own = [...probe.writes].find((table) => table.startsWith(ownPrefix));
       if (own !== undefined) return ownTables(sql, `it writes to ${own}`);
-      if (probe.changes) this.#prepare((this.#linked ??= this.#open(true)), sql, probe);
+      if (probe.changes)
+        this.#prepare((this.#copyWithForeignKeys ??= this.#open(true)), sql, probe);
     } catch (error) {
       if (probe.refusal !== null) return { type: "refused", ...probe.refusal };
       const { message } = error as Error;
-      // The other build has no stand-ins, and would miss the table first.
+      // Do not ask the other build: it has no stand-ins, and would report a missing table instead.
       const isColumn = message.startsWith("no such column") && namesOwn(sql) && !namesOwn(message);
       if (isColumn) return { type: "error", message };
       return dependsOnBuild.test(message)
-        ? this.#askTwin(sql, message)
+        ? this.#checkWithOtherBuild(sql, message)
         : { type: "error", message };
     }
-    // The second statement of a text is not seen here; the other build refuses it.
+    // This build ignores a second statement in the text; the other build refuses it.
     if (sql.includes(";") && /;\s*\S/.test(sql)) {
-      const other = this.#askTwin(sql, "");
+      const other = this.#checkWithOtherBuild(sql, "");
       if (other.type === "error") return other;
     }
     const upsert = probe.changes && /conflict/i.test(sql) ? withoutTargets(sql) : null;
@@ -195,7 +195,7 @@ export class SqlInspector {
     };
   }
 
-  /** What the statements read together; null where one of them is none. */
+  /** The tables that the statements read together; null if one cannot be prepared. */
   #readsOf(statements: readonly string[]): ReadonlySet<string> | null {
     const probe = new Probe();
     try {
@@ -206,9 +206,9 @@ export class SqlInspector {
     }
   }
 
-  /** @param message why the inspecting build did not understand it. */
-  #askTwin(sql: string, message: string): Inspection {
-    const twin = (this.#twin ??= this.#openTwin());
+  /** @param message why the inspecting build could not prepare the statement. */
+  #checkWithOtherBuild(sql: string, message: string): Inspection {
+    const twin = (this.#otherBuild ??= this.#openOtherBuild());
     try {
       const statement = twin.prepare(sql);
       const readonly = statement.readonly || firstWord(sql) === "EXPLAIN";
@@ -227,7 +227,7 @@ export class SqlInspector {
     copy.prepare(sql);
   }
 
-  /** Without foreign keys, and with all that a client may read and that the statement may name. */
+  /** The copy without foreign keys, with stand-ins for any client-readable tables that the statement may name. */
   #copyFor(sql: string): DatabaseSync {
     const copy = (this.#copy ??= this.#open(false));
     if (this.#hasAsides || !namesAside(sql)) return copy;
@@ -235,7 +235,7 @@ export class SqlInspector {
     addAsides(copy);
     this.#hasAsides = true;
     this.#opened = new OpenedTables(copy);
-    this.#listen(copy);
+    this.#installAuthorizer(copy);
     return copy;
   }
 
@@ -246,7 +246,7 @@ export class SqlInspector {
     for (const statement of this.#statements()) {
       if (!tryExec(copy, statement)) this.#incomplete = true;
     }
-    // So INSERT … SELECT is never done by copying pages, which asks no authorizer.
+    // Disables the transfer optimization for INSERT … SELECT, which bypasses the authorizer.
     copy.exec("PRAGMA count_changes = ON");
     addCorrosionViews(copy);
     if (!foreignKeys) {
@@ -259,40 +259,40 @@ export class SqlInspector {
     this.#definitions = definitionsOf(copy);
     this.#copy ??= foreignKeys ? null : copy;
     if (!foreignKeys) this.#opened = new OpenedTables(copy);
-    if (foreignKeys) this.#listen(copy);
-    else this.#checkCopying(copy);
+    if (foreignKeys) this.#installAuthorizer(copy);
+    else this.#assertTransferOff(copy);
     return copy;
   }
 
-  #listen(copy: DatabaseSync): void {
+  #installAuthorizer(copy: DatabaseSync): void {
     copy.setAuthorizer((action, a, b, _database, inside) =>
-      this.#indexes(action, a, inside) || this.#probe.ask(action, a, b, inside)
+      this.#maintainsVirtualTable(action, a, inside) || this.#probe.ask(action, a, b, inside)
         ? constants.SQLITE_OK
         : constants.SQLITE_DENY,
     );
   }
 
-  /** A virtual table is told of rows that change, as an index is: who may change them needs no right for that. */
-  #indexes(action: number, table: string | null, inside: string | null): boolean {
+  /** Whether the action only maintains a virtual table. Like an index update, that needs no right of its own. */
+  #maintainsVirtualTable(action: number, table: string | null, inside: string | null): boolean {
     if (inside === null || this.#triggers.virtual.size === 0) return false;
     if (this.#triggers.writtenBy(inside).length > 0) return true;
     return writing.has(action) && this.#triggers.virtual.has((table ?? "").toLowerCase());
   }
 
-  /** That copying pages is off is vital, and nothing that SQLite promises. */
-  #checkCopying(copy: DatabaseSync): void {
+  /** Asserts that the transfer optimization is off. That is vital, and SQLite does not promise it. */
+  #assertTransferOff(copy: DatabaseSync): void {
     copy.setAuthorizer(null);
     copy.exec("CREATE TEMP TABLE patina_a (x); CREATE TEMP TABLE patina_b (x)");
     const probe = new Probe();
-    this.#listen(copy);
+    this.#installAuthorizer(copy);
     this.#prepare(copy, "INSERT INTO patina_a SELECT * FROM patina_b", probe);
     assert(probe.reads.has("patina_b"), "SQLite tells what INSERT … SELECT reads");
     copy.setAuthorizer(null);
     copy.exec("DROP TABLE temp.patina_a; DROP TABLE temp.patina_b");
-    this.#listen(copy);
+    this.#installAuthorizer(copy);
   }
 
-  #openTwin(): BetterSqlite.Database {
+  #openOtherBuild(): BetterSqlite.Database {
     const twin = new BetterSqlite(":memory:");
     for (const statement of this.#statements()) tryExec(twin, statement);
     return twin;
@@ -303,7 +303,7 @@ export class SqlInspector {
   }
 }
 
-/** Of the columns that a table stores. */
+/** The types of the columns that a table stores. */
 function storedTypes(copy: DatabaseSync, table: string): readonly string[] {
   const virtual = 2;
   const columns = copy.prepare("SELECT type FROM pragma_table_xinfo(?) WHERE hidden <> ?");
@@ -322,14 +322,14 @@ function definitionsOf(copy: DatabaseSync): readonly Definition[] {
   return rows.all() as unknown as readonly Definition[];
 }
 
-/** SQLite's pragmas are tables too (`SELECT * FROM pragma_optimize`), and not all of them only tell. */
+/** Pragmas are also tables (`SELECT * FROM pragma_optimize`), and some of them have side effects. */
 function pragmaRefusal(table: string): Refusal | null {
   const name = /^pragma_(.+)/.exec(table)?.[1];
   if (name === undefined || pragmaTells(name, false) || pragmaTells(name, true)) return null;
   return { why: `${table} is not for clients`, hint: pragmaHint };
 }
 
-/** @returns false where one build cannot make what the other could; then nothing is made. */
+/** @returns false if this build cannot run the statement, which then creates nothing. */
 function tryExec(database: { exec(sql: string): unknown }, statement: string): boolean {
   try {
     database.exec(statement);
@@ -362,13 +362,13 @@ interface Refusal {
   readonly hint: string | null;
 }
 
-/** Collects what SQLite asks while it prepares one statement. */
+/** Collects the authorizer's callbacks while SQLite prepares one statement. */
 class Probe {
   readonly reads = new Set<string>();
   readonly writes = new Set<string>();
   changes = false;
   savepoint = false;
-  /** False: reads are not noted any more. */
+  /** Whether reads are recorded. */
   readsCount = true;
   refusal: Refusal | null = null;
   #references = 0;
@@ -377,7 +377,7 @@ class Probe {
   ask(action: number, a: string | null, b: string | null, inside: string | null): boolean {
     switch (action) {
       case constants.SQLITE_SELECT:
-        return this.#refer();
+        return this.#countReference();
       case constants.SQLITE_RECURSIVE:
         return true;
       case constants.SQLITE_SAVEPOINT:
@@ -387,7 +387,7 @@ class Probe {
         return this.#refuse(transactionRefusal.why, transactionRefusal.hint);
       case constants.SQLITE_READ:
         this.#read((a ?? "").toLowerCase());
-        return this.#refer();
+        return this.#countReference();
       case constants.SQLITE_INSERT:
       case constants.SQLITE_UPDATE:
       case constants.SQLITE_DELETE:
@@ -403,7 +403,7 @@ class Probe {
     }
   }
 
-  #refer(): boolean {
+  #countReference(): boolean {
     if (++this.#references <= maxReferences) return true;
     return this.#refuse(
       `the statement refers to more than ${maxReferences} columns once its views and common tables are put in`,
@@ -461,7 +461,7 @@ function isTemporary(sql: string): boolean {
   return words[0] === "CREATE" && /^TEMP(?:ORARY)?$/.test(words[1] ?? "");
 }
 
-/** By what they begin with: SQLite's authorizer is not asked about all of them. */
+/** Refused by first keyword, because SQLite does not ask the authorizer about all of them. */
 const refusedVerbs: Readonly<Record<string, Refusal | undefined>> = {
   BEGIN: transactionRefusal,
   COMMIT: transactionRefusal,

@@ -14,7 +14,7 @@ export interface ProgramLine {
   readonly p5: number;
 }
 
-/** As SQLite writes TEXT among the affinities of a record, and into the flags of a comparison. */
+/** SQLite's code for TEXT affinity, in a record's affinity string and in the flags of a comparison. */
 const textLetter = "B";
 const affinityMask = 0x47;
 const comparisons = new Set(["Eq", "Ne", "Lt", "Le", "Gt", "Ge"]);
@@ -23,7 +23,7 @@ const takesText = /^(?:like|glob|lower|upper|[lr]?trim|replace|concat|concat_ws|
 const givesText =
   /^(?:lower|upper|[lr]?trim|replace|concat|concat_ws|hex|printf|format|strftime)\(/;
 
-/** @param columnTypes of a STRICT table, by its name: the types of what it stores, in order. */
+/** @param columnTypes returns the types of the stored columns of a STRICT table, in order. */
 export function textVariables(
   program: readonly ProgramLine[],
   columnTypes: (table: string) => readonly string[],
@@ -72,7 +72,7 @@ function textOperands({ opcode, p1, p2, p3, p4 }: ProgramLine): number[] {
   return Array.from({ length: declared < 0 ? 32 - Math.clz32(p1) : declared }, (_, i) => p2 + i);
 }
 
-/** Each register with all the variables that it may hold at some time. */
+/** For each register, all the variables that it may ever hold. */
 function variablesByRegister(program: readonly ProgramLine[]): Map<number, Set<number>> {
   const held = new Map<number, Set<number>>();
   const hold = (place: number, variable: number): boolean => {
@@ -84,7 +84,7 @@ function variablesByRegister(program: readonly ProgramLine[]): Map<number, Set<n
   for (const { opcode, p1, p2 } of program) if (opcode === "Variable") hold(p2, p1);
   if (held.size === 0) return held;
   const moves = movesOf(program);
-  // One may stand before what it moves: what is worked out once stands at the end.
+  // Repeat until stable: a move may precede its source, because constants are set up at the end of the program.
   for (let changed = true; changed; ) {
     changed = false;
     for (const [from, to] of moves) {
@@ -96,10 +96,10 @@ function variablesByRegister(program: readonly ProgramLine[]): Map<number, Set<n
 
 type Move = readonly [from: number, to: number];
 
-/** Where values go: from register to register, and through tables that the statement makes for itself. */
+/** The data flow: from register to register, and through the statement's ephemeral tables. */
 function movesOf(program: readonly ProgramLine[]): Move[] {
   const moves: Move[] = [];
-  /** By the register of a record: the first of its values, and how many they are. */
+  /** For each record's register: the register of its first value, and the number of values. */
   const records = new Map<number, readonly [first: number, count: number]>();
   const ownTables = new Set<number>();
   const moveAll = (count: number, from: number, to: number): void => {
@@ -120,7 +120,7 @@ function movesOf(program: readonly ProgramLine[]): Move[] {
   return moves;
 }
 
-/** A column of a cursor, above all registers. No table has more columns. */
+/** A pseudo-register for a cursor's column, above all real ones. No table has more than 32,768 columns. */
 function cell(cursor: number, column: number): number {
   return 2 ** 32 + cursor * 32_768 + column;
 }

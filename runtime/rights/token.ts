@@ -1,12 +1,12 @@
 /**
- * Tokens of the API. A token is 256 random bits, so its plain SHA-256 keeps it as safe as any slower
- * hash would; only the hash is written down.
+ * API tokens. Only a token's hash is stored. A token is 256 random bits, so plain SHA-256 protects it as well as any
+ * slower hash would.
  */
 import { hash, randomBytes } from "node:crypto";
 
 /** Tells people and secret scanners what it is. */
 const tokenPrefix = "patina_";
-/** Says how the hash was made, so that another way can follow. */
+/** Names the hash algorithm, so that others can be added. */
 const hashPrefix = "sha256:";
 
 export interface NewToken {

@@ -1,19 +1,18 @@
 /**
- * `ON CONFLICT (id) DO NOTHING` names the key that it is about, which SQLite tells as a read of that
- * column, though nothing of the row that is there reaches anybody. What an upsert really reads is what
- * it reads without these names.
+ * SQLite reports the conflict target in `ON CONFLICT (id) DO NOTHING` as a read of that column, although nothing of the
+ * existing row is revealed. So an upsert's real reads are found by inspecting it without its targets.
  */
 import { eachPart } from "../store/sql/sql-text.ts";
 
 interface Clause {
-  /** Where `ON CONFLICT` begins, and where its `DO`. */
+  /** The offsets of `ON CONFLICT` and of its `DO`. */
   readonly from: number;
   readonly doAt: number;
 }
 
 /**
- * The statement with one of its clauses at a time, and that one without its target: SQLite allows that
- * for the last one alone. Together they read what the statement reads. Null: it has no such clause.
+ * Returns one statement per ON CONFLICT clause, without its target: SQLite allows that only for the last clause.
+ * Together they read what the original reads. Null if there is no such clause.
  */
 export function withoutTargets(sql: string): readonly string[] | null {
   const clauses = clausesOf(sql);
@@ -27,7 +26,7 @@ export function withoutTargets(sql: string): readonly string[] | null {
 
 function clausesOf(sql: string): readonly Clause[] {
   const clauses: Clause[] = [];
-  /** The last part that stands in no brackets, in capitals. */
+  /** The last token outside parentheses, in upper case. */
   let last = { word: "", at: 0 };
   let depth = 0;
   let from: number | null = null;

@@ -1,24 +1,26 @@
-/** Whose keys are known: credentials proven against the cluster's authority, and those asked for. */
+/**
+ * The known authors' keys: credentials verified against the cluster's authority, and those that an asked peer vouched
+ * for.
+ */
 import type { KeyObject, X509Certificate } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
 import { CertificateError, parseCertificates } from "./certificate-info.ts";
 import { type Credential, parseCredential, tryParse } from "./credentials.ts";
 
 /**
- * Credentials of one node's name: it gets one with each new certificate and each time it begins
- * under a new actor. Past this bound further ones are refused, so that one hostile member cannot
- * fill everybody's memory with actors of its own.
+ * Most credentials per node name. A node gets one with each new certificate and each new actor. More are refused, so
+ * that one hostile member cannot fill every node's memory with its own actors.
  */
 export const maxCredentialsPerName = 1024;
 
-/** Credentials of former authorities, which no present one stands behind: of all names together. */
+/** Most credentials issued by former authorities, for all names together. */
 const maxFormerCredentials = 32_768;
 
 export interface Author {
   readonly actor: ActorId;
   readonly name: string;
   readonly publicKey: KeyObject;
-  /** No present authority stands behind the key: it tells what was (`pasts.ts`). */
+  /** Whether the key is from a former authority. It then proves only history (`pasts.ts`). */
   readonly former: boolean;
 }
 
@@ -55,7 +57,7 @@ export class Authors {
   readonly #options: AuthorsOptions;
   #authorities: readonly X509Certificate[];
   readonly #byKey = new Map<string, KnownAuthor>();
-  /** Credentials that a present authority stands behind, by name. */
+  /** The number of credentials from a current authority, by name. */
   readonly #names = new Map<string, number>();
   #former = 0;
 
@@ -64,7 +66,7 @@ export class Authors {
     this.#authorities = parseCertificates(options.ca);
   }
 
-  /** Other authorities vouch from now on: keys of those that are gone tell what was. @throws CertificateError */
+  /** Replaces the trusted authorities. Keys from removed ones then prove only history. @throws CertificateError */
   trust(ca: string): void {
     this.#authorities = parseCertificates(ca);
     this.#names.clear();
@@ -79,7 +81,7 @@ export class Authors {
     return this.#byKey.size;
   }
 
-  /** Authors of whom a key of a former authority is known. */
+  /** The authors that have a known key from a former authority. */
   get withPast(): ReadonlySet<ActorId> {
     const former = [...this.#byKey.values()].filter((author) => author.former);
     return new Set(former.map(({ actor }) => actor));
@@ -89,12 +91,12 @@ export class Authors {
     return this.#byKey.get(keyId);
   }
 
-  /** What proves a key, for those who ask; undefined when it is not known here. */
+  /** A key's credential, for peers that ask; undefined if it is not known here. */
   credential(keyId: string): Uint8Array | undefined {
     return this.#byKey.get(keyId)?.credential.bytes;
   }
 
-  /** Takes credentials of the database: each was proven when it came there. */
+  /** Loads the database's credentials, which were verified when they were stored. */
   load(stored: readonly Uint8Array[]): void {
     for (const bytes of stored) {
       const credential = tryParse(this.#options.clusterId, bytes);
@@ -103,9 +105,9 @@ export class Authors {
   }
 
   /**
-   * Takes what a peer says. That a certificate has expired since does not undo what it signed.
-   * @param isVouched whether the peer has versions that this key has signed, and was asked whose it is: then
-   *   it is taken though its authority is a former one.
+   * Verifies and adds a credential from a peer. Expiry is ignored: it does not undo what a certificate signed.
+   * @param isVouched whether the peer has versions signed with this key and was asked for its credential. If so, it is
+   *   accepted even from a former authority.
    */
   learn(bytes: Uint8Array, isVouched: (keyId: string) => boolean = () => false): Learnt {
     let credential: Credential;
@@ -121,7 +123,7 @@ export class Authors {
     return { type: "learnt", credential, former: added.former };
   }
 
-  /** Why it proves nothing, or who was added. */
+  /** @returns the added author, or why the credential is refused */
   #add(credential: Credential, vouched: boolean): string | KnownAuthor {
     const { certificate, cluster, name, keyId } = credential;
     if (certificate.ca) return "its certificate is an authority's and no node's";

@@ -1,4 +1,4 @@
-/** What a certificate says and proves. Reading needs no more than `node:crypto`. */
+/** Reads and verifies certificates, using only `node:crypto`. */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 
@@ -8,7 +8,7 @@ export class CertificateError extends Error {
 }
 
 export interface CertificateInfo {
-  /** CN: of a node, its name. */
+  /** CN: in a node's certificate, the node's name. */
   readonly name: string;
   /** O: the cluster's name. */
   readonly cluster: string;
@@ -22,7 +22,7 @@ export interface CertificateInfo {
   readonly isAuthority: boolean;
 }
 
-/** An operator hears of a certificate that ends within this time. */
+/** Operators are warned about a certificate that expires within this time. */
 export const expiryWarningMs = 30 * 86_400_000;
 
 /** @throws CertificateError when `text` (PEM or DER) is no certificate. */
@@ -51,13 +51,13 @@ export function describeCertificate(certificate: X509Certificate): CertificateIn
   };
 }
 
-/** Whether the certificate may speak for this host, an IP address or a DNS name without a port. */
+/** Whether the certificate is valid for this host, an IP address or a DNS name without a port. */
 export function coversHost(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
   return certificate.checkHost(host, { subject: "never" }) !== undefined;
 }
 
-/** Why the certificate proves nothing under these authorities at this time, or null when it does. */
+/** Why the certificate is not valid under these authorities at this time; null if it is. */
 export function refusalOf(
   certificate: X509Certificate,
   authorities: readonly X509Certificate[],
@@ -85,9 +85,8 @@ export function parseCertificates(pem: string): readonly X509Certificate[] {
 }
 
 /**
- * What Node.js takes apart for us it does with its TLS module: every process that reads a certificate would load that,
- * and a hundred root certificates with it, 2 MiB. So plain subjects are read here: those with no escaped sign and
- * one value to a line.
+ * Node.js parses subjects with its TLS module, which would load a hundred root certificates (2 MiB) into every process
+ * that reads a certificate. So simple subjects are parsed here: those with no escapes and one value per line.
  */
 function subjectField(certificate: X509Certificate, field: "CN" | "O"): string {
   const { subject } = certificate;
@@ -95,7 +94,7 @@ function subjectField(certificate: X509Certificate, field: "CN" | "O"): string {
     const line = subject.split("\n").find((one) => one.startsWith(`${field}=`));
     return line?.slice(field.length + 1) ?? "";
   }
-  // Loaded by the next line it would be left half loaded by Node.js 26: the process had no working TLS from then on.
+  // Load it first: if the next line loaded it, Node.js 26 would leave it half loaded and TLS broken in this process.
   process.getBuiltinModule("node:tls");
   const value: unknown = (certificate.toLegacyObject().subject as Partial<Record<string, unknown>>)[
     field

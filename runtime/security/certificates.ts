@@ -34,9 +34,9 @@ const caDays = 3652;
 const nodeDays = 365;
 
 const dayMs = 86_400_000;
-/** Clocks of other nodes may be behind: a new certificate is valid at once everywhere. */
+/** Backdated, so that a new certificate is valid at once even on nodes whose clocks are behind. */
 const backdatedMs = 3_600_000;
-/** A name that travels between nodes; RFC 5280 would allow one more (ub-common-name). */
+/** The limit for names sent between nodes. RFC 5280 would allow one more (ub-common-name). */
 const maxNameLength = 63;
 const ed25519 = { name: "Ed25519" } as const;
 const nodeNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;

@@ -1,7 +1,7 @@
 /**
- * What hosts say to each other about keys, on the channel beside the protocol's planes: who meets a
- * key that it does not know asks the peer that it has the version from, which was once told itself.
- * As in each message of that channel, byte 0 is the channel's version and byte 1 the kind.
+ * Messages about keys, on the `host` channel outside the protocol. A node that meets an unknown key asks the peer that
+ * sent the version, which must have learned that key earlier. As in every message of this channel, byte 0 is the
+ * channel's version and byte 1 the kind.
  */
 import { Reader } from "../../core/wire/reader.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
@@ -9,7 +9,7 @@ import { Writer } from "../../core/wire/writer.ts";
 import { maxCredentialBytes } from "./credentials.ts";
 
 const channelVersion = 1;
-/** Kinds 1 and 2 are those of `runtime/replication/host-messages.ts`. */
+/** The channel's other kinds are in `runtime/replication/host-messages.ts`. */
 export const credentialKinds = { wanted: 3, credentials: 4 } as const;
 
 /** Keys in one message. */

@@ -1,7 +1,7 @@
 /**
- * Credentials: what proves that a key signs for an actor. A certificate of the cluster's authority
- * names a node and holds its key; an actor id is a hash over cluster, the node's name and a salt. So
- * an actor belongs to one name for ever, and a new key for that name is one more credential.
+ * A credential proves that a key signs for an actor. A certificate from the cluster's authority names a node and holds
+ * its key, and an actor id is a hash of the cluster id, the node's name and a salt. So an actor belongs to one name
+ * forever, and a new key for that name is one more credential.
  *
  * Bytes of a credential: format (1), salt (16), the certificate (DER).
  */
@@ -22,7 +22,7 @@ export interface Credential {
   readonly certificate: X509Certificate;
   /** The node's name in the certificate. */
   readonly name: string;
-  /** The cluster's name in it. */
+  /** The cluster's name in the certificate. */
   readonly cluster: string;
   readonly actor: ActorId;
   /** 8 bytes as 16 hex digits. */
@@ -56,7 +56,7 @@ export function makeCredential(
   return complete(clusterId, bytes, certificate);
 }
 
-/** Reads one, and proves nothing yet. @throws CertificateError */
+/** Parses a credential without verifying it. @throws CertificateError */
 export function parseCredential(clusterId: number, bytes: Uint8Array): Credential {
   if (bytes.length <= certificateAt || bytes.length > maxCredentialBytes || bytes[0] !== format) {
     throw new CertificateError("it is no credential");
@@ -93,13 +93,13 @@ export function privateKeyFor(certificate: X509Certificate, pem: string): KeyObj
   return key;
 }
 
-/** How the actor of a database stands to the certificate that its node has now. */
+/** How a database's actor relates to the node's current certificate. */
 export type Ownership =
   /** `fresh`: to be saved, since this certificate has not been used with the actor before. */
   | { readonly type: "owned"; readonly credential: Credential; readonly fresh: boolean }
-  /** The actor belongs to another name: the node takes a new one, what it wrote stays proven. */
+  /** The actor belongs to another name. The node takes a new actor; its earlier signatures stay valid. */
   | { readonly type: "renamed"; readonly name: string }
-  /** Nothing proves whose the actor is: it wrote without signatures, if at all. */
+  /** No credential proves who owns the actor: it wrote without signatures, if at all. */
   | { readonly type: "unproven" };
 
 /** @param stored the credentials of the database; damaged ones prove nothing. */

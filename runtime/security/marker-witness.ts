@@ -1,21 +1,21 @@
 /**
- * Markers say that versions are overwritten and their content is gone; no signature can prove that.
- * A peer that lies so could keep a version of somebody else from those who lack it. So a marker is
- * believed when a second peer says the same, or when it was said a while ago and nobody has served
- * the content since, although others are asked for it all the time.
+ * A marker says that a version was overwritten and its content is gone, which no signature can prove. With a false
+ * marker a peer could keep another author's version from nodes that lack it. So a marker is accepted only when a second
+ * peer confirms it, or when it was claimed a while ago and no peer has served the content since, although they are
+ * asked for it constantly.
  */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { VersionRange } from "../../core/node/store.ts";
 
-/** Peers that have to say it. */
+/** How many peers must make the same claim. */
 const witnesses = 2;
-/** One alone is believed after this long. */
+/** A single peer is believed after this long. */
 const soleWitnessMs = 30_000;
-/** Ranges remembered. Overflow policy: all are forgotten, and have to be said again. */
+/** Most ranges remembered. Overflow policy: all claims are forgotten and must be made again. */
 const maxRanges = 262_144;
 
-/** Claims begun within this time are taken for one. */
+/** Claims that start within this time are merged into one. */
 const claimMs = 1000;
 
 interface Claim {
@@ -25,7 +25,7 @@ interface Claim {
 
 /** What one peer says of one author's versions. */
 interface Claims {
-  /** Said long enough ago to be believed from one alone. */
+  /** Claims old enough to be believed without a second witness. */
   readonly old: IntervalSet;
   /** Oldest first. */
   readonly recent: Claim[];
@@ -36,8 +36,8 @@ export class MarkerWitnesses {
   #size = 0;
 
   /**
-   * The parts of what `peer` says now that may be believed.
-   * @param others how many other members there are to ask.
+   * Records a peer's markers and returns the parts that can be believed.
+   * @param others how many other members there are to ask
    */
   hear(
     nowMs: number,
@@ -50,10 +50,10 @@ export class MarkerWitnesses {
       this.#claims.clear();
       this.#size = 0;
     }
-    return said.flatMap((range) => this.#hearOne(nowMs, peer, range));
+    return said.flatMap((range) => this.#recordRange(nowMs, peer, range));
   }
 
-  #hearOne(nowMs: number, peer: Address, range: VersionRange): VersionRange[] {
+  #recordRange(nowMs: number, peer: Address, range: VersionRange): VersionRange[] {
     const { actor, from, to } = range;
     let byPeer = this.#claims.get(actor);
     if (byPeer === undefined) {
@@ -82,7 +82,7 @@ function age(nowMs: number, { old, recent }: Claims): void {
   }
 }
 
-/** Notes what is new of it. @returns about how many ranges that took. */
+/** Records the part of the range that is new. @returns about how many ranges were added */
 function claim(nowMs: number, { old, recent }: Claims, from: number, to: number): number {
   const fresh = IntervalSet.of([[from, to]]);
   for (const set of [old, ...recent.map(({ ranges }) => ranges)]) {

@@ -1,11 +1,11 @@
 /**
- * Splits checking into pieces, between which the event loop has its turn: pings are answered there. All
- * peers and channels share one bound, so that many who send at once make many turns, not a long one.
+ * Limits signature checking per turn of the event loop, so that pings are answered in between. All peers and channels
+ * share one budget: many senders at once cause many turns, not one long turn.
  */
 
-/** In bytes that are hashed, with what unpacking and handing them on takes: two milliseconds. */
+/** The budget of a turn, in bytes hashed. With unpacking and delivery that is about two milliseconds. */
 export const turnCost = 128 * 1024;
-/** What a chunk costs beside its bytes. */
+/** The fixed cost of a chunk, on top of its bytes. */
 export const chunkCost = 512;
 
 export class Pace {
@@ -14,24 +14,24 @@ export class Pace {
   #resting = 0;
   #next: Promise<void> | null = null;
 
-  /** What may be spent before the next turn; at least one piece is always taken while it is positive. */
+  /** The budget left in this turn. While it is positive, at least one more piece is taken, whatever its size. */
   get left(): number {
     return this.#left;
   }
 
-  /** Somebody waits for the next turn: more than one brings has arrived. */
+  /** Whether work is waiting for a later turn, because more has arrived than one turn allows. */
   get behind(): boolean {
     return this.#waiting > 0 || this.#resting > 0;
   }
 
-  /** Ends when something may be spent. */
+  /** Resolves when there is budget to spend. */
   async turn(): Promise<void> {
     this.#waiting++;
     while (this.#left <= 0) await this.#nextTurn();
     this.#waiting--;
   }
 
-  /** For what takes many turns: all of this one is spent, and the next belongs to who waits for it. */
+  /** For work that spans many turns: uses up this turn and leaves the next one to any other waiters. */
   async rest(): Promise<void> {
     this.#left = 0;
     this.#resting++;

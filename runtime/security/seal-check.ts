@@ -1,9 +1,8 @@
 /**
- * Checks the seals of many chunks at once. A signature that holds proves its own chunk and, by the
- * link under it, the content and seal of the chunk that its author made before; so of a run of one
- * author's chunks only the last signature is checked. Signatures are checked on libuv's threads, so
- * that whoever waits for datagrams is not kept from them; one alone, with none for some milliseconds
- * before it, is checked at once, since the way to another thread costs as much as it.
+ * Checks the seals of many chunks at once. A valid signature proves its own chunk and, through its link, the content
+ * and seal of the author's previous chunk. So in a run of one author's chunks only the last signature is checked.
+ * Checks run on libuv's threads, so that they do not delay datagrams. A single signature, with no other in the last few
+ * milliseconds, is checked inline: the handoff to another thread would cost as much.
  */
 import { verify } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -30,13 +29,13 @@ interface Signed {
 interface Entry extends Omit<Signed, "bytes"> {
   readonly digest: Buffer;
   readonly mark: string;
-  /** Mark of the chunk before. */
+  /** The mark of the previous chunk. */
   readonly before: string;
   proven: boolean;
   why: string | null;
 }
 
-/** What is wrong with a version that may be good: its peer has done nothing wrong. */
+/** The reason for rejecting a version that may yet be valid. The peer that sent it is not penalized. */
 export const unconfirmed =
   "it is signed under a former authority, and neither its author nor a second member has offered it";
 
@@ -44,25 +43,25 @@ export const unconfirmed =
 export interface SealCheckOptions {
   readonly clusterId: number;
   readonly find: (keyId: string) => Author | undefined;
-  /** As whom an author writes in this node's region; null, or left out: there are no regional tables. */
+  /** The actor under which an author writes to this node's region. Null or absent if there are no regional tables. */
   readonly regionalOf?: (author: ActorId) => ActorId | null;
-  /** Lets others have their turn: waited for between two slices of a payload that takes long to hash. */
+  /** Yields to other work. Awaited between two slices of a long payload. */
   readonly giveWay: () => Promise<void>;
 }
 
 export interface SealCounts {
-  /** Chunks found good. */
+  /** Chunks found valid. */
   proven: number;
-  /** Signatures that were checked for that. */
+  /** Signatures that were actually checked. */
   signatures: number;
   /** Chunks that had been proven before. */
   remembered: number;
 }
 
-/** Between two signatures that are checked at once: so they take a few percent of a core at most. */
+/** The least time between two inline checks, so that they take at most a few percent of a core. */
 const atOnceEveryMs = 2;
 
-/** Marks kept of chunks proven lately: broadcast brings some twice. About 5 MiB. */
+/** Most marks kept of recently proven chunks, since broadcast delivers some twice. About 5 MiB. */
 const maxRemembered = 32_768;
 
 export class SealCheck {
@@ -70,8 +69,8 @@ export class SealCheck {
   /** Two generations: when the younger is full it becomes the older. */
   #young = new Set<string>();
   #old = new Set<string>();
-  /** When a signature was last checked at once, by `performance.now()`. */
-  #atOnceMs = Number.NEGATIVE_INFINITY;
+  /** When a signature was last checked inline, by `performance.now()`. */
+  #inlineCheckMs = Number.NEGATIVE_INFINITY;
   readonly counts: SealCounts = { proven: 0, signatures: 0, remembered: 0 };
 
   constructor(options: SealCheckOptions) {
@@ -91,8 +90,8 @@ export class SealCheck {
   }
 
   /**
-   * What is wrong with each chunk; null where nothing is. Never throws for what the chunks say.
-   * @param mayTake whether this version may be taken under a key of a former authority
+   * Returns what is wrong with each chunk; null if it is valid. Never throws because of a chunk's content.
+   * @param mayTake whether this version may be accepted under a key of a former authority
    */
   async check(
     chunks: readonly Chunk[],
@@ -114,7 +113,7 @@ export class SealCheck {
     });
   }
 
-  /** @returns what is wrong with the chunk before any signature is looked at. */
+  /** @returns the chunk's entry, or the reason to reject it without checking a signature */
   #enter(
     chunk: Chunk,
     mayTake: (author: Author, version: number) => boolean,
@@ -154,7 +153,7 @@ export class SealCheck {
     }
     let tips: Entry[] = [];
     for (const entry of byMark.values()) {
-      if (entry.proven) this.#follow(byMark, entry);
+      if (entry.proven) this.#proveLinked(byMark, entry);
       else if (!linked.has(entry)) tips.push(entry);
     }
     while (tips.length > 0) {
@@ -166,11 +165,11 @@ export class SealCheck {
         const entry = unproven[i] as Entry;
         if (good[i] === true) {
           this.#remember(entry);
-          this.#follow(byMark, entry);
+          this.#proveLinked(byMark, entry);
           continue;
         }
         entry.why = `the signature of ${entry.author.name} does not hold`;
-        // What a bad seal links to has to stand on its own.
+        // The chunk that a bad seal links to needs its own signature checked.
         const before = chunkBefore(byMark, entry);
         if (before?.proven === false && before.why === null) tips.push(before);
       }
@@ -181,16 +180,16 @@ export class SealCheck {
     const [first] = entries;
     const nowMs = performance.now();
     if (first === undefined) return [];
-    if (entries.length > 1 || nowMs - this.#atOnceMs < atOnceEveryMs) {
-      return Promise.all(entries.map((entry) => verifyElsewhere(entry)));
+    if (entries.length > 1 || nowMs - this.#inlineCheckMs < atOnceEveryMs) {
+      return Promise.all(entries.map((entry) => verifyOnThreadPool(entry)));
     }
-    this.#atOnceMs = nowMs;
+    this.#inlineCheckMs = nowMs;
     const { digest, author, seal } = first;
     return [verify(null, signedBytes(digest), author.publicKey, seal.signature)];
   }
 
-  /** A proven chunk proves the one that its author says came before, and so on. */
-  #follow(byMark: ReadonlyMap<string, Entry>, from: Entry): void {
+  /** A proven chunk proves the previous chunk that it links to, and so on. */
+  #proveLinked(byMark: ReadonlyMap<string, Entry>, from: Entry): void {
     let entry = chunkBefore(byMark, from);
     while (entry?.proven === false) {
       this.#remember(entry);
@@ -209,13 +208,13 @@ export class SealCheck {
   }
 }
 
-/** What the entry's author says that it made before: only a chunk under the same key counts. */
+/** The previous chunk that the entry links to. Only a chunk signed with the same key counts. */
 function chunkBefore(byMark: ReadonlyMap<string, Entry>, entry: Entry): Entry | undefined {
   const before = byMark.get(entry.before);
   return before?.seal.keyId === entry.seal.keyId ? before : undefined;
 }
 
-function verifyElsewhere({ digest, author, seal }: Entry): Promise<boolean> {
+function verifyOnThreadPool({ digest, author, seal }: Entry): Promise<boolean> {
   return new Promise((resolve) => {
     verify(null, signedBytes(digest), author.publicKey, seal.signature, (error, ok) => {
       resolve(error === null && ok);

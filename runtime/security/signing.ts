@@ -1,11 +1,10 @@
 /**
- * Seals: an author's Ed25519 signature (RFC 8032) of each chunk that it makes, over everything that
- * tells the chunk: cluster, author, version, place, stamp and payload. A seal also names the chunk
- * that its author made before, by a hash over that one's content and seal. So where many chunks of one
- * author come together, one check of the last signature proves all of them (`seal-check.ts`); each
- * still stands on its own.
+ * A seal is an author's Ed25519 signature (RFC 8032) of one chunk. It covers the cluster, author, version, position,
+ * stamp and payload. A seal also links to the author's previous chunk, by a hash of that chunk's content and seal. So
+ * when many chunks of one author arrive together, checking the last signature proves them all (`seal-check.ts`). Each
+ * can still be checked on its own.
  *
- * Bytes of a seal: format (1), id of the key (8), link to the chunk before or zeros (24), signature (64).
+ * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64).
  */
 import { createHash, hash, type KeyObject, sign } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -21,16 +20,16 @@ const signatureAt = linkAt + linkBytes;
 
 export const sealBytes = signatureAt + signatureBytes;
 
-/** What is signed begins with words that no other signature with this key begins with. */
+/** Domain separation: nothing else that this key signs begins with this prefix. */
 const signedPrefix = Buffer.from("patina seal\0", "latin1");
 const digestBytes = 32;
 
-/** Words, cluster, link, actor, version, index, count, stamp. */
+/** Prefix, cluster, link, actor, version, index, count, stamp. */
 const headerBytes = 16 + 4 + linkBytes + 16 + 8 + 4 + 4 + 8;
 /** Payloads up to this are hashed in one call together with the header. */
 const oneCallBytes = 64 * 1024;
 
-/** A longer payload is hashed in slices of this: a millisecond where the processor has no instructions for it. */
+/** Longer payloads are hashed in slices of this size: about a millisecond on a CPU without SHA instructions. */
 export const sliceBytes = 512 * 1024;
 
 const scratch = Buffer.alloc(headerBytes + oneCallBytes);
@@ -66,10 +65,7 @@ export function chunkDigest(clusterId: number, link: Uint8Array, chunk: Chunk): 
   return hash("sha256", scratch.subarray(0, at + payload.length), "buffer");
 }
 
-/**
- * The same for a long payload, which is hashed slice by slice.
- * @param giveWay is waited for between two slices.
- */
+/** Like `chunkDigest`, but hashes a long payload in slices. @param giveWay awaited between two slices */
 export async function longChunkDigest(
   clusterId: number,
   link: Uint8Array,
@@ -85,7 +81,7 @@ export async function longChunkDigest(
   return sum.digest();
 }
 
-/** Into `scratch`. @returns how long it is. */
+/** Writes the header into `scratch`. @returns its length */
 function writeHeader(clusterId: number, link: Uint8Array, chunk: Chunk): number {
   let at = 16;
   at = scratch.writeUInt32BE(clusterId, at);
@@ -99,7 +95,7 @@ function writeHeader(clusterId: number, link: Uint8Array, chunk: Chunk): number 
   return scratch.writeUInt16BE(chunk.hlc.counter, at);
 }
 
-/** Names a chunk together with its seal; the next chunk's link is this. 24 characters of latin1. */
+/** Identifies a chunk together with its seal, in 24 characters of latin1. The next chunk's link has this value. */
 export function chunkMark(digest: Uint8Array, seal: Uint8Array): string {
   return markBytes(digest, seal).toString("latin1");
 }
@@ -112,12 +108,12 @@ function markBytes(digest: Uint8Array, seal: Uint8Array): Buffer {
   return hash("sha256", markScratch, "buffer").subarray(0, linkBytes);
 }
 
-/** The bytes under the signature. */
+/** The bytes that are signed. */
 export function signedBytes(digest: Uint8Array): Buffer {
   return Buffer.concat([signedPrefix, digest]);
 }
 
-/** Distinguishes keys and the actors that they sign for. */
+/** The id of a key together with the actor that it signs for. */
 export function keyIdOf(publicKey: KeyObject, actor: ActorId): Buffer {
   return createHash("sha256")
     .update("patina key\0")
@@ -127,7 +123,7 @@ export function keyIdOf(publicKey: KeyObject, actor: ActorId): Buffer {
     .subarray(0, keyIdBytes);
 }
 
-/** Seals what one node writes. The links begin anew with each signer, which costs others one check. */
+/** Seals this node's chunks. Each new signer starts a new chain of links, which costs peers one extra check. */
 export class Signer {
   readonly #clusterId: number;
   readonly #privateKey: KeyObject;
@@ -137,9 +133,9 @@ export class Signer {
   #link: Buffer = noLink;
 
   /**
-   * @param keys of Ed25519.
-   * @param author whom the credential names, for what the node writes to tables of its region, too. Left out:
-   *   whoever wrote a chunk.
+   * @param keys Ed25519 keys
+   * @param author the actor that the credential names, also used for writes to regional tables. If omitted, each
+   *   chunk's own actor.
    */
   constructor(
     clusterId: number,

@@ -1,18 +1,18 @@
 /**
- * Under what name the answer to a transaction is kept: the key that the client gave it and the token
- * that it showed, so that keys of different tokens never meet.
+ * The key under which a transaction's answer is stored: the token's name plus the client's idempotency key, so that
+ * keys of different tokens never collide.
  */
 
-/** @param token its name; null where the API is open. */
+/** @param token the token's name; null if the API needs no token */
 export function answerKey(token: string | null, key: string): string {
-  // A name may hold a colon, and so may a key: one of them is told otherwise.
+  // Both the name and the key may contain a colon, so it is escaped in the name.
   const name = (token ?? "").replaceAll("%", "%25").replaceAll(":", "%3A");
   return `${name}:${key}`;
 }
 
 /**
- * The name under which the first release kept the same answer: there a token "a:b" with the key "c" met
- * "a" with "b:c".
+ * The key under which the first release stored the same answer. It did not escape, so token "a:b" with key "c" collided
+ * with token "a" with key "b:c".
  */
 export function firstAnswerKey(key: string): string {
   const colon = key.indexOf(":");

@@ -1,4 +1,4 @@
-/** Orders about canary tables, as clients give them: which nodes go first, and what cannot be meant. */
+/** Validates clients' orders about canary tables, and chooses the nodes that go first. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import {
   type CanaryOrder,
@@ -12,7 +12,7 @@ export interface CanaryRequest extends Omit<CanaryOrder, "first"> {
   readonly first: readonly string[] | null;
 }
 
-/** @returns what it did, a line each. @throws ServiceError */
+/** @returns one line per action taken @throws ServiceError */
 export async function orderCanary(
   node: NodeService,
   { order, tables, first, after = null }: CanaryRequest,
@@ -30,13 +30,13 @@ export async function orderCanary(
   return await node.orderCanary({
     order,
     tables,
-    first: order === "start" ? goFirst(node, first) : [],
+    first: order === "start" ? chooseCanaryNodes(node, first) : [],
     after,
   });
 }
 
 /** @throws ServiceError */
-function goFirst(node: NodeService, asked: readonly string[] | null): readonly string[] {
+function chooseCanaryNodes(node: NodeService, asked: readonly string[] | null): readonly string[] {
   const members = node.members().filter(({ state }) => state !== "left");
   const names = new Set(members.map(({ name }) => name));
   const stranger = asked?.find((name) => !names.has(name));
@@ -44,7 +44,7 @@ function goFirst(node: NodeService, asked: readonly string[] | null): readonly s
     const hint = "patina members lists them";
     throw new ServiceError("bad_parameter", `no member is called ${stranger}`, { hint });
   }
-  const first = new Set(asked ?? oneOfEach(members, node.actorId));
+  const first = new Set(asked ?? onePerRegion(members, node.actorId));
   if (members.every(({ name }) => first.has(name))) {
     const hint = "name fewer nodes that go first";
     throw new ServiceError("refused", "no node is left to hold anything back", { hint });
@@ -52,8 +52,8 @@ function goFirst(node: NodeService, asked: readonly string[] | null): readonly s
   return [...first].toSorted();
 }
 
-/** Of each region the node that is asked, or else the first by name that is up. */
-function oneOfEach(members: readonly MemberInfo[], own: string): readonly string[] {
+/** Picks one node per region: this node in its own region, otherwise the first live node by name. */
+function onePerRegion(members: readonly MemberInfo[], own: string): readonly string[] {
   const rank = ({ actorId, state, name }: MemberInfo): string =>
     `${actorId === own ? 0 : state === "alive" ? 1 : 2} ${name}`;
   const regions = Map.groupBy(members, ({ region }) => region);

@@ -1,6 +1,6 @@
 /**
- * What clients may ask of a node, whichever front end they come by: statements with their parameters,
- * rights, limits and waits. A front end reads a request, asks this, and writes the answer.
+ * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
+ * front end parses a request, calls this service and writes the answer.
  */
 import { rm } from "node:fs/promises";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
@@ -39,24 +39,24 @@ import {
 } from "./permissions.ts";
 import { TimeSlice } from "./time-slice.ts";
 
-/** For requests that name none, in ms. */
+/** Default timeouts, in ms. */
 export const usualMs = {
-  /** A statement that writes keeps every other writer waiting, so that there always is a limit. */
+  /** A write blocks every other writer, so it always has a limit. */
   transaction: 300_000,
   query: 60_000,
-  /** For peers, or for a version to be applied here. */
+  /** Waiting for peers, or for a version to be applied here. */
   wait: 5_000,
 };
 
-/** How long the span of a write stays open for the last member. */
+/** How long the span of a write waits for the last member to apply it. */
 const spreadMs = 60_000;
 const longestMs = 2 ** 31 - 1;
 
 export interface ClientServiceOptions {
   readonly node: NodeService;
-  /** Whose tokens and limits hold, whatever the front end. */
+  /** Its tokens and limits apply to every front end. */
   readonly config: ApiConfig;
-  /** A statement was refused for want of a right. */
+  /** Called when a statement is refused for lack of permission. */
   readonly denied: () => void;
 }
 
@@ -65,15 +65,15 @@ export interface WriteRequest {
   /** Null: no limit. */
   readonly timeoutMs: number | null;
   readonly idempotencyKey: string | null;
-  /** Where a statement changes no row, all is rolled back. */
+  /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange: boolean;
-  /** Whom to wait for once it is committed, and how long (null: as long as it takes). */
+  /** The peers to wait for after the commit, and for how long (null: no limit). */
   readonly wait: { readonly peers: PeersWanted; readonly timeoutMs: number | null } | null;
-  /** Null: nobody looks. */
+  /** Null if the write is not traced. */
   readonly observer: WriteObserver | null;
 }
 
-/** Follows a write until it is everywhere, for traces. */
+/** Follows a write until every member has applied it, for traces. */
 export interface WriteObserver {
   committed(version: number | null, statements: number): void;
   spread(applied: number, wanted: number): void;
@@ -98,14 +98,14 @@ export interface ReadRequest {
     /** Null: as long as it takes. */
     readonly waitMs: number | null;
   } | null;
-  /** Asked for where the answer takes a while: aborted when nobody waits for it any more. */
+  /** Called only if the answer is not immediate. The signal aborts when the client stops waiting. */
   readonly abandoned: () => AbortSignal;
 }
 
-/** Rows that come in batches. It is to be closed, whatever became of it. */
+/** Rows that come in batches. The caller must always close it, even after an error. */
 export interface OpenAnswer extends QueryResult {
   readonly type: "open";
-  /** Lost when the caller's right to read this ends, which ends the answer too. */
+  /** Lost when the caller may no longer read these rows, which also ends the answer. */
   readonly right: HeldRight;
   close(): void;
 }
@@ -125,7 +125,7 @@ export class ClientService {
 
   constructor({ node, config, denied }: ClientServiceOptions) {
     this.node = node;
-    // When a reload takes the last token away, a node that others reach does not become theirs.
+    // If a reload removes the last token, a node that is reachable from the network must not become open to all.
     const mayBeOpen = whyNotListen({ ...config, tokens: [] }) === null;
     this.tokens = new Authenticator(config.tokens, mayBeOpen);
     this.running = new ConcurrencyLimit(config.maxConcurrent, "requests");
@@ -137,7 +137,7 @@ export class ClientService {
     });
   }
 
-  /** Whoever shows none of these is turned away from now on, what it has begun included. */
+  /** Replaces the tokens. Callers without a valid one are refused from now on, and their running requests end. */
   reloadTokens(tokens: readonly TokenConfig[]): void {
     this.tokens.reload(tokens);
     void this.#held.review();
@@ -148,12 +148,12 @@ export class ClientService {
     this.#inspections.close();
   }
 
-  /** For what goes on after it was let in: the signal of the answer is aborted when the access is lost. */
+  /** For long-running requests: the returned signal aborts when the caller loses this access. */
   hold(caller: Caller, access: Access): HeldRight {
     return this.#held.hold(() => this.permissions.access(caller, access));
   }
 
-  /** Statements in one transaction. @throws ServiceError where none was begun. */
+  /** Runs the statements in one transaction. @throws ServiceError if no transaction was begun */
   async transact(caller: Caller, request: WriteRequest): Promise<WriteAnswer> {
     const { observer, wait } = request;
     this.running.enter();
@@ -182,7 +182,7 @@ export class ClientService {
     }
   }
 
-  /** While it waits for its turn, its caller may lose the right to it. */
+  /** The caller may lose permission while the transaction is queued. It is then withdrawn. */
   async #run(caller: Caller, request: WriteRequest): Promise<TransactResult> {
     const { timeoutMs, mustChange, idempotencyKey: key } = request;
     const { name } = this.permissions.principalOf(caller);
@@ -247,12 +247,12 @@ export class ClientService {
     { version, author }: Extract<TransactResult, { type: "committed" }>,
     { peers, timeoutMs }: NonNullable<WriteRequest["wait"]>,
   ): Promise<PeersReached> {
-    // Nothing is to be applied, so nobody is asked.
+    // Nothing replicated changed, so there is nothing to wait for.
     if (version === null) return { wanted: 0, applied: 0 };
     return await this.node.waitPeers(version, peers, timeoutMs ?? longestMs, author);
   }
 
-  /** One statement that reads. @throws ServiceError */
+  /** Runs one read-only statement. @throws ServiceError */
   async query(caller: Caller, request: ReadRequest): Promise<ReadAnswer> {
     const { timeoutMs, version } = request;
     const statement = this.#binder.bind(request.statement);
@@ -269,7 +269,7 @@ export class ClientService {
         held = this.#held.hold(check);
         await this.#waitForVersion(version, held);
       }
-      // A short query ends without a pause, so that those of one batch do not count against the limit together.
+      // A short query finishes without yielding, so the queries of one batch do not count against the limit together.
       const knownVersion = this.node.schema().version;
       const permitted = check();
       const isPrompt = typeof permitted === "boolean" ? permitted : await permitted;
@@ -292,7 +292,7 @@ export class ClientService {
     }
   }
 
-  /** Follows a query. The sink is told, too, when the caller's right to it ends. @throws ServiceError */
+  /** Subscribes to a live query. The sink is also ended if the caller loses permission. @throws ServiceError */
   async subscribe(
     caller: Caller,
     asked: Statement,
@@ -310,13 +310,13 @@ export class ClientService {
         return await this.node.live.subscribe(request, start, sink);
       };
       const found = await withCurrentSchema(this.node, check, follow);
-      return this.#whileRight(found, check, sink);
+      return this.#endWhenDenied(found, check, sink);
     } finally {
       this.running.leave();
     }
   }
 
-  /** Follows a subscription that there is, by its id. @throws ServiceError */
+  /** Joins an existing subscription by its id. @throws ServiceError */
   async resume(
     caller: Caller,
     id: string,
@@ -330,10 +330,10 @@ export class ClientService {
     }
     const check = (): boolean | Promise<boolean> => this.#permitRead(caller, request.statement);
     await check();
-    return this.#whileRight(await this.node.live.resume(id, start, sink), check, sink);
+    return this.#endWhenDenied(await this.node.live.resume(id, start, sink), check, sink);
   }
 
-  /** Follows which rows of a table are written. @param from as of `LiveQueries.watch`. @throws ServiceError */
+  /** Reports which rows of a table are written. @param from see `LiveQueries.watch` @throws ServiceError */
   async watch(
     caller: Caller,
     table: string,
@@ -353,16 +353,16 @@ export class ClientService {
     } catch (error) {
       throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
     }
-    return this.#whileRight(await this.node.live.watch(name, from, sink), check, sink);
+    return this.#endWhenDenied(await this.node.live.watch(name, from, sink), check, sink);
   }
 
-  /** What live queries there are. @throws ServiceError */
+  /** Lists the live queries. @throws ServiceError */
   async subscriptions(caller: Caller): Promise<readonly LiveInfo[]> {
     this.permissions.access(caller, "admin");
     return await this.node.live.list();
   }
 
-  #whileRight(
+  #endWhenDenied(
     found: LiveSubscription,
     check: () => unknown,
     sink: Pick<LiveSink, "end">,
@@ -391,7 +391,7 @@ export class ClientService {
     );
   }
 
-  /** @returns whether the statement may be prepared where others wait. */
+  /** @returns whether the statement is quick enough to prepare on a thread that serves other requests */
   #permitRead(caller: Caller, statement: Statement): boolean | Promise<boolean> {
     return afterwards(this.permissions.statement(caller, statement), ({ inspection, prompt }) => {
       if (!inspection.readonly) {
@@ -408,7 +408,10 @@ export class ClientService {
     });
   }
 
-  /** The first value of each query, all read within one limit and right. @throws ServiceError */
+  /**
+   * The first value of each query. Together they count as one request, with one permission check.
+   * @throws ServiceError
+   */
   async firstValues(
     caller: Caller,
     statements: readonly Statement[],
@@ -445,7 +448,7 @@ export class ClientService {
     return values;
   }
 
-  /** The numbers of the statement's parameters that meet TEXT. @throws ServiceError */
+  /** The numbers of the statement's parameters that are used as TEXT. @throws ServiceError */
   async textParameters(caller: Caller, statement: Statement): Promise<readonly number[]> {
     this.running.enter();
     try {
@@ -458,7 +461,7 @@ export class ClientService {
     }
   }
 
-  /** A copy of the database, taken away again if the caller loses its access meanwhile. @throws ServiceError */
+  /** Copies the database. The copy is deleted if the caller loses access meanwhile. @throws ServiceError */
   async backup(caller: Caller, path: string): Promise<void> {
     this.permissions.access(caller, "admin");
     const held = this.hold(caller, "admin");
@@ -474,13 +477,13 @@ export class ClientService {
     }
   }
 
-  /** What it would do to give the whole cluster this schema. @throws ServiceError */
+  /** Reports what changing the whole cluster to this schema would do. @throws ServiceError */
   async planSchema(caller: Caller, schema: readonly SchemaSource[]): Promise<SchemaReport> {
     this.permissions.access(caller, "admin");
     return await reportOf(this.node, schema);
   }
 
-  /** @returns what changed, a line each. @throws ServiceError */
+  /** @returns one line per change @throws ServiceError */
   async changeSchema(
     caller: Caller,
     schema: readonly SchemaSource[],
@@ -490,26 +493,26 @@ export class ClientService {
     return await this.node.changeSchema(schema, options);
   }
 
-  /** Takes back the last change of the schema, whoever made it. @throws ServiceError */
+  /** Undoes the last schema change, whoever made it. @throws ServiceError */
   async undoSchema(caller: Caller, options: SchemaUndoOptions): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
     return await this.node.undoSchema(options);
   }
 
-  /** Has some nodes apply what is written to tables first, or all. @returns what it did, a line each. @throws ServiceError */
+  /** Starts, releases or stops a canary rollout for tables. @returns one line per action taken @throws ServiceError */
   async orderCanary(caller: Caller, request: CanaryRequest): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
     return await orderCanary(this.node, request);
   }
 
-  /** Reads the configuration anew, schema files included. @returns what changed, a line each. */
+  /** Reloads the configuration, including the schema files. @returns one line per change */
   async reload(caller: Caller): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
     return await this.node.reload();
   }
 }
 
-/** Null: which tables it reads cannot be told. */
+/** The tables that a statement reads; null if unknown. */
 function readsOf(inspection: Permitted["inspection"]): readonly string[] | null {
   if (inspection.type === "statement") return inspection.reads;
   return inspection.own ? [ownPrefix] : null;
@@ -519,7 +522,7 @@ function noTable(table: string): ServiceError {
   return new ServiceError("sql", `table not found in schema: ${table}`);
 }
 
-/** A transaction runs no pragmas, not even those that only tell something. */
+/** A transaction runs no pragmas, not even read-only ones. */
 function refusePragma({ sql }: Statement): void {
   if (!/^\s*pragma\b/i.test(sql)) return;
   throw new ServiceError("refused", "PRAGMA is no statement of a transaction", {
@@ -527,7 +530,7 @@ function refusePragma({ sql }: Statement): void {
   });
 }
 
-/** What the store refuses by itself is told as what is refused here. */
+/** Reports the store's SQLITE_AUTH errors with the same code as this service's own refusals. */
 function asRefusal(error: ServiceError): ServiceError {
   return error.code === "sql" && error.sqlite === "SQLITE_AUTH"
     ? new ServiceError("refused", error.message, { hint: error.hint })

@@ -1,19 +1,19 @@
 /**
- * How many requests may be under way at once; past that a request is refused at once and waits in no queue.
- * Where several processes answer the clients of a node, each counts what the others have told (`http/shared-limits.ts`).
+ * Limits the number of concurrent requests. A request over the limit is refused at once, not queued. If a node has
+ * several API processes, each also counts the requests that the others report (`http/shared-limits.ts`).
  */
 import { ServiceError } from "./node-service.ts";
 
-/** An eighth of the limit is near. */
+/** `isNear` is true from an eighth of the limit upward. */
 const nearPart = 8;
 
 export class ConcurrencyLimit {
   readonly #max: number;
   readonly #what: string;
   #inside = 0;
-  /** Under way in other processes of the node. */
+  /** Requests running in the node's other processes. */
   elsewhere = 0;
-  /** Called when there is one more or one less. */
+  /** Called whenever a request enters or leaves. */
   changed: () => void = () => {};
 
   constructor(max: number, what: string) {
@@ -29,7 +29,7 @@ export class ConcurrencyLimit {
     return this.#inside + this.elsewhere >= this.#max;
   }
 
-  /** So near to the limit that the other processes are to know at once. */
+  /** Whether the count is high enough that the other processes must learn of changes at once. */
   get isNear(): boolean {
     return (this.#inside + this.elsewhere) * nearPart >= this.#max;
   }

@@ -1,20 +1,19 @@
 /**
- * Rights are those of the moment, not those of when somebody asked. What was let in and then waits or
- * goes on is asked about again whenever tokens, tables or views change; what has lost its right ends.
- * After a wait, `permissions.ts` answers by the tokens and the schema of now.
+ * Rechecks the permissions of requests that are waiting or still running, whenever tokens, tables or views change. A
+ * request that is no longer permitted is ended. `permissions.ts` always decides by the current tokens and schema.
  */
 import { type NodeService, ServiceError } from "./node-service.ts";
 import { TimeSlice } from "./time-slice.ts";
 
-/** Whoever waits or goes on. */
+/** The permission of a waiting or running request. */
 export interface HeldRight {
-  /** Aborted when the right is lost, with the `ServiceError` that says so. */
+  /** Aborted when the permission is lost, with a `ServiceError` as the reason. */
   readonly signal: AbortSignal;
-  /** It has ended: nobody asks again. */
+  /** Call when the request has ended, to stop the rechecks. */
   release(): void;
 }
 
-/** Throws the ServiceError of whoever may not, or no more. */
+/** Throws a ServiceError if the caller is not, or no longer, permitted. */
 export type Check = () => unknown;
 
 export interface WatchedRight {
@@ -32,7 +31,7 @@ export class HeldRights {
     return { signal: lost.signal, release: () => this.forget(entry) };
   }
 
-  /** As `hold`, with less for each: there may be thousands. @param lost is called once at the most. */
+  /** Like `hold` but cheaper, as there may be thousands. @param lost is called at most once */
   watch(check: Check, lost: WatchedRight["lost"]): WatchedRight {
     const entry = { check, lost };
     this.#entries.add(entry);
@@ -43,23 +42,23 @@ export class HeldRights {
     this.#entries.delete(entry);
   }
 
-  /** Tokens, tables or views have changed. */
+  /** Rechecks every entry. Call when tokens, tables or views have changed. */
   async review(): Promise<void> {
     const slice = new TimeSlice();
     for (const entry of this.#entries) {
-      void this.#ask(entry);
+      void this.#recheck(entry);
       if (slice.isOver) await slice.next();
     }
   }
 
-  async #ask(entry: WatchedRight): Promise<void> {
-    const why = await lostBy(entry.check);
+  async #recheck(entry: WatchedRight): Promise<void> {
+    const why = await denialOf(entry.check);
     if (why !== null && this.#entries.delete(entry)) entry.lost(why);
   }
 }
 
-/** What fails for another reason, such as a column that is gone, still reads what it began with. */
-async function lostBy(check: Check): Promise<ServiceError | null> {
+/** Other failures, such as a dropped column, do not end a request: it still reads the data that it started with. */
+async function denialOf(check: Check): Promise<ServiceError | null> {
   try {
     await check();
     return null;
@@ -69,7 +68,7 @@ async function lostBy(check: Check): Promise<ServiceError | null> {
   }
 }
 
-/** What `work` comes to, unless the right to it is lost first. @throws ServiceError then */
+/** The result of `work`. @throws ServiceError if the permission is lost first */
 export async function whileHeld<T>({ signal }: HeldRight, work: Promise<T>): Promise<T> {
   let stop = (): void => {};
   const lost = new Promise<never>((_, reject) => {
@@ -80,22 +79,22 @@ export async function whileHeld<T>({ signal }: HeldRight, work: Promise<T>): Pro
   try {
     return await Promise.race([work, lost]);
   } catch (error) {
-    // The work may have been let go for the same reason, and say so first.
+    // The same signal may have cancelled the work, whose own error can arrive first.
     throw signal.aborted ? (signal.reason as ServiceError) : error;
   } finally {
     signal.removeEventListener("abort", stop);
   }
 }
 
-/** A schema does not change so often in a row. */
+/** A schema does not change this many times in a row. */
 const maxTries = 10;
 
 /**
- * Holds rights against the schema with which a statement then runs. The process that runs it may learn of a new
- * schema sooner than this one: a view may read another table by then. So that process is told which schema was
- * meant, and begins nothing with another; the rights are then held against the new one.
- * @param permit throws where the caller may not, by the schema as it is known here.
- * @param run fails with `schema_changed` where it is another one.
+ * Checks permissions against the same schema that the statement then runs with. The process that runs it may see a new
+ * schema before this one does, and a view may then read a different table. So it gets the schema version that was
+ * checked and refuses to run with any other. The check is then repeated with the new schema.
+ * @param permit throws if the caller is not permitted under the schema known here
+ * @param run fails with `schema_changed` if its schema is a different one
  */
 export async function withCurrentSchema<P, T>(
   node: Pick<NodeService, "schema">,

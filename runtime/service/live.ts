@@ -1,19 +1,19 @@
 /**
- * Live queries: the rows of a query, and then every change of them. Whoever asks the same with the same
- * parameters shares one subscription: its id, the numbers of its rows and those of its changes.
+ * Live queries: the rows of a query, then every change to them. Clients with the same query and parameters share one
+ * subscription, including its id, row numbers and change numbers.
  */
 import type { ServiceError, SchemaInfo, Statement } from "./node-service.ts";
 
 export interface LiveRequest {
   readonly statement: Statement;
-  /** Tables that it reads, as SQLite tells them, in lower case; views are seen through. Null: it does not tell. */
+  /** The tables that it reads according to SQLite, in lower case, with views resolved. Null if unknown. */
   readonly reads: readonly string[] | null;
   readonly schemaVersion: SchemaInfo["version"];
-  /** SQLite understands it at once, so it may be prepared where others wait. */
+  /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
   readonly prompt: boolean;
   /**
-   * Rows are kept in the order in which the query gives them, and each change tells its place there. Such a
-   * subscription is another than that of those who do not ask for it.
+   * Whether rows keep the query's order and each change reports its position. Ordered and unordered listeners do not
+   * share a subscription.
    */
   readonly ordered: boolean;
 }
@@ -24,25 +24,25 @@ export interface LiveStart {
   /** No rows, only what changes from now on. */
   readonly skipRows: boolean;
   readonly ordered: boolean;
-  /** Tell what writes are in the rows (`applied`). */
+  /** Whether to report which writes the rows include (`applied` events). */
   readonly versions: boolean;
 }
 
 /** `cells`: the row as a JSON list (`value-text.ts`), which most front ends pass on as it is. */
 export interface LiveRow {
-  /** The same for as long as the row is there. */
+  /** Stays the same as long as the row is in the result. */
   readonly row: number;
   readonly cells: string;
 }
 
 export interface LiveChange extends LiveRow {
-  /** Of a row that is gone `cells` are the last ones. */
+  /** For a delete, `cells` holds the row's last values. */
   readonly type: "insert" | "update" | "delete";
   /** Goes up by one from change to change. */
   readonly change: number;
   /**
-   * Null where the subscription is not `ordered`. Else the row's place in the list, from 0, once the changes up to
-   * this one are made; of a row that is gone the one that it had. An update may move a row and leave its cells.
+   * Null unless the subscription is `ordered`. Otherwise the row's position, from 0, after the changes up to this one;
+   * for a delete, its former position. An update may move a row without changing its cells.
    */
   readonly place: number | null;
 }
@@ -50,16 +50,16 @@ export interface LiveChange extends LiveRow {
 export type LiveEvent =
   | { readonly type: "columns"; readonly columns: readonly string[] }
   | { readonly type: "rows"; readonly rows: readonly LiveRow[] }
-  /** All rows were told, as they are after `change`. */
+  /** All rows have been sent, as of `change`. */
   | { readonly type: "ready"; readonly seconds: number; readonly change: number }
-  /** The same object for everybody who follows: what is made of it can be kept with it. */
+  /** All listeners get the same object, so its encoded form can be cached with it. */
   | { readonly type: "changes"; readonly changes: readonly LiveChange[] }
-  /** What was told so far has in it the writes of these actors up to these versions. */
+  /** The events so far include the writes of these actors up to these versions. */
   | { readonly type: "applied"; readonly versions: Readonly<Record<string, number>> };
 
 /**
- * Whoever follows a live query. Where it answers with a promise it is behind, and is told nothing more before that
- * is settled. What changes meanwhile waits in the log, not in memory; it is ended where the log no longer has it.
+ * A listener to a live query. If `take` returns a promise, it gets no more events until that settles. Changes wait in
+ * the log meanwhile, not in memory. The listener is ended if the log no longer has them.
  */
 export interface LiveSink {
   take(event: LiveEvent): void | Promise<void>;
@@ -70,9 +70,9 @@ export interface LiveSink {
 export interface LiveSubscription {
   /** A UUID, by which it can be found again. */
   readonly id: string;
-  /** 16 digits that stand for the statement with its parameters. */
+  /** A 16-digit hash of the statement and its parameters. */
   readonly hash: string;
-  /** The sink is told nothing more. */
+  /** Stops all further calls to the sink. */
   stop(): void;
 }
 
@@ -85,14 +85,14 @@ export interface RowUpdate {
   readonly change: number;
 }
 
-/** Whoever follows the rows of a table. As `LiveSink`. */
+/** A listener to the row updates of a table. Works like `LiveSink`. */
 export interface UpdateSink {
-  /** The same object for everybody who follows. */
+  /** All listeners get the same object. */
   take(updates: readonly RowUpdate[]): void | Promise<void>;
   end(why: ServiceError): void;
 }
 
-/** What a subscription is at, for who looks after the node. */
+/** The state of a subscription, for operators. */
 export interface LiveInfo {
   readonly id: string;
   readonly hash: string;
@@ -102,25 +102,29 @@ export interface LiveInfo {
   readonly rows: number;
   /** The number of its last change. */
   readonly change: number;
-  /** How long a change has been waiting to be looked at, in seconds; 0: none is. */
+  /** How long a change has been waiting to be processed, in seconds; 0 if none is waiting. */
   readonly lagSeconds: number;
-  /** What it took of a core in the last minute, from 0 to 1. */
+  /** Its share of a core in the last minute, from 0 to 1. */
   readonly cost: number;
-  /** How changes are found: by asking for the rows that were written, or for all. */
+  /** How changes are found: by querying only the written rows, or by rerunning the whole query. */
   readonly asks: "keys" | "all";
 }
 
 export interface LiveQueries {
   /**
-   * What the sink is told begins in a later turn of the event loop.
-   * @throws ServiceError: `refused` for what cannot be followed, `bad_parameter` for a `from` that there is not.
+   * The sink gets its first event in a later turn of the event loop.
+   * @throws ServiceError: `refused` for a query that cannot be live, `bad_parameter` for an unknown `from`.
    */
   subscribe(request: LiveRequest, start: LiveStart, sink: LiveSink): Promise<LiveSubscription>;
-  /** As `subscribe`, by the id of a subscription that there is. @throws ServiceError `not_found` */
+  /** Like `subscribe`, for an existing subscription. @throws ServiceError `not_found` */
   resume(id: string, start: LiveStart, sink: LiveSink): Promise<LiveSubscription>;
-  /** What a subscription asks, for whoever wants to follow it and has to hold the right; null: there is none. */
+  /** A subscription's request, for checking the permissions of a new listener. Null if the id is unknown. */
   find(id: string): Promise<LiveRequest | null>;
-  /** Tells which rows of a table are written. @param table in lower case. @param from only what came after this update; null: from now on. */
+  /**
+   * Reports which rows of a table are written.
+   * @param table in lower case
+   * @param from only updates after this one; null: from now on
+   */
   watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription>;
   list(): Promise<readonly LiveInfo[]>;
 }

@@ -1,6 +1,6 @@
 /**
- * What a running node does when it is asked. `client-service.ts` asks it on behalf of clients and holds
- * their rights and limits; front ends are tested with a small node made for the purpose.
+ * The interface of a running node. `client-service.ts` calls it on behalf of clients and enforces their permissions and
+ * limits. Front ends are tested against a small stand-in node.
  */
 import type { Value } from "../../core/crdt/value.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
@@ -11,7 +11,7 @@ export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
 
 export interface Statement {
   readonly sql: string;
-  /** As the client wrote it, where its variables are called otherwise in `sql`: what columns are called comes from here. */
+  /** The client's text, if variables were renamed in `sql`. Column names come from this text. */
   readonly original?: string;
   readonly parameters: Parameters;
 }
@@ -28,14 +28,14 @@ export type ServiceErrorCode =
   | "forbidden"
   /** The version that a query waits for has not been applied in time. */
   | "version_timeout"
-  /** The place for a backup is not usable. */
+  /** For example, the path for a backup is not usable. */
   | "bad_parameter"
   /** A statement of a transaction that has to change something changed nothing. */
   | "nothing_changed"
   | "refused"
-  /** Tables or views are others than those that rights were held against: nothing was begun. */
+  /** Tables or views changed after the permission check. Nothing was run. */
   | "schema_changed"
-  /** The schema files cannot be taken over, or the plan is for another schema: nothing was changed. */
+  /** The schema files cannot be applied, or the plan is for a different schema. Nothing was changed. */
   | "schema_refused"
   /** The idempotency key was used before, for another transaction. */
   | "key_reused"
@@ -44,10 +44,10 @@ export type ServiceErrorCode =
   | "overloaded"
   | "disk_full"
   | "store_failed"
-  /** A fault of the program, and nobody else's. */
+  /** A bug in Patina. */
   | "internal"
   | "shutting_down"
-  /** A front end cannot read the request, or does not take it. */
+  /** A front end cannot parse the request, or does not accept it. */
   | "bad_http"
   | "bad_json"
   | "bad_shape"
@@ -58,7 +58,7 @@ export type ServiceErrorCode =
   | "misdirected"
   | "headers_too_large"
   | "not_implemented"
-  /** The client takes too slowly what it has asked for. */
+  /** The client reads its answer too slowly. */
   | "slow_consumer";
 
 export class ServiceError extends Error {
@@ -82,49 +82,49 @@ export class ServiceError extends Error {
 }
 
 /**
- * For whom a client waits. `decided`: for every member that has not left, down ones too, and until what those
- * wrote before they had the version is here as well: whoever wrote at the same time is known then.
+ * The peers that a client waits for. `decided`: every member that has not left, even if down, and also until the writes
+ * they made before receiving this version have arrived here. All concurrent writes are known by then.
  */
 export type PeersWanted = number | "all" | "decided";
 
-/** Rows of a table that are others than before. */
+/** The changed rows of a table. */
 export interface TableChange {
   readonly table: string;
   /** Primary keys; null: any row of the table, as after a large transaction or in a local table. */
   readonly keys: readonly (readonly Value[])[] | null;
-  /** What became of each row, where every one of them is wanted. */
+  /** What happened to each row. Present if the listener asked for `exact` changes. */
   readonly fates?: readonly ("insert" | "update" | "delete")[];
 }
 
-/** Of which tables changes are told. Others cost nothing. */
+/** The tables whose changes a listener wants. Other tables cost nothing. */
 export interface ChangeWish {
   /** In lower case; null: all. */
   readonly tables: ReadonlySet<string> | null;
-  /** Every row is named, however many there are, with what became of it. */
+  /** Whether to list every row, however many there are, with what happened to it. */
   readonly exact?: boolean;
 }
 
 export interface TransactRequest {
   readonly statements: readonly Statement[];
-  /** Null: none. Past it the statement is interrupted and all is rolled back. */
+  /** After this time the statement is interrupted and the transaction rolled back. Null: no limit. */
   readonly timeoutMs: number | null;
   /**
-   * The same key runs once: a repeat is answered as the first was, after a restart too; with other
-   * statements it fails (`key_reused`).
+   * A key runs only once: a repeat gets the first answer, even after a restart. A repeat with different statements
+   * fails (`key_reused`).
    */
   readonly idempotencyKey: string | null;
-  /** Where a statement changes no row, all is rolled back. */
+  /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
 }
 
 /**
- * Takes a transaction back that waits: it is not begun any more, and fails (`refused`). There are thousands of
- * them a second, for which an AbortController is ten times as much work.
+ * Cancels a queued transaction: it never starts, and fails with `refused`. An AbortController would cost ten times as
+ * much, and there are thousands of transactions a second.
  */
 export class Withdrawal {
-  /** Null: it is still wanted. */
+  /** Null unless withdrawn. */
   why: ServiceError | null = null;
   /** Called once. */
   withdrawn: () => void = () => {};
@@ -139,7 +139,7 @@ export class Withdrawal {
 export interface StatementResult {
   readonly rowsAffected: number;
   readonly seconds: number;
-  /** What its RETURNING gives, or a SELECT; absent: it gives no rows. */
+  /** The rows of a SELECT or a RETURNING clause; absent if the statement returns none. */
   readonly answer?: WholeResult;
 }
 
@@ -148,7 +148,7 @@ export type TransactResult =
       readonly type: "committed";
       /** Null when nothing replicated changed. */
       readonly version: number | null;
-      /** Of the version, where it is another than the node's `actorId`: it wrote regional tables. */
+      /** The version's author, if it is not the node's `actorId` because the transaction wrote regional tables. */
       readonly author?: string;
       readonly results: readonly StatementResult[];
       readonly seconds: number;
@@ -163,17 +163,17 @@ export type TransactResult =
 
 export interface QueryRequest extends Statement {
   readonly timeoutMs: number | null;
-  /** Nobody waits for the answer any more: the statement is let go, before its first row too. */
+  /** Cancels the statement, even before its first row, when the client stops waiting. */
   readonly signal?: AbortSignal;
   readonly schemaVersion?: SchemaInfo["version"];
 }
 
-/** Rows come in batches; the next batch is read when the last was taken: a slow reader holds nothing up. */
+/** Rows come in batches. The next batch is read only when the last was consumed, so a slow client blocks nothing. */
 export interface QueryResult {
   readonly columns: readonly string[];
-  /** Throws ServiceError when it fails midway. Ended early (`return`), the statement is let go. */
+  /** Throws ServiceError if the query fails midway. Ending the iteration early (`return`) cancels the statement. */
   readonly batches: AsyncIterable<readonly (readonly Value[])[]>;
-  /** What it took of a core so far, where that is known. */
+  /** CPU time used so far, if known. */
   readonly workedMs?: () => number;
 }
 
@@ -208,7 +208,7 @@ export interface NodeStatus {
   readonly version: string;
   readonly name: string;
   readonly actorId: string;
-  /** Why it writes under another actor than before; null: it does not. */
+  /** Why the node has switched to a fresh actor; null if it has not. */
   readonly freshAuthor: string | null;
   readonly nodeId: string;
   readonly clusterId: number;
@@ -217,19 +217,19 @@ export interface NodeStatus {
   readonly uptimeSeconds: number;
   /** Why it is not ready; null: it is. */
   readonly unready: string | null;
-  /** Why what peers send cannot be stored, as with a full disk; null: it can. */
+  /** Why writes cannot be stored, such as a full disk; null if they can. */
   readonly storeFailing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };
-  /** Nodes whose schema differs from this one's, and in what. */
+  /** Nodes whose schema differs from this node's, and how. */
   readonly schemaDifferences?: readonly string[];
-  /** In what the node's schema files and the cluster's schema differ, and what of that the node cannot have. */
+  /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
   readonly schemaTrouble?: readonly string[];
   readonly canaries?: readonly CanaryInfo[];
   readonly members: Readonly<Record<MemberInfo["state"], number>>;
   readonly lag: readonly PeerLag[];
   /** 99th percentile over all authors, seconds. */
   readonly p99Lag: number;
-  /** Versions known to be missing, those that the store could not take among them. */
+  /** Versions known to be missing, including those that the store failed to write. */
   readonly gaps: number;
   readonly heads: Readonly<Record<string, number>>;
   readonly queues: readonly {
@@ -253,7 +253,7 @@ export interface NodeStatus {
   readonly counters: Readonly<Record<string, number>>;
 }
 
-/** A replicated or local table as the node's database has it. */
+/** The schema of the node's database, with replicated and local tables. */
 export interface SchemaInfo {
   /** `CREATE` statements in order: an empty database that runs them prepares the same SQL. */
   readonly statements: readonly string[];
@@ -261,25 +261,25 @@ export interface SchemaInfo {
   /** Replicated tables. */
   readonly tables: readonly string[];
   /**
-   * As SQLite counts the changes of a file's schema. What is asked with it runs with this schema or fails
-   * (`schema_changed`), after which `schema` tells the new one.
+   * SQLite's schema version of the file. A request that names it either runs with this schema or fails with
+   * `schema_changed`, after which `schema` returns the new one.
    */
   readonly version: number;
 }
 
 /** What a change of the cluster's schema would do. */
 export interface SchemaPlan {
-  /** Stands for the schema that it was made for: with another one it is not carried out. */
+  /** Identifies the schema that the plan was made for. The plan is refused if the schema has changed since. */
   readonly state: string;
-  /** What is to be done, a line each; none: the cluster has this schema. */
+  /** One line per step; empty if the cluster already has this schema. */
   readonly steps: readonly string[];
-  /** How many rows and values go with what is dropped, a line each. */
+  /** How many rows and values each drop would lose, one line each. */
   readonly loses: readonly string[];
-  /** Tables that cannot be changed in place: each node makes them anew. */
+  /** Tables that cannot be altered in place: each node recreates them. */
   readonly anew: readonly string[];
-  /** Names, in lower case, of what will be another or gone, and of the views that read it. */
+  /** Lower-case names of the objects that will change or be dropped, and of the views that read them. */
   readonly touched: readonly string[];
-  /** What other nodes say of that. */
+  /** The affected live queries on other nodes. */
   readonly elsewhere?: {
     readonly queries: readonly {
       readonly node: string;
@@ -292,27 +292,27 @@ export interface SchemaPlan {
 }
 
 export interface SchemaChangeOptions {
-  /** Of the plan: with another schema it is refused. Null: whatever the schema is. */
+  /** The plan's `state`: the change is refused if the schema differs. Null skips the check. */
   readonly state: string | null;
-  /** Tables and columns may be dropped, and tables made anew where they cannot be changed in place. */
+  /** Allows dropping tables and columns, and recreating tables that cannot be altered in place. */
   readonly destructive: boolean;
 }
 
 export interface SchemaUndoOptions {
-  /** Tables and columns that came with the change may be dropped. */
+  /** Allows dropping the tables and columns that the change added. */
   readonly destructive: boolean;
-  /** Only if this one is the last that stands; null: whichever is. */
+  /** Undo only if this is the latest change still in effect. Null undoes whichever is. */
   readonly change: string | null;
 }
 
-/** What becomes of tables whose versions some nodes apply first. */
+/** An operator's order about canary tables. */
 export interface CanaryOrder {
-  /** `release`: all nodes apply what is written so far. `stop`: and all that comes. */
+  /** `release`: all nodes apply the writes so far. `stop`: they apply all future writes too. */
   readonly order: "start" | "release" | "stop";
   readonly tables: readonly string[];
-  /** Names of the nodes that go first, where it starts. */
+  /** For `start`: the names of the nodes that go first. */
   readonly first: readonly string[];
-  /** The others follow by themselves, so many seconds after each write; null: when they are told to. */
+  /** The other nodes apply each write after this many seconds; null: only when it is released. */
   readonly after?: number | null;
 }
 
@@ -321,40 +321,41 @@ export interface CanaryInfo {
   readonly first: readonly string[];
   /** Versions that this node holds back. */
   readonly held: number;
-  /** For so many seconds each; missing: until they are released. */
+  /** Seconds that each version is held back; absent: until it is released. */
   readonly after?: number;
 }
 
 export interface NodeService {
   readonly actorId: string;
   /**
-   * Why requests make no sense now; null: they do. Until the database is open and the first attempt to
-   * join was made, while what peers send cannot be stored (its rows fall behind), and when it stops.
+   * Why the node is not ready for requests; null if it is. It is not ready until the database is open and it has tried
+   * to join once, while it cannot store what peers send (its rows fall behind), and while it stops.
    */
   readonly unready: string | null;
-  /** By how much this machine's clock is ahead of most others', or behind with a minus; null: it is not far off. */
+  /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   readonly clockOffSeconds: number | null;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */
   readonly schemaDifferingPeers?: number;
   /**
-   * Where another process is the node: brings what is told without a wait (above, and `members`) up to this
-   * moment. It is up to date within a second anyway.
+   * If the node runs in another process: refreshes the cached properties above and `members`. They are at most a second
+   * old anyway.
    */
   renew?(): Promise<void>;
   transact(request: TransactRequest): Promise<TransactResult>;
-  /** The answer to a query that is certain to take moments only; null: ask `query`. Never throws. */
+  /** Answers at once if the query is certain to be quick. Null means: use `query`. Never throws. */
   queryNow(statement: Statement, schemaVersion: SchemaInfo["version"]): WholeResult | null;
   /** @throws ServiceError before the first row. */
   query(request: QueryRequest): Promise<QueryResult>;
   schema(): SchemaInfo;
-  /** Called after each change of the schema; returns how to stop. */
+  /** Listens for schema changes. Returns a function that unsubscribes. */
   onSchema(changed: () => void): () => void;
   /**
-   * Told of the rows that each commit and each merge here has changed, in their order and before the
-   * transaction is answered. Null comes first, and whenever something may have been missed: what was read
-   * before it may be out of date. Returns how to stop.
-   * @param changed is told of every commit, if only that it was. `versions`: by actor, up to which one all of its
-   * writes are here. `commit` rises from commit to commit (`patina_log` has it); null: more of the same one follows.
+   * Listens for the rows changed by each local commit and merge, in order and before the transaction is answered.
+   * `changes` is null in the first call and whenever something may have been missed: earlier reads may then be stale.
+   * Returns a function that unsubscribes.
+   * @param changed called for every commit, even with no rows to report. `versions`: for each actor, the version up to
+   *   which all its writes are here. `commit` rises with each commit (see `patina_log`); null if more of the same
+   *   commit follows.
    */
   onChange(
     changed: (
@@ -368,8 +369,8 @@ export interface NodeService {
   /** Waits until the version is applied here. @returns false when time ran out first. */
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**
-   * Waits until so many peers have applied this node's version (`all`: every member alive or suspect).
-   * @param author as of `TransactResult`: then only members of the region are meant
+   * Waits until this many peers have applied this node's version (`all`: every member alive or suspect).
+   * @param author from `TransactResult`. If set, only members of the region count.
    */
   waitPeers(
     version: number,
@@ -379,22 +380,20 @@ export interface NodeService {
   ): Promise<{ readonly wanted: number; readonly applied: number }>;
   status(): Promise<NodeStatus>;
   members(): readonly MemberInfo[];
-  /** Told of each change of a member; returns how to stop. */
+  /** Listens for changes of members. Returns a function that unsubscribes. */
   onMember(changed: (member: MemberInfo) => void): () => void;
-  /** Lines of the live trace, header first, each with its "\n"; returns how to stop. */
+  /** Streams the lines of the live trace, header first, each with its "\n". Returns a function that unsubscribes. */
   onTrace(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void;
-  /** What it would do to give the whole cluster this schema. @throws ServiceError */
+  /** Reports what changing the whole cluster to this schema would do. @throws ServiceError */
   planSchema(schema: readonly SchemaSource[]): Promise<SchemaPlan>;
-  /**
-   * Gives the whole cluster this schema. @returns what changed, a line each. @throws ServiceError
-   */
+  /** Changes the whole cluster to this schema. @returns one line per change @throws ServiceError */
   changeSchema(
     schema: readonly SchemaSource[],
     options: SchemaChangeOptions,
   ): Promise<readonly string[]>;
-  /** Takes back the last change of it, whoever made it. @throws ServiceError */
+  /** Undoes the last schema change, whoever made it. @throws ServiceError */
   undoSchema(options: SchemaUndoOptions): Promise<readonly string[]>;
-  /** @returns what it did, a line each. @throws ServiceError */
+  /** @returns one line per action taken @throws ServiceError */
   orderCanary(order: CanaryOrder): Promise<readonly string[]>;
   backup(path: string): Promise<void>;
   /** Re-reads schema, tokens, certificates and log level. @returns what changed, a line each. */

@@ -1,40 +1,40 @@
 /**
- * Parameters as SQLite itself matches them with a statement's variables (sqlite.org/lang_expr.html,
- * section 3): a list fills them by number, whether they are written `?`, `?3` or `:name`; an object
- * fills them by name, and those that it does not name are NULL. What a node's connections bind is
- * either a list for plain question marks or every variable by its name, so that is what comes out.
+ * Matches parameters to a statement's variables as SQLite does (sqlite.org/lang_expr.html, section 3). A list fills
+ * them by number, whether they are written `?`, `?3` or `:name`. An object fills them by name, and the rest are NULL.
+ * The result has one of the two forms that the node's connections can bind: a list for plain question marks, or every
+ * variable by name.
  */
 import type { Value } from "../../core/crdt/value.ts";
 import { eachPart, maxVariables } from "../store/sql/sql-text.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 
-/** Anything but a plain question mark; matches inside of literals too, which costs time alone. */
+/** Finds any variable but a plain question mark. A false match inside a literal only costs time. */
 const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
 /**
- * SQLite looks each name up among all before it, so that time grows with the square of their number.
- * Past this many each place gets a plain question mark and a value of its own.
+ * SQLite looks up each name among all earlier ones, which takes quadratic time. With more variables than this, each
+ * occurrence becomes a plain question mark with its own value.
  */
 const manyNames = 1_000;
 const maxCached = 1_024;
 const maxCachedLength = 16_384;
 
 interface Variables {
-  /** The statement, with names of ours where better-sqlite3 could not tell its variables apart. */
+  /** The statement, with generated names if better-sqlite3 could not tell its variables apart. */
   readonly sql: string;
-  /** As many values a list must have. */
+  /** The highest variable number: a list must have this many values. */
   readonly highest: number;
-  /** Those that there are, by number. */
+  /** The variables that occur, by number. */
   readonly slots: ReadonlyMap<number, Slot>;
-  /** The numbers of those that an object can name. */
+  /** The numbers of the named variables, by name. */
   readonly named: ReadonlyMap<string, number>;
-  /** Plain question marks alone, or nothing to bind. */
+  /** Whether there are only plain question marks, or no variables. */
   readonly plain: boolean;
   readonly renamed: boolean;
-  /** Not null: `sql` has a plain question mark for each of these numbers. */
+  /** If not null, `sql` has one plain question mark for each of these variable numbers. */
   readonly order: readonly number[] | null;
 }
 
-/** What is bound, and what it is called in the statement as it came. */
+/** The name to bind a variable by, and its name in the original statement. */
 interface Slot {
   readonly bind: string;
   readonly name: string;
@@ -68,7 +68,7 @@ export class ParameterBinder {
 
   #bindNames(statement: Statement, given: Readonly<Record<string, Value>>): Statement {
     const names = Object.keys(given);
-    for (const name of names) if (!/^[:@$?]./.test(name)) throw signless(name);
+    for (const name of names) if (!/^[:@$?]./.test(name)) throw missingPrefixError(name);
     const variables = this.#variablesOf(statement.sql);
     const { sql, slots, named, plain } = variables;
     const unknown = names.find((name) => !named.has(name));
@@ -113,16 +113,16 @@ interface Place {
   readonly n: number;
 }
 
-/** @throws ServiceError when it cannot be told where a literal ends. */
+/** @throws ServiceError if, for example, a literal is never closed */
 function findVariables(sql: string): Variables {
   const places: Place[] = [];
-  /** How each number is written where it comes first, and the numbers of names. */
+  /** Each number's spelling at its first occurrence, and each name's number. */
   const written = new Map<number, string>();
   const numbers = new Map<string, number>();
   let highest = 0;
   const whole = eachPart(sql, (text, at) => {
     if (!/^[?:@$]/.test(text)) return;
-    if (text.startsWith(":") && sql.charAt(at - 1) === ":") throw foreignCast(text.slice(1));
+    if (text.startsWith(":") && sql.charAt(at - 1) === ":") throw postgresCastError(text.slice(1));
     const n = numberOf(text, numbers, highest + 1);
     if (n < 1 || n > maxVariables) {
       throw rangeError(`a parameter's number is from 1 to ${maxVariables}`);
@@ -135,16 +135,16 @@ function findVariables(sql: string): Variables {
   if (!whole) throw new ServiceError("sql", "something quoted in the statement is never closed");
   const common = { highest, named: namesOf(written), order: null };
   if (places.every(({ text }) => text === "?")) {
-    return { ...common, sql, slots: slotsOf(written, itsName), plain: true, renamed: false };
+    return { ...common, sql, slots: slotsOf(written, originalSlot), plain: true, renamed: false };
   }
-  const slots = slotsOf(written, ourName);
+  const slots = slotsOf(written, generatedSlot);
   if (places.length > manyNames && places.length <= maxVariables) {
     const order = places.map(({ n }) => n);
     const text = rewritten(sql, places, () => "?");
     return { ...common, sql: text, slots, plain: false, renamed: true, order };
   }
-  return isTellable(written, highest)
-    ? { ...common, sql, slots: slotsOf(written, itsName), plain: false, renamed: false }
+  return canBindByName(written, highest)
+    ? { ...common, sql, slots: slotsOf(written, originalSlot), plain: false, renamed: false }
     : { ...common, sql: rewritten(sql, places, bindName), slots, plain: false, renamed: true };
 }
 
@@ -167,8 +167,8 @@ function slotsOf(
   return new Map(Array.from(written, ([n, name]) => [n, slotOf(name, n)]));
 }
 
-/** Every number has a name, and no two differ by their sign alone: then each can be bound by its name. */
-function isTellable(written: ReadonlyMap<number, string>, highest: number): boolean {
+/** Whether each variable can be bound by name: every number has a name, and no two differ only in their prefix. */
+function canBindByName(written: ReadonlyMap<number, string>, highest: number): boolean {
   if (written.size < highest) return false;
   const seen = new Set<string>();
   for (const name of written.values()) {
@@ -178,11 +178,11 @@ function isTellable(written: ReadonlyMap<number, string>, highest: number): bool
   return true;
 }
 
-function itsName(name: string): Slot {
+function originalSlot(name: string): Slot {
   return { bind: name, name };
 }
 
-function ourName(name: string, n: number): Slot {
+function generatedSlot(name: string, n: number): Slot {
   return { bind: bindName(n), name };
 }
 
@@ -204,14 +204,14 @@ function rangeError(message: string): ServiceError {
   return new ServiceError("sql", message, { sqlite: "SQLITE_RANGE" });
 }
 
-function foreignCast(type: string): ServiceError {
+function postgresCastError(type: string): ServiceError {
   return new ServiceError("sql", `::${type} is a cast of PostgreSQL, which SQLite does not know`, {
     sqlite: "SQLITE_ERROR",
     hint: `write CAST(… AS ${type.toUpperCase()})`,
   });
 }
 
-function signless(name: string): ServiceError {
+function missingPrefixError(name: string): ServiceError {
   return new ServiceError("sql", `${JSON.stringify(name)} is no name of a parameter`, {
     sqlite: "SQLITE_RANGE",
     hint: `write the sign that it has in the statement, such as ":${name}"`,

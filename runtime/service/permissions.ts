@@ -1,4 +1,4 @@
-/** What a caller may do: by the tokens and the schema of this moment, not those of when it was let in. */
+/** Decides what a caller may do, by the current tokens and schema rather than those at the time of authentication. */
 import {
   type Authenticator,
   operator as operatorPrincipal,
@@ -12,24 +12,24 @@ import { whyDead } from "../store/schema/dead-references.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 
 export interface Caller {
-  /** Whom its token named when it was let in; null: it was not asked for one. */
+  /** The principal at the time of authentication; null if the request was not authenticated. */
   readonly principal: Principal | null;
   readonly token: string | null;
 }
 
-/** Whom the machine itself lets do everything, whatever the tokens. */
+/** The local operator, whom the operating system has authorized. May do everything, whatever the tokens. */
 export const operator: Caller = { principal: operatorPrincipal, token: null };
 
-/** `open`: everybody; `token`: whoever shows a token; `reader`: who may read every table. */
+/** `open`: anyone. `token`: any valid token. `reader`: a token that may read every table. */
 export type Access = "open" | "token" | "reader" | "admin";
 
 export interface Permitted {
   readonly inspection: Extract<Inspection, { readonly type: "statement" | "opaque" }>;
-  /** SQLite understands the statement at once, so it may be prepared where others wait. */
+  /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
   readonly prompt: boolean;
 }
 
-/** SQLite's messages quote the client's own words, unless these are longer: those take it long. */
+/** Inspect the client's original text so that SQLite's errors quote it, unless it is longer than this: that is slow. */
 const maxQuotedLength = 4096;
 
 export class Permissions {
@@ -37,7 +37,7 @@ export class Permissions {
   readonly #inspections: Inspections;
   readonly #denied: () => void;
 
-  /** @param denied is called for each statement that is refused for want of a right. */
+  /** @param denied called for each statement that is refused for lack of permission */
   constructor(tokens: Authenticator, inspections: Inspections, denied: () => void) {
     this.#tokens = tokens;
     this.#inspections = inspections;
@@ -54,7 +54,7 @@ export class Permissions {
   }
 
   /**
-   * What a statement does, if the caller may have it done: at once where the statement is known.
+   * Inspects a statement and checks that the caller may run it. Synchronous if the statement is already known.
    * @throws ServiceError
    */
   statement(caller: Caller, { sql, original }: Statement): Permitted | Promise<Permitted> {
@@ -83,7 +83,7 @@ export class Permissions {
     throw new ServiceError("forbidden", denial.why, { hint: denial.hint });
   }
 
-  /** @throws ServiceError when the caller has not this access. */
+  /** @throws ServiceError if the caller lacks this access */
   access(caller: Caller, access: Access): void {
     if (access === "open") return;
     const why = whyNoAccess(this.principalOf(caller), access);
@@ -91,7 +91,9 @@ export class Permissions {
   }
 }
 
-/** Small requests take a fifth longer where each step waits for a promise. */
+/**
+ * Like `then`, but synchronous for a plain value. Small requests take a fifth longer if every step awaits a promise.
+ */
 export function afterwards<T, U>(value: T | Promise<T>, then: (value: T) => U): U | Promise<U> {
   return value instanceof Promise ? value.then(then) : then(value);
 }
@@ -105,7 +107,7 @@ export function whyNoAccess(principal: Principal, access: Access): ServiceError 
   });
 }
 
-/** A foreign key may name a table that the statement does not: then that is what is wrong. */
+/** A missing table that the statement does not name comes from a foreign key. Only then does the hint apply. */
 function deadHint(message: string, sql: string): string | null {
   const missing = /^no such table: main\.(.+)$/s.exec(message)?.[1];
   if (missing !== undefined && sql.toLowerCase().includes(missing.toLowerCase())) return null;

@@ -1,4 +1,4 @@
-/** What holds for every query, wherever it runs: what may be asked, and how values go in and out. */
+/** Rules for every query, wherever it runs: which statements are allowed, and how values go in and out. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "./node-service.ts";
 import { checkRead } from "../store/local/reader.ts";
@@ -14,24 +14,24 @@ export const notReadonly: Error & { readonly notReadonly?: true } = Object.assig
 const writing =
   /^\s*(?:INSERT|UPDATE|DELETE|REPLACE|CREATE|DROP|ALTER|BEGIN|COMMIT|END|SAVEPOINT|RELEASE|ROLLBACK|REINDEX|ANALYZE)\b/i;
 
-/** @throws Error for what writes, or reaches other files. */
+/** @throws Error if the statement writes or accesses other files */
 export function refuseWrites(sql: string): void {
   if (writing.test(sql)) throw notReadonly;
   checkRead(sql);
 }
 
-/** Whether it tells what a statement would do, and does nothing itself. */
+/** Whether the statement is an EXPLAIN, which executes nothing. */
 export function isExplaining(sql: string): boolean {
   return firstWord(sql) === "EXPLAIN";
 }
 
-/** About what a value takes on its way, in bytes. */
+/** The approximate size of a value in transit, in bytes. */
 export function sizeOf(value: Value): number {
   if (typeof value === "string") return value.length + 8;
   return value instanceof Uint8Array ? value.length + 8 : 8;
 }
 
-/** About what statements take on their way, in bytes. */
+/** The approximate size of statements in transit, in bytes. */
 export function sizeOfStatements(statements: readonly Statement[]): number {
   let bytes = 0;
   for (const { sql, parameters } of statements) {

@@ -1,4 +1,4 @@
-/** Statements and results of transactions on their way to the store process and back. */
+/** Serializable forms of statements and transaction results, as exchanged with the store process. */
 import {
   type Parameters,
   ServiceError,
@@ -14,7 +14,7 @@ export interface PlainError {
   readonly hint: string | null;
 }
 
-/** A `TransactResult` whose error is no object of a class. */
+/** A `TransactResult` whose error is a plain object. */
 export type PlainResult =
   | Extract<TransactResult, { type: "committed" }>
   | (Omit<Extract<TransactResult, { type: "failed" }>, "error"> & { readonly error: PlainError });
@@ -30,7 +30,7 @@ export function errorOf({ code, message, sqlite, hint }: PlainError): ServiceErr
   });
 }
 
-/** An error on its way out of a process; one that nobody has foreseen with its story. */
+/** Makes an error serializable for another process. An unexpected error keeps its stack trace. */
 export function plainError(error: unknown): PlainError {
   if (error instanceof ServiceError) {
     const { code, message, sqlite, hint } = error;
@@ -40,7 +40,7 @@ export function plainError(error: unknown): PlainError {
   return { code: "internal", message, sqlite: null, hint: null };
 }
 
-/** The result of a transaction of which nothing was done. */
+/** The result of a transaction that failed and changed nothing. */
 export function failedResult(
   statement: number,
   error: Omit<PlainError, "sqlite" | "hint"> & Partial<PlainError>,

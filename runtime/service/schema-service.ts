@@ -1,4 +1,4 @@
-/** Changes of the cluster's schema on behalf of an operator: what each would do, for rows, nodes and live queries. */
+/** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { SchemaError, tokenize } from "../../core/crdt/sql-tokens.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
@@ -6,9 +6,9 @@ import type { LiveInfo } from "./live.ts";
 import type { NodeService, SchemaPlan } from "./node-service.ts";
 
 export interface SchemaReport extends Pick<SchemaPlan, "state" | "steps" | "loses" | "anew"> {
-  /** Who does not follow at once, and why: a line each. */
+  /** The nodes that will not apply the change at once, and why: one line each. */
   readonly nodes: readonly string[];
-  /** Live queries that read what will be another. `node`: where they are, if elsewhere. */
+  /** Live queries that read something that will change. `node` is set if they run on another node. */
   readonly subscriptions: readonly (Pick<LiveInfo, "id" | "sql"> & { readonly node?: string })[];
 }
 

@@ -1,4 +1,4 @@
-/** What a failing statement is to the client that sent it. */
+/** Maps the error of a failed statement to the error that its client gets. */
 import { OpError } from "../../core/crdt/op-values.ts";
 import { classOfCode } from "../store/file/error-class.ts";
 import type { PlainError } from "./result.ts";

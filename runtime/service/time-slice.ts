@@ -9,7 +9,7 @@ export class TimeSlice {
     return performance.now() - this.#sinceMs > sliceMs;
   }
 
-  /** Lets others have their turn, and begins the next slice. */
+  /** Yields to the event loop, then starts the next slice. */
   async next(): Promise<void> {
     await new Promise((resolve) => setImmediate(resolve));
     this.#sinceMs = performance.now();

@@ -4,7 +4,7 @@ import type { Value } from "../../core/crdt/value.ts";
 export function valueText(value: Value): string {
   switch (typeof value) {
     case "number":
-      // A REAL without a fraction is no plain number here, so this one needs no more.
+      // A REAL without a fraction is never a plain number here, so no ".0" is needed.
       return String(value);
     case "string":
       return JSON.stringify(value);

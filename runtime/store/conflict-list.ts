@@ -1,4 +1,4 @@
-/** Living rows that a merge has left in breach of a constraint, listed or counted when somebody asks. */
+/** Lists or counts, on demand, the live rows that violate a constraint after a merge. */
 import type { Engine } from "./engine/engine.ts";
 import { isAboutRow } from "./file/store-error.ts";
 import type { GuardedWork } from "./guarded-work.ts";
@@ -17,12 +17,12 @@ export class ConflictList {
     return this.#strictly(() => findConflicts(this.#engine)) ?? this.#leniently();
   }
 
-  /** Looks at all rows of tables with a CHECK or a foreign key. */
+  /** Scans all rows of tables with a CHECK or a foreign key. */
   count(): number {
     return this.#strictly(() => countConflicts(this.#engine)) ?? this.#leniently().length;
   }
 
-  /** @returns null where SQLite cannot evaluate some constraint, even after the rows it fails for were put aside. */
+  /** @returns null if SQLite cannot evaluate some constraint, even after the failing rows were put aside. */
   #strictly<T>(read: () => T): T | null {
     for (const isLast of [false, true]) {
       try {

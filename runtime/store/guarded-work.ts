@@ -1,6 +1,6 @@
 /**
- * How a store runs what touches its file: damage is told in one line, and ends all further work. Where a merge needs a
- * place aside for rows of a table that has none yet, the table gets one.
+ * Wraps every operation on the store's file. Corruption is reported in one line and makes all later operations fail. If
+ * a merge needs an aside table that does not exist yet, the table is created and the merge retried.
  */
 import type { Capture } from "./capture/capture.ts";
 import type { Engine } from "./engine/engine.ts";
@@ -48,7 +48,7 @@ export class GuardedWork {
     }
   }
 
-  /** Runs what merges rows. @throws StoreError */
+  /** Runs `work` that merges rows, creating missing aside tables. @throws StoreError */
   merge<T>(work: () => T): T {
     return this.guard(() => {
       for (;;) {
@@ -66,7 +66,7 @@ export class GuardedWork {
     });
   }
 
-  /** Rows of these tables for which SQLite cannot evaluate a constraint stand aside from now on. */
+  /** Puts aside the rows of these tables for which SQLite cannot evaluate a constraint. */
   putFailingAside(tables: readonly string[]): void {
     this.merge(() => {
       for (const table of tables) putFailingAside(this.#engine, table);

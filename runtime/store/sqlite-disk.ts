@@ -1,6 +1,6 @@
 /**
- * Disks of simulated nodes that hold SQLite files. A crash leaves the file as it is, or what a
- * power loss leaves of it: the versions held at the last checkpoint, read back from the log.
+ * SQLite-backed disks for simulated nodes. A crash either leaves the file as it is or simulates a power loss, which
+ * keeps only the versions held at the last checkpoint, read back from the log.
  */
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,10 +31,10 @@ import { SqliteStore } from "./sqlite-store.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
 import { VirtualFunctions } from "./virtual-functions.ts";
 
-/** Options of every store made, but for what an opening decides. */
+/** Options shared by all stores; the omitted ones are set on each open. */
 export type SqliteDiskOptions = Omit<SqliteStoreOptions, "path" | "actor" | "node" | "schema">;
 
-/** What an opening is asked for and answers, as `sim/store-factory.ts` has it. */
+/** The arguments and result of opening a disk, as in `sim/store-factory.ts`. */
 export interface DiskOpening {
   readonly schema: readonly string[];
   readonly freshActor: ActorId;
@@ -56,11 +56,11 @@ export interface SqliteStores {
   readonly name: "sqlite";
   disk(node: number): SqliteDisk;
   copy(node: number, of: object, wallMs: number): SqliteDisk;
-  /** Closes what is open and removes the files. */
+  /** Closes open stores and removes the files. */
   dispose(): void;
 }
 
-/** Files in a new directory under `parent`. */
+/** Keeps the files in a new directory under `parent`. */
 export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir()): SqliteStores {
   const directory = mkdtempSync(join(parent, "patina-"));
   const disks: SqliteDisk[] = [];
@@ -90,12 +90,12 @@ interface DiskStoreOptions extends SqliteStoreOptions {
   readonly functions: VirtualFunctions;
 }
 
-/** Tells what is held at each checkpoint, and can be damaged. */
+/** A store that records which versions it holds at each checkpoint, and that can be corrupted on purpose. */
 class DiskStore extends SqliteStore {
   readonly #path: string;
   readonly #functions: VirtualFunctions;
   safe: readonly VersionRange[] = [];
-  /** As it is in the file. */
+  /** The schema that the file currently has. */
   schema: readonly string[];
 
   constructor(options: DiskStoreOptions) {
@@ -131,7 +131,7 @@ class DiskStore extends SqliteStore {
     return outcome;
   }
 
-  /** Who asks for what cannot be is told so, and nothing changes. */
+  /** Changes the schema. A refused change returns a failed outcome and changes nothing. */
   alter(wallMs: number, edit: (statements: readonly string[]) => readonly string[]): CommitOutcome {
     this.#functions.wallMs = wallMs;
     try {
@@ -164,21 +164,21 @@ class DiskStore extends SqliteStore {
 
   override checkpoint(): void {
     super.checkpoint();
-    this.#keepSafe();
+    this.#recordDurableState();
   }
 
   override keepCollection(collection: Collection): void {
     super.keepCollection(collection);
-    this.#keepSafe();
+    this.#recordDurableState();
   }
 
-  /** Where tombstones are forgotten the log alone does not tell any more what a power loss leaves. */
-  #keepSafe(): void {
+  /** Records what survives a power loss. Once tombstones are collected the log is not enough, so the file is copied. */
+  #recordDurableState(): void {
     this.safe = this.holdings().flatMap(heldWhole);
     const { era, agreed } = this.collection;
     if (era === 0 && agreed === null) return;
     this.file.checkpointWal({ maxBytes: 0 });
-    copyFileSync(this.#path, safeOf(this.#path));
+    copyFileSync(this.#path, safeCopyPath(this.#path));
   }
 
   get quarantined(): number {
@@ -189,20 +189,20 @@ class DiskStore extends SqliteStore {
     return lookAtFile(this.#path);
   }
 
-  /** Rows that stand aside are alive: who merges the versions by other means has them too. */
+  /** Includes rows that stand aside: they are live, so any other merge of the same versions has them too. */
   override *rows(table: string): Generator<readonly Value[]> {
     yield* super.rows(table);
     yield* rowsAside(this.engine, table);
   }
 
-  /** False when there is nothing to damage. */
+  /** Corrupts one cell. Returns false if there is none. */
   rot(): boolean {
     return corruptOneCell(this.engine);
   }
 }
 
-/** The file as it was at the last checkpoint. */
-function safeOf(path: string): string {
+/** The path of the copy made at the last checkpoint. */
+function safeCopyPath(path: string): string {
   return `${path}.safe`;
 }
 
@@ -219,16 +219,16 @@ export class SqliteDisk {
   #generation = 0;
   #schema: readonly string[] = [];
   #store: DiskStore | null = null;
-  /** Held whole at the last checkpoint. */
+  /** Versions held in full at the last checkpoint. */
   #safe: readonly VersionRange[] = [];
   #exists = false;
-  /** Where its node is to be. */
+  /** The region that the node is configured for. */
   #region = "";
   #name = "";
   #torn = false;
-  /** Whose name an image or what a power loss has left goes on without. */
+  /** Which id the next open must replace, after adopting an image or after a power loss. */
   #renew: "actor" | "node" | null = null;
-  /** The highest epoch of its node, and the file that an image has taken the place of. */
+  /** The node's highest epoch, and the file that an adopted image replaced. */
   #epoch = 0;
   #aside: { readonly path: string; readonly schema: readonly string[] } | null = null;
 
@@ -247,7 +247,7 @@ export class SqliteDisk {
     this.#name = name;
     this.#region = region;
     const fresh = !this.#exists;
-    if (this.#torn) this.#tear(freshActor, wallMs);
+    if (this.#torn) this.#simulatePowerLoss(freshActor, wallMs);
     const before = fresh ? schema : this.#schema;
     const store = this.#openFile(wallMs, freshActor, freshNodeId, before);
     const aside = this.#openAside(wallMs);
@@ -259,7 +259,7 @@ export class SqliteDisk {
     return { store, nodeId: store.nodeId, lastEpoch, fresh, aside };
   }
 
-  /** The file of `image`, which is a copy of another disk's, takes the place of its own. */
+  /** Replaces this disk's file with that of `image`, a copy of another disk. */
   adopt(image: object): void {
     assert(this.#store === null && image instanceof SqliteDisk, "a closed disk takes an image");
     this.#aside = { path: this.#path, schema: this.#schema };
@@ -300,13 +300,13 @@ export class SqliteDisk {
   ): DiskStore {
     const renew = this.#renew;
     this.#renew = null;
-    // Durability is the simulator's to decide; what the process wrote is there when it reopens the file.
+    // The simulator decides what is durable; a reopened file has everything that the process wrote.
     const store = new DiskStore({
       synchronous: "off",
       lock: false,
-      // An image of a machine keeps what tells files apart.
+      // A machine image keeps the file's identity, so a copy cannot be detected.
       place: "",
-      // Simulated nodes write little; so few come into packs that it happens in every run.
+      // Simulated nodes write little: small packs make sure that packing happens in every run.
       versionsPerPack: 3,
       ...(renew === null ? {} : { renew }),
       region: this.#region,
@@ -349,10 +349,10 @@ export class SqliteDisk {
     this.#store = null;
   }
 
-  /** A new file with what was safe at the last checkpoint of the old one. */
-  #tear(actor: ActorId, wallMs: number): void {
+  /** Simulates a power loss: switches to a new file with only what was durable at the last checkpoint. */
+  #simulatePowerLoss(actor: ActorId, wallMs: number): void {
     this.#torn = false;
-    const left = safeOf(this.#path);
+    const left = safeCopyPath(this.#path);
     if (existsSync(left)) {
       this.#nextFile();
       copyFileSync(left, this.#path);

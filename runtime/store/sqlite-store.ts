@@ -1,4 +1,4 @@
-/** The Store port over one SQLite file: ordinary tables, with what Patina keeps beside them. */
+/** The Store port over one SQLite file, which holds the user's ordinary tables and Patina's metadata. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
@@ -78,9 +78,9 @@ export class SqliteStore implements Store {
   readonly #work: GuardedWork;
   readonly file: StoreFile;
   readonly opening: Opening;
-  /** It was opened with another schema than it had. */
+  /** Whether opening changed the schema of an existing database. */
   schemaGrew = false;
-  /** Which rows that schema has put aside, or brought back: a line for each table. */
+  /** The rows that this change put aside or brought back: one line per table. */
   asideByStart: readonly string[] = [];
 
   /** @throws StoreOpenError, SchemaRefusedError */
@@ -128,7 +128,7 @@ export class SqliteStore implements Store {
           guard: (work) => this.#work.guard(work),
           merge: (work) => this.#work.merge(work),
           commit: (wallMs, ops, also) => this.commit(wallMs, ops, also),
-          prove: (sources, how) => this.#prove(sources, how),
+          prove: (sources, how) => this.#dryRunSchema(sources, how),
         },
         this.#engine,
         this.#capture,
@@ -188,12 +188,12 @@ export class SqliteStore implements Store {
     return opening;
   }
 
-  /** Everything that does not fit together; none is the proof that all does. Reads the whole file. */
+  /** Reads the whole file and returns every inconsistency. An empty list means that the file is consistent. */
   check(): readonly Problem[] {
     return this.#work.guard(() => checkStore(this.#engine));
   }
 
-  /** For what a node keeps in the same file. */
+  /** For other state that a node keeps in the same file. */
   get engine(): Engine {
     return this.#engine;
   }
@@ -234,7 +234,7 @@ export class SqliteStore implements Store {
     return this.#engine.summary();
   }
 
-  /** @param also run in the same transaction: what it writes is this node's alone. */
+  /** @param also runs in the same transaction; its writes are not replicated. */
   commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome {
     const body = (): void => {
       this.#session.expectOperations();
@@ -247,11 +247,11 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Runs `body` as one local transaction; what it throws fails the transaction. Errors of SQL are
-   * the outcome, any other is thrown on.
+   * Runs `body` as one local transaction, which fails if `body` throws. SQL errors are returned as the outcome; other
+   * errors are rethrown.
    */
   transact(wallMs: number, body: (transaction: LocalTransaction) => void): CommitOutcome {
-    return this.#work.guard(() => this.#writer.one(wallMs, () => this.#body(body)));
+    return this.#work.guard(() => this.#writer.one(wallMs, () => this.#runBody(body)));
   }
 
   /** Runs statements in the forms of the HTTP API as one local transaction. */
@@ -266,21 +266,20 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Several local transactions, committed together: each has its own version and its own outcome,
-   * and what fails one of them touches no other. All are durable when it returns, for one wait on
-   * the disk. The bodies are run in order, and see what those before them did; where the disk or the
-   * memory has no room for all of them, each is run once more by itself.
+   * Commits several local transactions together. Each has its own version and outcome, and one's failure does not
+   * affect the others. All are durable on return, at the cost of one disk sync. The bodies run in order and see the
+   * writes of earlier ones. If the group runs out of disk space or memory, each body is run again on its own.
    */
   commitGroup(
     wallMs: number,
     bodies: readonly ((transaction: LocalTransaction) => void)[],
   ): readonly MemberOutcome[] {
     if (bodies.length === 0) return [];
-    const members = bodies.map((body) => () => this.#body(body));
+    const members = bodies.map((body) => () => this.#runBody(body));
     return this.#work.guard(() => this.#writer.group(wallMs, members));
   }
 
-  #body(body: (transaction: LocalTransaction) => void): void {
+  #runBody(body: (transaction: LocalTransaction) => void): void {
     const transaction = this.#session.open();
     body(transaction);
     transaction.finish();
@@ -373,7 +372,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#dead.forgetSome(maxRows));
   }
 
-  /** @param options as those of a start. */
+  /** @param options the same as at startup. */
   migrate(
     wallMs: number,
     schema: readonly (string | SchemaSource)[],
@@ -383,8 +382,10 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Gives the whole cluster this schema: what is another in it is written as rows, which all nodes follow, this one
-   * too. @returns its versions, several if it copies rows; without chunks where the cluster has it already. @throws SchemaRefusedError
+   * Changes the schema of the whole cluster: the differences are written as rows, which every node applies, including
+   * this one.
+   * @returns the resulting versions, several if rows are copied; no chunks if the cluster has this schema already.
+   * @throws SchemaRefusedError
    */
   changeSchema(
     wallMs: number,
@@ -394,8 +395,8 @@ export class SqliteStore implements Store {
     return this.schemaChanges.change(wallMs, schema.map(asSource), options);
   }
 
-  /** Applies a change to an empty copy of the schema. @throws SchemaRefusedError for what cannot be */
-  #prove(sources: readonly SchemaSource[], options: ApplyOptions): void {
+  /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError if the change is not possible */
+  #dryRunSchema(sources: readonly SchemaSource[], options: ApplyOptions): void {
     const { actor } = this;
     const schema = storedStatements(this.#engine.db);
     const copy = new SqliteStore({ path: ":memory:", actor, schema });
@@ -406,7 +407,7 @@ export class SqliteStore implements Store {
     }
   }
 
-  /** What the cluster has as its schema, and how far this node goes along. */
+  /** The cluster's schema, and how much of it this node has applied. */
   get cluster(): Pick<ClusterSchema, "rows" | "left" | "unlike" | "compare" | "settleNames"> {
     return this.#cluster;
   }
@@ -417,10 +418,10 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Tells which rows each commit and each merge from now on has changed, in their order.
-   * @param listener null: nobody is told any more.
-   * @param tables those of interest, in lower case; null: all.
-   * @param exact those of which every row is told, and what became of it.
+   * From now on, reports which rows each commit and merge changed, in order.
+   * @param listener null stops the reports.
+   * @param tables the tables to watch, in lower case; null for all.
+   * @param exact the tables for which every row is reported, with what happened to it.
    */
   onChanges(
     listener: ChangeListener | null,
@@ -430,12 +431,12 @@ export class SqliteStore implements Store {
     this.#work.guard(() => this.#engine.changes.listen(listener, tables, exact));
   }
 
-  /** What tells the last commit apart (`ChangeListener`). */
+  /** The id of the last commit (see `ChangeListener`). */
   get lastCommit(): number {
     return this.#engine.lastId;
   }
 
-  /** Living rows that a merge has left in breach of a CHECK or a foreign key. */
+  /** Live rows that violate a CHECK or a foreign key after a merge. */
   conflicts(): Conflict[] {
     return this.#conflicts.list();
   }
@@ -446,12 +447,12 @@ export class SqliteStore implements Store {
     return readTable(this.#engine, plan);
   }
 
-  /** The author is known to be this node's alone, which peers reach at `address`. */
+  /** Records that no other node uses this author id, and that peers reach this node at `address`. */
   settle(address: string): void {
     this.#work.guard(() => this.opening.settle(address));
   }
 
-  /** Why and what the store took for a fresh name when it was opened; null: it kept the file's. */
+  /** Which id the store replaced on opening, and why; null if it kept the file's ids. */
   get renewal(): Renewal | null {
     return this.opening.renewal;
   }
@@ -460,28 +461,28 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => countStore(this.#engine));
   }
 
-  /** As `conflicts` lists them; looks at all rows of tables with a CHECK or a foreign key. */
+  /** The number of rows that `conflicts` lists. Scans all rows of tables with a CHECK or a foreign key. */
   conflictCount(): number {
     return this.#conflicts.count();
   }
 
-  /** Another key signs from now on; null: none does. */
+  /** Replaces the signing key; null turns signing off. */
   setSealer(sealer: Sealer | null): void {
     this.#engine.sealer = sealer;
   }
 
-  /** Writes as this actor, which nobody has been yet, from now on. */
+  /** Writes as `actor` from now on. The id must never have been used. */
   renew(actor: ActorId): void {
     this.#work.guard(() => this.#engine.renew(actor, null));
   }
 
-  /** The chunk as this store signs what it writes; the same where it does not. */
+  /** Signs the chunk with this store's key; returns it unchanged if signing is off. */
   sealed(chunk: Chunk): Chunk {
     const { sealer } = this.#engine;
     return sealer === null ? chunk : { ...chunk, seal: sealer.seal(chunk) };
   }
 
-  /** As they were saved, in the order of their keys' ids. */
+  /** The saved credentials, ordered by key id. */
   credentials(): Uint8Array[] {
     return this.#work.guard(() => loadCredentials(this.#engine));
   }
@@ -499,7 +500,7 @@ export class SqliteStore implements Store {
     return this.#engine.identity.node;
   }
 
-  /** Keeps the node's identity epoch, which must never go back. */
+  /** Saves the node's identity epoch, which must never decrease. */
   saveEpoch(epoch: number): void {
     this.#engine.saveEpoch(epoch);
   }

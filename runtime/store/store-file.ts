@@ -1,4 +1,4 @@
-/** The file of an open store: how large it is, what is given back of it, and copies. */
+/** Measures, shrinks and copies the file of an open store. */
 import { backupFrom, type Copied } from "./engine/backup.ts";
 import {
   type CheckpointOptions,
@@ -21,7 +21,7 @@ export class StoreFile {
     this.#work = work;
   }
 
-  /** Bytes of the database file; what the write-ahead log holds is copied into it first, as far as no reader is in the way. */
+  /** The size of the database file in bytes, after checkpointing the write-ahead log as far as readers allow. */
   sizeBytes(): number {
     const db = this.#db;
     db.pragma("wal_checkpoint(TRUNCATE)");
@@ -29,12 +29,12 @@ export class StoreFile {
     return pragma("page_count") * pragma("page_size");
   }
 
-  /** Gives back the room of what was deleted; takes as long as copying the file. */
+  /** Returns free space to the file system. Takes as long as copying the file. */
   vacuum(): void {
     this.#work.guard(() => this.#db.exec("VACUUM"));
   }
 
-  /** Gives back some of it, at most `pages` pages, in a moment. @returns how many. */
+  /** Quickly releases at most `pages` free pages. @returns how many were released. */
   vacuumSome(pages: number): number {
     return this.#work.guard(() => vacuumSome(this.#db, pages));
   }
@@ -50,8 +50,9 @@ export class StoreFile {
   }
 
   /**
-   * A consistent copy in the new file `to`, marked as a backup. Nothing is written meanwhile; where
-   * that takes too long, another thread calls `backupDatabase` instead. @throws StoreOpenError
+   * Writes a consistent copy to the new file `to`, marked as a backup. Blocks writes meanwhile; if that takes too long,
+   * call `backupDatabase` from another thread instead.
+   * @throws StoreOpenError
    */
   backupTo(to: string): Copied {
     return backupFrom(this.#db, to);

@@ -1,4 +1,4 @@
-/** What a store is opened with. */
+/** Options for opening a store. */
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { Sealer } from "./engine/engine.ts";
 import type { Synchronous } from "./engine/open-database.ts";
@@ -9,45 +9,51 @@ import type { SchemaSource } from "./sql/schema-source.ts";
 
 export interface SqliteStoreOptions {
   readonly path: string;
-  /** Taken by a new database; an existing one keeps its own. */
+  /** Used for a new database; an existing one keeps its own. */
   readonly actor: ActorId;
   readonly node?: NodeId;
-  /** What the node is called; canary tables name those that go first. */
+  /** The node's name, by which canary tables list the nodes that go first. */
   readonly name?: string;
-  /** Replicated and local tables, indexes, views and triggers; null: those that the file has. */
+  /** Replicated and local tables, indexes, views and triggers; null keeps the file's schema. */
   readonly schema: readonly (string | SchemaSource)[] | null;
-  /** Is told of tables and columns that the file has and `schema` lacks, which stay; absent: that is refused. */
+  /**
+   * Called with the tables and columns that the file has and `schema` lacks; they are kept. If absent, such a schema is
+   * refused.
+   */
   readonly lacking?: (what: readonly string[]) => void;
-  /** Is told of an index that some row of the file is in the way of, and that is left out; absent: the row stands aside. */
+  /**
+   * Called when an existing row prevents creating an index; the index is skipped. If absent, the row is put aside
+   * instead.
+   */
   readonly unfit?: (why: Error) => void;
-  /** Is told that the file was of an older release, and where its copy is. */
+  /** Called with the backup copy when the file is from an older release. */
   readonly upgraded?: (copy: UpgradeCopy) => void;
   readonly driftMs?: number;
-  /** Payload at which a version is cut into chunks. */
+  /** The payload size at which a version is split into chunks. */
   readonly chunkBytes?: number;
   /** Default: full. */
   readonly synchronous?: Synchronous;
   readonly cacheKiB?: number;
-  /** The file may grow to this; more is refused as a full disk is. */
+  /** The largest file size; writes beyond it fail as on a full disk. */
   readonly maxBytes?: number;
-  /** Small versions that are stored as one row. Default 512. */
+  /** How many small versions are stored in one row. Default 512. */
   readonly versionsPerPack?: number;
   /** Signs each chunk of a local version; null or absent: none is signed. */
   readonly sealer?: Sealer | null;
-  /** False: nothing keeps another process from opening it too. */
+  /** False skips the lock that keeps other processes from opening the file. */
   readonly lock?: boolean;
   /**
-   * Take `actor`, or `actor` and `node`, of these options though the file has its own. Backups that
-   * are opened for the first time take both unless this says "actor"; a file that may have lost
-   * commits takes `actor` by itself. So give fresh random ids at each opening.
+   * Replaces the file's `actor`, or its `actor` and `node`, with those in these options. A backup opened for the first
+   * time replaces both unless this is "actor"; a file that may have lost commits replaces `actor` automatically. So
+   * pass fresh random ids on every open.
    */
   readonly renew?: Renewal["what"];
-  /** Names this run of the operating system. Default: what Linux says. */
+  /** Identifies the current boot of the operating system. Default: Linux's boot id. */
   readonly bootId?: string;
-  /** Tells this file from copies of it. Default: what the file system says (`file-place.ts`). */
+  /** Distinguishes this file from copies of it. Default: taken from the file system (`file-place.ts`). */
   readonly place?: string;
-  /** Where the node is to be; a file that has rows of another region keeps that. Default: where the file has it, or "". */
+  /** The node's region. A file with rows of another region stays in that region. Default: the file's region, or "". */
   readonly region?: string;
-  /** Is given the connection before anything is done with it. */
+  /** Called with the connection before the store uses it. */
   readonly prepare?: (db: Db) => void;
 }

@@ -1,12 +1,12 @@
 /**
- * What SQL asks of the machine, the present time and chance, answered for a simulated node by its own clock
- * and by the random ids that it was opened with: so a seed gives the same run whatever its SQL and schema say.
+ * Replaces SQL's time and random functions for a simulated node. They use the node's clock and the random ids that it
+ * was opened with, so a seed gives the same run whatever the SQL and schema are.
  */
 import { createHash } from "node:crypto";
 import Database from "better-sqlite3";
 import type { Db } from "./file/db.ts";
 
-/** Functions of a time, by the arguments that may be one. */
+/** The date and time functions, each with the positions of its time arguments. */
 const timeFunctions: Readonly<Record<string, readonly number[]>> = {
   date: [0],
   time: [0],
@@ -19,13 +19,13 @@ const timeFunctions: Readonly<Record<string, readonly number[]>> = {
 
 export class VirtualFunctions {
   readonly #seed: string;
-  /** SQLite itself works out all but what time it is. */
-  readonly #plain: Db = new Database(":memory:");
+  /** Does the actual computation, once "now" has been substituted. */
+  readonly #scratchDb: Db = new Database(":memory:");
   #drawn = 0;
-  /** By the node's clock, in the transaction at hand. */
+  /** The node's wall clock in the current transaction. */
   wallMs: number;
 
-  /** @param seed another at each opening of a file. */
+  /** @param seed must differ each time a file is opened. */
   constructor(seed: string, wallMs: number) {
     this.#seed = seed;
     this.wallMs = wallMs;
@@ -34,38 +34,38 @@ export class VirtualFunctions {
   install(db: Db): void {
     const options = { varargs: true, safeIntegers: true, deterministic: true };
     for (const [name, times] of Object.entries(timeFunctions)) {
-      db.function(name, options, (...args: unknown[]) => this.#timed(name, times, args));
+      db.function(name, options, (...args: unknown[]) => this.#callTimeFunction(name, times, args));
     }
     for (const name of ["date", "time", "timestamp"]) {
       const functionName = name === "timestamp" ? "datetime" : name;
-      db.function(`current_${name}`, () => this.#timed(functionName, [0], []));
+      db.function(`current_${name}`, () => this.#callTimeFunction(functionName, [0], []));
     }
-    db.function("random", () => this.#bytes(8).readBigInt64LE());
+    db.function("random", () => this.#randomBytes(8).readBigInt64LE());
     db.function("randomblob", (length: unknown) =>
-      this.#bytes(Math.max(1, Math.trunc(Number(length)))),
+      this.#randomBytes(Math.max(1, Math.trunc(Number(length)))),
     );
   }
 
-  #timed(name: string, times: readonly number[], given: readonly unknown[]): unknown {
+  #callTimeFunction(name: string, times: readonly number[], given: readonly unknown[]): unknown {
     const now = new Date(this.wallMs).toISOString();
     const args = [...given];
     for (const at of times) {
       const arg = args[at];
       if (typeof arg === "string" && /^now$/i.test(arg)) args[at] = now;
-      // A time that is left out is now, and so is one that only says how exact it is to be.
+      // An omitted time means now, and so does a lone "subsec" modifier.
       const isLeftOut =
         args.length === at || (typeof arg === "string" && /^subsec(ond)?$/i.test(arg));
       if (isLeftOut && name !== "timediff") args.splice(at, 0, now);
     }
     const places = args.map(() => "?").join(", ");
-    return this.#plain
+    return this.#scratchDb
       .prepare(`SELECT ${name}(${places})`)
       .safeIntegers()
       .pluck()
       .get(...args);
   }
 
-  #bytes(length: number): Buffer {
+  #randomBytes(length: number): Buffer {
     const hash = createHash("shake256", { outputLength: length });
     return hash.update(`${this.#seed} ${this.#drawn++}`).digest();
   }

@@ -1,4 +1,4 @@
-/** "host:port" and "[IPv6]:port": the form in which nodes name each other. */
+/** Node addresses, in the forms "host:port" and "[IPv6]:port". */
 import { isIP } from "node:net";
 
 export interface HostPort {
@@ -32,15 +32,15 @@ export function isUnspecified(ip: string): boolean {
 }
 
 /**
- * A link-local address without the interface that it is reached by ("fe80::1%eth0", RFC 4007): that is
- * the machine's own business, and certificates and most libraries know nothing of it.
+ * Strips the interface from a link-local address ("fe80::1%eth0", RFC 4007). The interface means something only on this
+ * machine, and certificates and most libraries do not support it.
  */
 export function withoutZone(ip: string): string {
   const at = ip.indexOf("%");
   return at < 0 ? ip : ip.slice(0, at);
 }
 
-/** An IPv4 address that an IPv6 socket saw, as IPv4 (RFC 4291, section 2.5.5.2). */
+/** Converts an IPv4-mapped address, as an IPv6 socket reports it, to plain IPv4 (RFC 4291, section 2.5.5.2). */
 export function unmapped(ip: string): string {
   return ip.startsWith("::ffff:") && isIP(ip.slice(7)) === 4 ? ip.slice(7) : ip;
 }

@@ -1,20 +1,18 @@
 /**
- * How two nodes come to one connection. Rules, in the words of the side that was dialled:
+ * How two nodes agree on a single connection. The rules, as seen by the side that was dialled:
  *
- * 1. A session is proven: its certificate covers the address that it calls itself by.
- * 2. No other connection between the two: it is welcomed.
- * 3. Both dial at once: the connection of the node with the smaller address stands. The smaller one
- *    holds the other's hello back until its own dial has come to something, so that a network which
- *    passes in one direction only connects them too.
- * 4. There is a connection: the new one is a duplicate, unless the other side says that it knows of
- *    none (`replace`), or is another instance: it has restarted, and the old connection is dead.
- * 5. The new one is meant to take over (`move`): it is welcomed, the old one ends in good order, and
- *    then the new one is written to. When both sides move, the smaller address's stands.
+ * 1. A session must be authenticated: its certificate covers the address that it advertises.
+ * 2. If there is no other connection between the two nodes, the new one is welcomed.
+ * 3. If both dial at once, the connection dialled by the smaller address wins. That node holds the other's hello until
+ *    its own dial succeeds or fails, so that the two connect even if only one of them can dial the other.
+ * 4. If a connection exists, the new one is a duplicate. The exceptions: the peer says that it knows of none
+ *    (`replace`), or it has a new instance id, which means it restarted and the old connection is dead.
+ * 5. If the new connection is meant to take over (`move`), it is welcomed, the old one closes gracefully, and only then
+ *    is the new one written to. If both sides move, the smaller address wins.
  *
- * Nothing but hellos travels on a connection before it is welcomed, so none that is refused takes a
- * message with it. Two may be welcomed all the same, when both sides dial names by which they do not
- * recognize each other: then again the one of the smaller address stands, and the other is ended in
- * good order before the first is written to.
+ * Only hellos travel on a connection before it is welcomed, so refusing one loses no message. Two connections can still
+ * both be welcomed, if both sides dial aliases by which they do not recognize each other. Again the smaller address
+ * wins, and the other connection closes gracefully before the winner is written to.
  */
 import { compareIds } from "../../core/base/ids.ts";
 import type { Address } from "../../core/base/ids.ts";
@@ -32,13 +30,13 @@ import type { Peer } from "./transport.ts";
 export interface ArbitrationOwner {
   readonly peers: Peers;
   readonly self: Introduction;
-  /** Turned away: counted and reported. */
+  /** Counts and reports a rejected session. */
   turnedAway(session: Session, why: string): void;
-  /** Messages pass. */
+  /** The session is ready to carry messages. */
   connected(peer: PeerState, session: Session): void;
-  /** Makes a connection if something waits for the peer. */
+  /** Dials the peer, to send what is queued for it. */
   connect(peer: PeerState, intent: Intent): void;
-  /** The attempt failed for a reason that the other side gave, or that we have. */
+  /** One side or the other refused the dial, for this reason. */
   dialRefused(session: Session, why: string): void;
 }
 
@@ -49,7 +47,7 @@ export class ConnectionArbitration {
     this.#owner = owner;
   }
 
-  /** We were dialled. */
+  /** Handles the hello of a peer that dialled us. */
   hello(session: Session, who: Introduction, intent: Intent): void {
     const { self } = this.#owner;
     if (who.instance === self.instance || who.address === self.address) {
@@ -66,7 +64,7 @@ export class ConnectionArbitration {
     const old = peer.session;
     if (old !== null) {
       if (intent === "move" && old.instance === who.instance) {
-        this.#moved(peer, old, session, who);
+        this.#acceptMove(peer, old, session, who);
         return;
       }
       const stale = intent === "replace" || old.instance !== who.instance || !old.usable;
@@ -89,8 +87,8 @@ export class ConnectionArbitration {
     this.#begin(peer, session, who);
   }
 
-  /** We were dialled for a connection that takes over from `old`. */
-  #moved(peer: PeerState, old: Session, session: Session, who: Introduction): void {
+  /** Handles a hello for a connection that is to take over from `old`. */
+  #acceptMove(peer: PeerState, old: Session, session: Session, who: Introduction): void {
     const ours = peer.move !== null && compareIds(this.#owner.self.address, who.address) < 0;
     if (ours || peer.next !== null) {
       this.#refuse(session, "duplicate", "another connection is about to take over");
@@ -108,7 +106,7 @@ export class ConnectionArbitration {
     old.end();
   }
 
-  /** We dialled, and are welcome. */
+  /** Handles the welcome from a peer that we dialled. */
   welcome(session: Session, who: Introduction): void {
     const { self, peers } = this.#owner;
     const to = session.dialledAs as Address;
@@ -143,15 +141,15 @@ export class ConnectionArbitration {
     }
     const crossed = old?.usable && old.instance === who.instance && dial.intent !== "replace";
     if (old !== null && crossed) {
-      this.#cross(peer, old, session, who);
+      this.#resolveCrossedDials(peer, old, session, who);
       return;
     }
     old?.abort(closeCodes.duplicate, "a newer connection takes its place");
     this.#begin(peer, session, who);
   }
 
-  /** `old`, which the other side dialled, and `session`, which we did, are both in use there. */
-  #cross(peer: PeerState, old: Session, session: Session, who: Introduction): void {
+  /** Both sides dialled, and the peer uses both `old` (its dial) and `session` (ours). Keeps one of them. */
+  #resolveCrossedDials(peer: PeerState, old: Session, session: Session, who: Introduction): void {
     session.begin(identify(session, who), who, null);
     if (compareIds(this.#owner.self.address, who.address) < 0) {
       peer.next = session;
@@ -161,7 +159,7 @@ export class ConnectionArbitration {
     }
   }
 
-  /** We dialled, and are not welcome. */
+  /** Handles the refusal from a peer that we dialled. */
   refused(session: Session, refusal: Extract<Control, { type: "refused" }>): void {
     const { peers } = this.#owner;
     const to = session.dialledAs as Address;
@@ -175,7 +173,7 @@ export class ConnectionArbitration {
     }
     const dialler = peers.known(to);
     const dial = dialler?.dial ?? null;
-    // Its other connection may have been made, and replaced this dial, while the refusal was under way.
+    // The peer's own connection may have replaced this dial while the refusal was in flight.
     if (dialler === undefined || dial === null || !dial.has(session)) {
       session.abort(closeCodes.done, "refused");
       return;
@@ -183,7 +181,7 @@ export class ConnectionArbitration {
     const { certificate } = session.pipe;
     const unproven = certificate === null ? null : addressRefusal(certificate, refusal.address);
     if (unproven !== null) {
-      // It may not hand what waits for it to somebody else.
+      // A peer must not redirect its queued messages to an address that its certificate does not cover.
       this.#owner.turnedAway(session, unproven);
       this.#owner.dialRefused(session, unproven);
       session.abort(closeCodes.refused, unproven);
@@ -199,7 +197,7 @@ export class ConnectionArbitration {
     }
   }
 
-  /** Our own dial has failed: whoever was held because of it is welcome. @returns whether somebody was. */
+  /** After our own dial has failed, welcomes the session that was held for it. @returns whether there was one. */
   admitHeld(peer: PeerState): boolean {
     const { held } = peer;
     peer.held = null;
@@ -222,7 +220,7 @@ export class ConnectionArbitration {
     this.#owner.connected(peer, session);
   }
 
-  /** The session that messages were written to is gone, and another was waiting for that. @returns whether one was. */
+  /** After the current session has closed, switches to the one waiting to take over. @returns whether there was one. */
   useNext(peer: PeerState): boolean {
     const { next } = peer;
     peer.next = null;
@@ -261,7 +259,7 @@ export class ConnectionArbitration {
   }
 }
 
-/** Whose session it is: of the dial for a connection, or of that for a better one. */
+/** The dial that a session belongs to: the peer's ordinary dial, or its move to a better connection. */
 function dialOf(peer: PeerState, session: Session): Dial | null {
   if (peer.dial?.has(session)) return peer.dial;
   return peer.move?.has(session) ? peer.move : null;

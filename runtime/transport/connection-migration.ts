@@ -1,13 +1,12 @@
 /**
- * Moves to a better connection while the present one is in use. A second one is dialled beside it by
- * QUIC; when it is welcomed, the first ends in good order and the second carries what comes after
- * (`connection-arbitration.ts`, rule 5): no message is lost or overtaken. Two have reason to move:
+ * Migrates to a better connection while the current one is in use. A second connection is dialled over QUIC. Once it is
+ * welcomed, the first closes gracefully and the second carries all later messages (`connection-arbitration.ts`, rule
+ * 5), so none is lost or reordered. Two kinds of connection migrate:
  *
- * - A connection over TCP where QUIC did not answer in time, which may have been the bustle of a
- *   start. Whoever dialled it tries QUIC again, soon at first, then ever less often: for where UDP
- *   does not pass, that is in vain.
- * - One over QUIC whose carrier has lost count of time, so that what it loses it sends again far too
- *   late: whichever side notices.
+ * - A TCP connection made because QUIC did not answer in time, perhaps only due to load at startup. The side that
+ *   dialled retries QUIC with growing delays, since retries are futile if UDP is blocked.
+ * - A QUIC connection whose round-trip estimate is far too high, so that it retransmits far too late. Whichever side
+ *   notices starts the move.
  */
 import type { Carrier } from "./pipe.ts";
 import { Dial } from "./dial.ts";
@@ -17,12 +16,12 @@ import type { PeerState } from "./peers.ts";
 import type { Session } from "./session.ts";
 import type { TransportEvents } from "./transport.ts";
 
-/** So many moves away from TCP are in vain before it is told: one may fail in the bustle of a start. */
+/** Failed moves away from TCP before UDP is reported as blocked. A single failure may be due to load at startup. */
 const toldAfter = 2;
 
 export class ConnectionMigration {
   readonly #owner: DialOwner;
-  /** Null: there is none to move to. */
+  /** Null if there is no QUIC carrier to move to. */
   readonly #quic: Carrier | null;
   readonly #events: Pick<TransportEvents, "udp">;
 
@@ -37,23 +36,23 @@ export class ConnectionMigration {
     this.#quic = carriers.find(({ kind }) => kind === "quic") ?? null;
   }
 
-  /** Now and then. One is begun at a time: none of them is urgent. */
+  /** Called periodically. Starts at most one move per call, as none is urgent. */
   look(peers: Iterable<PeerState>, nowMs: number): void {
     const quic = this.#quic;
     if (quic === null) return;
     for (const peer of peers) {
-      if (nowMs < peer.moveAtMs || peer.session === null || !hasReason(peer.session)) continue;
+      if (nowMs < peer.moveAtMs || peer.session === null || !shouldMove(peer.session)) continue;
       if (peer.next !== null || peer.dial !== null || peer.move !== null) continue;
       peer.move = new Dial(this.#owner, peer.address, [quic], "move");
       return;
     }
   }
 
-  /** A session is in use from now on. */
+  /** Called when a session comes into use. */
   connected(peer: PeerState, session: Session, nowMs: number): void {
     if (session.pipe.kind === "quic") {
       peer.movesFailed = 0;
-      if (peer.toldTcp) this.#tell(peer, true);
+      if (peer.toldTcp) this.#reportUdp(peer, true);
     }
     peer.moveAtMs = nowMs + waitMs(peer.movesFailed);
   }
@@ -65,17 +64,17 @@ export class ConnectionMigration {
     peer.movesFailed++;
     peer.moveAtMs = nowMs + waitMs(peer.movesFailed);
     const overTcp = peer.session?.pipe.kind === "tcp";
-    if (overTcp && !peer.toldTcp && peer.movesFailed >= toldAfter) this.#tell(peer, false);
+    if (overTcp && !peer.toldTcp && peer.movesFailed >= toldAfter) this.#reportUdp(peer, false);
     return true;
   }
 
-  #tell(peer: PeerState, passes: boolean): void {
+  #reportUdp(peer: PeerState, passes: boolean): void {
     peer.toldTcp = !passes;
     this.#events.udp?.(peer.address, passes);
   }
 }
 
-function hasReason(session: Session): boolean {
+function shouldMove(session: Session): boolean {
   if (!session.usable) return false;
   return session.pipe.kind === "quic" ? session.late : session.dialled;
 }

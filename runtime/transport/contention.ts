@@ -1,44 +1,45 @@
 /**
- * How long this thread waits for a core when it has something to do. On a machine with more to do
- * than it can, every packet and every wake-up costs many times what it does on an idle one: so what
- * can wait for company does. Linux tells the time that a thread has waited (schedstat); elsewhere
- * late timers do, which say less. Where many programs wake up for the same thing, as the nodes of one
- * cluster do on one machine, each waits for the others though the cores are idle soon after: to wait for
- * company would only add to that. So a machine that has idle time left is not busy.
+ * Measures CPU contention: how long this thread waits for a core when it is runnable. On an overloaded machine, each
+ * packet and wake-up costs many times more than on an idle one, so work that can be batched is delayed. Linux reports a
+ * thread's wait time (schedstat). Elsewhere late timers serve as a rougher signal.
+ *
+ * A machine with idle time left does not count as busy. When many processes wake for the same event, as a cluster's
+ * nodes on one machine do, they wait for each other although the cores are idle soon after. Batching would only add to
+ * that delay.
  */
 import { readFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 
-/** A wait for a core up to this is none: an idle machine takes half of it. */
+/** Waits up to this long count as no contention. On an idle machine they are half as long. */
 const calmWaitMs = 0.3;
-/** Where waits are as long as this on average, the cores are taken. */
+/** An average wait this long means that the cores are saturated. */
 const busyWaitMs = 1;
-/** Cores that are idle for this part of the time can do what comes; without any idle time they cannot. */
+/** Cores that are idle for this fraction of the time can keep up. With no idle time they cannot. */
 const calmIdlePart = 0.1;
-/** The system is asked this often at the most. */
+/** The minimum interval between reads of the system's counters. */
 const lookEveryMs = 250;
-/** So many waits at least are looked at together. */
+/** The minimum number of waits in a sample. */
 const minWaits = 8;
 
-/** Timers of an idle machine are as late as this: they are whole milliseconds. */
+/** Timers are this late even on an idle machine, because they count whole milliseconds. */
 const calmLateMs = 3;
 const busyLateMs = 11;
-/** How much busier than that a machine may be found to be: one pause says little, and is soon forgotten. */
+/** Caps a single sample, so that one long pause has little effect and soon decays. */
 const maxBusy = 1.5;
-/** Without news half is forgotten in this time. */
+/** Without new samples, the estimate halves in this time. */
 const halfLifeMs = 2000;
 
-/** What a thread has waited for cores since it began. */
+/** A thread's waits for a core since it started. */
 export interface Waits {
   readonly ms: number;
   readonly count: number;
 }
 
-/** How long the cores of this machine were idle since it began, all together, in ms. */
+/** The total idle time of all cores since boot, in ms. */
 type Idle = () => number | null;
 
 const cores = cpus().length;
-/** Where this program may not use all cores, idle ones say nothing. */
+/** Idle time means nothing if this process may not use all cores. */
 const hasAll = availableParallelism() === cores;
 
 export class Contention {
@@ -47,12 +48,15 @@ export class Contention {
   readonly #idle: Idle;
   #idleMs: number | null;
   #seen: Waits | null;
-  #lookedMs: number;
-  /** Of the system or of timers, smoothed: 0 to 1. */
+  #sampledMs: number;
+  /** Smoothed contention, from the system's counters or from late timers: 0 to 1. */
   #busy = 0;
   #busyMs = 0;
 
-  /** @param now in ms, of a clock that never goes back. @param waits of this thread; null where that is not told. */
+  /**
+   * @param now a monotonic clock, in ms.
+   * @param waits this thread's waits; returns null if the system does not report them.
+   */
   constructor(
     now: () => number = () => performance.now(),
     waits: () => Waits | null = waitsOfThisThread,
@@ -63,26 +67,26 @@ export class Contention {
     this.#idle = idle;
     this.#seen = waits();
     this.#idleMs = this.#seen === null ? null : idle();
-    this.#lookedMs = now();
+    this.#sampledMs = now();
   }
 
-  /** A timer came so late. */
+  /** Records how late a timer fired. */
   late(ms: number): void {
     if (this.#seen !== null) return;
     // As TCP smooths round trips (RFC 6298, section 2): one late timer changes little.
-    this.#learn((ms - calmLateMs) / (busyLateMs - calmLateMs), 1 / 8);
+    this.#addSample((ms - calmLateMs) / (busyLateMs - calmLateMs), 1 / 8);
   }
 
-  /** From 0 on a machine that has time to 1 on one that has none. */
+  /** From 0 on an idle machine to 1 on a saturated one. */
   get busy(): number {
     const nowMs = this.#now();
-    if (this.#seen !== null && nowMs - this.#lookedMs >= lookEveryMs) this.#look(nowMs);
-    return Math.min(1, Math.max(0, this.#busy * this.#remembered(nowMs)));
+    if (this.#seen !== null && nowMs - this.#sampledMs >= lookEveryMs) this.#sample(nowMs);
+    return Math.min(1, Math.max(0, this.#busy * this.#decayFactor(nowMs)));
   }
 
-  #look(nowMs: number): void {
-    const pastMs = nowMs - this.#lookedMs;
-    this.#lookedMs = nowMs;
+  #sample(nowMs: number): void {
+    const pastMs = nowMs - this.#sampledMs;
+    this.#sampledMs = nowMs;
     const idleMs = this.#idle();
     const idlePart =
       idleMs === null || this.#idleMs === null ? 0 : (idleMs - this.#idleMs) / pastMs / cores;
@@ -94,22 +98,22 @@ export class Contention {
     const waitMs = (waits.ms - before.ms) / (waits.count - before.count);
     const taken = Math.max(0, 1 - idlePart / calmIdlePart);
     const waited = Math.min(maxBusy, (waitMs - calmWaitMs) / (busyWaitMs - calmWaitMs));
-    this.#learn(waited * taken, 1 / 4);
+    this.#addSample(waited * taken, 1 / 4);
   }
 
-  #learn(busy: number, weight: number): void {
+  #addSample(busy: number, weight: number): void {
     const nowMs = this.#now();
-    const known = this.#busy * this.#remembered(nowMs);
+    const known = this.#busy * this.#decayFactor(nowMs);
     this.#busy = known + (Math.min(maxBusy, busy) - known) * weight;
     this.#busyMs = nowMs;
   }
 
-  #remembered(nowMs: number): number {
+  #decayFactor(nowMs: number): number {
     return 2 ** ((this.#busyMs - nowMs) / halfLifeMs);
   }
 }
 
-/** Null where the system does not tell. Linux: proc(5), /proc/pid/schedstat. */
+/** Null if the system does not report them. Linux: proc(5), /proc/pid/schedstat. */
 export function waitsOfThisThread(): Waits | null {
   try {
     const [, waitedNs, count] = readFileSync("/proc/thread-self/schedstat", "latin1").split(" ");
@@ -120,7 +124,7 @@ export function waitsOfThisThread(): Waits | null {
   }
 }
 
-/** Null where the system does not tell. Linux: proc(5), /proc/uptime. */
+/** Null if the system does not report it. Linux: proc(5), /proc/uptime. */
 function idleOfThisMachine(): number | null {
   if (!hasAll) return null;
   try {

@@ -1,6 +1,6 @@
 /**
- * What two sessions say to each other on the control lane, each a frame: a kind, then its fields as
- * `core/wire` writes them. A newer program may add fields at the end; they are passed over.
+ * The messages that sessions exchange on the control lane. Each is one frame: a kind, then fields in the encoding of
+ * `core/wire`. Newer releases may append fields, which older ones ignore.
  */
 import type { Address } from "../../core/base/ids.ts";
 import { maxAddressBytes } from "../../core/wire/limits.ts";
@@ -18,7 +18,7 @@ export interface Introduction {
   readonly clusterId: number;
   /** What this node advertises. */
   readonly address: Address;
-  /** Drawn when the program starts, 32 hex digits: tells a restarted node from one that lives on. */
+  /** 32 random hex digits chosen at process start, so that peers can detect a restart. */
   readonly instance: string;
   /** See `stateless-reset.ts`; empty where not needed. */
   readonly resetToken: Uint8Array;
@@ -28,14 +28,15 @@ export interface Introduction {
 export type RefusalCode = "turnedAway" | "duplicate" | "self";
 
 /**
- * Why the side that dialled does so. `meet`: to be connected. `replace`: the same, and it knows of no
- * other connection, whatever the other side believes. `move`: there is one, and this shall carry what
- * comes after it.
+ * Why a side dials.
+ * - `meet`: to connect.
+ * - `replace`: to connect, and it knows of no other connection, whatever the other side believes.
+ * - `move`: a connection exists, and this one is to take over from it.
  */
 export type Intent = (typeof intents)[number];
 
 export type Control =
-  /** The side that dialled begins. */
+  /** The first message, sent by the side that dialled. */
   | { readonly type: "hello"; readonly who: Introduction; readonly intent: Intent }
   | { readonly type: "welcome"; readonly who: Introduction }
   | {
@@ -44,14 +45,14 @@ export type Control =
       readonly address: Address;
       readonly reason: string;
     }
-  /** No frame will follow the `frames` that were sent on the channels' lanes. */
+  /** The sender is done. `frames` is how many frames it sent on the channels' lanes. */
   | { readonly type: "bye"; readonly frames: number }
-  /** All frames that the other's bye told of have arrived. */
+  /** All frames counted in the peer's bye have arrived. */
   | { readonly type: "done" }
   | { readonly type: "ping" }
   | { readonly type: "pong" };
 
-/** Older programs take whatever is not `replace` for `meet`. */
+/** Older releases treat anything but `replace` as `meet`. */
 const intents = ["meet", "replace", "move"] as const;
 const refusalCodes: readonly RefusalCode[] = ["turnedAway", "duplicate", "self"];
 const maxReasonBytes = 1000;
@@ -86,7 +87,7 @@ export function encodeControl(control: Control): Uint8Array {
   return writer.finish();
 }
 
-/** @returns null when the bytes are not what this program understands; such a frame ends the connection. */
+/** @returns null if the bytes cannot be decoded; such a frame ends the connection. */
 export function decodeControl(bytes: Uint8Array): Control | null {
   try {
     return read(new Reader(bytes));

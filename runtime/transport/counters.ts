@@ -1,4 +1,4 @@
-/** What happened on the network, counted; and the turning away of strangers, told without flooding the log. */
+/** Network counters, and rate-limited reporting of rejected peers, so that they cannot flood the log. */
 import type { PeerState } from "./peers.ts";
 import type { Carrier } from "./pipe.ts";
 import type { TransportEvents, TransportStats } from "./transport.ts";
@@ -12,8 +12,8 @@ export class TransportCounters {
   #datagramsSent = 0;
   #datagramsDropped = 0;
   readonly #events: TransportEvents;
-  /** Those told of since `#sinceMs`. */
-  readonly #told = new Set<string>();
+  /** The sources and reasons reported since `#sinceMs`. */
+  readonly #reported = new Set<string>();
   #sinceMs = 0;
 
   constructor(events: TransportEvents) {
@@ -34,17 +34,17 @@ export class TransportCounters {
     this.#events.fault?.(from, error);
   }
 
-  /** Each kind of thing from each source is told once a second at the most, and not too many of them. */
+  /** Reports each reason per source at most once a second, and at most `maxToldPerSecond` in all. */
   rejected(from: string, why: string, nowMs: number): void {
     this.#rejected++;
     if (nowMs - this.#sinceMs > 1000) {
       this.#sinceMs = nowMs;
-      this.#told.clear();
+      this.#reported.clear();
     }
-    // Strangers choose their port freely: one of them is one machine.
+    // Leave out the port, because a sender can choose it freely.
     const key = `${from.slice(0, from.lastIndexOf(":"))} ${why}`;
-    if (this.#told.has(key) || this.#told.size >= maxToldPerSecond) return;
-    this.#told.add(key);
+    if (this.#reported.has(key) || this.#reported.size >= maxToldPerSecond) return;
+    this.#reported.add(key);
     this.#events.rejected(from, why);
   }
 

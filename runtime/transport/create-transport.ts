@@ -1,4 +1,4 @@
-/** Opens the transport of a node: which carriers, at which port, with which certificates. */
+/** Opens a node's transport: chooses the carriers, binds the port and loads the certificates. */
 import { isIP } from "node:net";
 import { address } from "../../core/base/ids.ts";
 import { CertificateError } from "../security/certificate-info.ts";
@@ -16,7 +16,7 @@ export class TransportError extends Error {
   override name = "TransportError";
 }
 
-/** Ports tried when one must be free for UDP and TCP alike. */
+/** How many ports to try when looking for one that is free for both UDP and TCP. */
 const portAttempts = 20;
 
 /** @throws TransportError, CertificateError. */
@@ -39,14 +39,14 @@ export async function createTransport(options: TransportOptions): Promise<Transp
   return transport;
 }
 
-/** As `createTransport`, without asking whether others will like what this node says and shows. */
+/** Like `createTransport`, but does not check that peers would accept this node's address and certificate. */
 export async function openTransport(
   options: TransportOptions,
   credentials: Credentials | null,
   load: LoadQuic = loadQuic,
 ): Promise<Transport> {
   const listen = listenAddress(options);
-  // Carriers need somebody to report to before the transport knows its port.
+  // Carriers need an owner at once, but the transport can be built only when its port is known.
   const owner = new LateOwner();
   const carriers = await openCarriers(options, listen, owner, credentials, load);
   const { port } = carriers[0] as RotatingCarrier;
@@ -126,14 +126,14 @@ async function openCarriers(
 type QuicModule = typeof import("./quic/quic-carrier.ts");
 export type LoadQuic = () => Promise<QuicModule>;
 
-/** Loaded only where it is wanted: its native part is not there for every platform. */
+/** Loaded on demand, because its native module is not available on every platform. */
 export const loadQuic: LoadQuic = () => import("./quic/quic-carrier.ts");
 
 async function quicOrWhy(load: LoadQuic): Promise<QuicModule | { readonly why: string }> {
   try {
     return await load();
   } catch (error) {
-    // The first line says what could not be found; the others, where it was looked for.
+    // The first line says what is missing. The rest only lists the paths that were searched.
     const [first = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
     return { why: `the QUIC module cannot be loaded here (${first})` };
   }
@@ -141,7 +141,7 @@ async function quicOrWhy(load: LoadQuic): Promise<QuicModule | { readonly why: s
 
 type Open = (port: number) => Promise<RotatingCarrier>;
 
-/** Both at the same port number. A free one for UDP may be taken for TCP: then another is tried. */
+/** Binds both to the same port. If the free port chosen for UDP is taken for TCP, tries another. */
 async function openBoth(quic: Open, tcp: Open, port: number): Promise<readonly RotatingCarrier[]> {
   for (let attempt = 1; ; attempt++) {
     const first = await quic(port);

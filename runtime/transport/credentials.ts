@@ -1,4 +1,4 @@
-/** This node's certificates, and what it demands of others'. */
+/** This node's certificates, and its checks of peers' certificates. */
 import { createPrivateKey } from "node:crypto";
 import type { X509Certificate } from "node:crypto";
 import {
@@ -18,10 +18,10 @@ export class Credentials {
   readonly authorities: readonly X509Certificate[];
   readonly cluster: string;
 
-  /** @throws CertificateError when the three do not belong together, or do not convince others at `nowMs`. */
+  /** @throws CertificateError if CA, certificate and key do not match, or peers would reject them at `nowMs`. */
   constructor(tls: TransportTls, nowMs: number) {
     this.authorities = named("the authority's certificate", () => parseCertificates(tls.ca));
-    // Files that were joined without an end of line between them are read by us, but not by all.
+    // Re-encode the CA bundle. We can parse PEM files joined without a newline, but not every library can.
     this.tls = { ...tls, ca: this.authorities.map((one) => one.toString()).join("") };
     this.certificate = named("the node's certificate", () => parseCertificate(tls.cert));
     const key = named("the node's key", () => {
@@ -50,7 +50,7 @@ export class Credentials {
   }
 }
 
-/** Why a certificate does not prove that its holder may be called by `address`, or null. */
+/** Why the certificate does not entitle its holder to `address`, or null if it does. */
 export function addressRefusal(certificate: X509Certificate, address: string): string | null {
   const parsed = parseHostPort(address);
   if (parsed === null) return `it calls itself ${JSON.stringify(address)}, which is no host:port`;

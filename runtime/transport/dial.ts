@@ -1,7 +1,7 @@
 /**
- * One attempt to reach a peer: its name is resolved, its addresses are tried one after another by
- * the carriers that there are, and the first connection that is welcomed wins. With both carriers,
- * UDP has a head start, unless only TCP worked for this peer lately (compare RFC 8305).
+ * One attempt to reach a peer. It resolves the name and tries the addresses in turn on the available carriers. The
+ * first connection to be welcomed wins. With both carriers, UDP gets a head start, unless only TCP has worked for this
+ * peer recently (compare RFC 8305).
  */
 import { performance } from "node:perf_hooks";
 import type { Address } from "../../core/base/ids.ts";
@@ -19,13 +19,13 @@ export interface DialOwner extends SessionOwner {
   /** Why an address must not be dialled, or null. */
   forbidden(ip: string): string | null;
   began(session: Session, dial: Dial): void;
-  /** The attempt has come to nothing; told once, unless it was won or given up. */
+  /** Called once if the dial fails. Not called after `won` or `giveUp`. */
   dialFailed(dial: Dial, why: string): void;
 }
 
 export class Dial {
   readonly to: Address;
-  /** What its hellos say. */
+  /** The intent sent in its hellos. */
   readonly intent: Intent;
   readonly #owner: DialOwner;
   /** In the order in which they are tried. */
@@ -54,20 +54,20 @@ export class Dial {
     return this.#sessions.has(session);
   }
 
-  /** One of its sessions is in use from now on; the others go. */
+  /** Keeps this session and aborts the dial's others. */
   won(session: Session): void {
     this.#sessions.delete(session);
     this.giveUp("another connection was faster");
   }
 
-  /** It is not needed any more. */
+  /** Cancels the dial and aborts its sessions. */
   giveUp(why: string): void {
     this.#stop();
     for (const session of this.#sessions) session.abort(closeCodes.duplicate, why);
     this.#sessions.clear();
   }
 
-  /** The peer, or this node, gave a reason why not; it says more than what follows it. */
+  /** Records why either side refused. That reason is reported instead of the less specific errors that follow. */
   refused(why: string): void {
     this.#refusal ??= why;
   }
@@ -76,13 +76,13 @@ export class Dial {
   lost(session: Session, why: string): void {
     this.#sessions.delete(session);
     this.#why = why;
-    this.#check();
+    this.#failIfExhausted();
   }
 
   async #begin(): Promise<void> {
     const parsed = parseHostPort(this.to);
     if (parsed === null || parsed.port === 0) {
-      // Not before its owner has it.
+      // Fail asynchronously, so that the owner has stored this dial by then.
       setImmediate(() => this.#fail(`${JSON.stringify(this.to)} is no host:port to dial`));
       return;
     }
@@ -95,31 +95,31 @@ export class Dial {
       return;
     }
     if (this.#over) return;
-    // A second address, where a name has several, is another way to the same node: RFC 8305 again.
+    // If the name has several addresses, the second is another route to the same node (RFC 8305 again).
     ips.slice(0, 2).forEach((ip, i) => {
       this.#carriers.forEach((carrier, j) => {
         this.#waiting++;
         const delayMs = j * udpHeadStartMs + i * 300;
         const begin = (): void => {
           if (this.#over) return;
-          // Where a handshake came to its end that carrier passes. A peer that has no time for its
-          // welcome has none by the other.
-          if (j > 0 && this.#shakenHands()) {
+          // A completed handshake shows that its carrier works. A peer that is too busy to send its welcome would be
+          // just as slow on the other carrier.
+          if (j > 0 && this.#anyHandshakeDone()) {
             this.#after(udpHeadStartMs, begin);
             return;
           }
           this.#waiting--;
           this.#dial(carrier, ip, parsed.port);
-          this.#check();
+          this.#failIfExhausted();
         };
         if (delayMs === 0) begin();
-        // What came while this node was busy is read first.
+        // setImmediate lets packets that arrived while this node was busy be read first.
         else this.#after(delayMs, () => setImmediate(begin));
       });
     });
   }
 
-  #shakenHands(): boolean {
+  #anyHandshakeDone(): boolean {
     return [...this.#sessions].some(({ state }) => state !== "opening");
   }
 
@@ -135,12 +135,12 @@ export class Dial {
     try {
       session.attach(carrier.dial(ip, port, session));
     } catch (error) {
-      // An address that the system, or a library, cannot do anything with.
+      // The system or a library cannot use this address.
       this.#owner.closed(session, false, `${ip} cannot be dialled: ${String(error)}`);
     }
   }
 
-  #check(): void {
+  #failIfExhausted(): void {
     if (!this.#over && this.#waiting === 0 && this.#sessions.size === 0) this.#fail(this.#why);
   }
 

@@ -1,15 +1,17 @@
 /**
- * Frames on a lane: a length of four bytes, big-endian, and as many bytes. An empty frame says
- * nothing; it is how the side that opens a lane lets the other write on it.
+ * Framing on a lane: a four-byte big-endian length, then that many bytes. An empty frame carries no message. The side
+ * that opens a lane sends one so that the other side can write on it.
  */
 import { Buffer } from "node:buffer";
 
 export const frameHeaderBytes = 4;
 
-/** Up to this length a frame's buffer is made at once; a longer one grows as its bytes arrive, so that a length alone costs nothing. */
+/**
+ * Frames up to this length are allocated at once. Longer ones grow as bytes arrive, so a length alone costs nothing.
+ */
 const eagerBytes = 64 * 1024;
 
-/** A frame that has begun to arrive gets so much room; one of which that much has come, all that it wants: no more is ever copied. */
+/** A longer frame grows first to this size, then to its full length, so no more than this is ever copied. */
 const generousBytes = 4 * 1024 * 1024;
 
 /** Cuts a lane's bytes into frames. */
@@ -26,8 +28,8 @@ export class FrameReader {
   }
 
   /**
-   * Calls `frame` with each frame that `bytes` complete; it belongs to the callee.
-   * @returns false when a frame is longer than allowed: the lane is of no more use.
+   * Calls `frame` with each frame that `bytes` complete. The callee owns the frame.
+   * @returns false if a frame is too long; the lane is then unusable.
    */
   push(bytes: Uint8Array, frame: (bytes: Uint8Array) => void): boolean {
     let at = 0;
@@ -73,9 +75,9 @@ export class FrameReader {
 export class FrameQueue {
   #messages: Uint8Array[] = [];
   #head = 0;
-  /** How far the frame of the first message is written, its header counted. */
+  /** Bytes of the first message's frame written so far, including the header. */
   #offset = 0;
-  /** Bytes that wait, headers counted. */
+  /** Queued bytes, including headers. */
   bytes = 0;
   /** Frames whose last byte was handed out, since `restart`. */
   written = 0;
@@ -84,12 +86,12 @@ export class FrameQueue {
     return this.#head === this.#messages.length;
   }
 
-  /** Whether a frame is written in part. */
+  /** Whether a frame is partly written. */
   get begun(): boolean {
     return this.#offset > 0;
   }
 
-  /** What is left of it. */
+  /** The bytes left of the partly written frame. */
   get begunBytes(): number {
     if (this.#offset === 0) return 0;
     return (this.#messages[this.#head] as Uint8Array).length + frameHeaderBytes - this.#offset;
@@ -106,7 +108,7 @@ export class FrameQueue {
     while (at < target.length && this.#head < this.#messages.length) {
       const message = this.#messages[this.#head] as Uint8Array;
       if (this.#offset === 0) {
-        // The header is four bytes at once or not at all.
+        // Never split the four-byte header.
         if (target.length - at < frameHeaderBytes) break;
         at = target.writeUInt32BE(message.length, at);
         this.#offset = frameHeaderBytes;
@@ -125,7 +127,7 @@ export class FrameQueue {
     return at;
   }
 
-  /** For a new connection: a frame that was begun on the old one is gone, the rest waits on. @returns whether one was. */
+  /** Resets for a new connection: drops a partly written frame and keeps the rest. @returns whether it dropped one. */
   restart(): boolean {
     const begun = this.#offset > 0;
     if (begun) {
@@ -137,7 +139,7 @@ export class FrameQueue {
     return begun;
   }
 
-  /** Takes out what waits. A frame that was begun is not among it. */
+  /** Removes and returns the queued messages. A partly written one is dropped. */
   drain(): readonly Uint8Array[] {
     this.restart();
     const drained = this.#messages.slice(this.#head);

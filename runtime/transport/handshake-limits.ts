@@ -1,4 +1,4 @@
-/** How many handshakes one source address may begin, and have unfinished: a bucket of tokens each, and a count. */
+/** Limits handshakes per source address: a token bucket for their rate, and a cap on unfinished ones. */
 import {
   handshakeBurst,
   handshakesPerSecond,
@@ -8,33 +8,33 @@ import {
 } from "./limits.ts";
 import type { Session } from "./session.ts";
 
-/** Sources remembered; past it all are forgotten, which costs an attacker more addresses than it gains. */
+/** The most sources tracked. Beyond it all are forgotten, which costs an attacker more addresses than it gains. */
 const maxSources = 4096;
 
 export class HandshakeLimits {
   readonly #buckets = new Map<string, { tokens: number; atMs: number }>();
-  readonly #inside = new Map<string, number>();
+  readonly #unfinished = new Map<string, number>();
 
-  /** @returns why this source has had its share; null: it is let in. */
+  /** @returns which limit this source has reached, or null if it may start a handshake. */
   refusal(ip: string, nowMs: number): string | null {
-    if ((this.#inside.get(ip) ?? 0) >= maxHandshakesPerAddress) {
+    if ((this.#unfinished.get(ip) ?? 0) >= maxHandshakesPerAddress) {
       return "too many unfinished handshakes from one address";
     }
-    return this.#admit(ip, nowMs) ? null : "too many handshakes from one address";
+    return this.#takeToken(ip, nowMs) ? null : "too many handshakes from one address";
   }
 
-  /** A handshake of this source has begun; `end` is owed for it. */
+  /** Counts a handshake from this source. Must be paired with `end`. */
   begin(ip: string): void {
-    this.#inside.set(ip, (this.#inside.get(ip) ?? 0) + 1);
+    this.#unfinished.set(ip, (this.#unfinished.get(ip) ?? 0) + 1);
   }
 
   end(ip: string): void {
-    const left = (this.#inside.get(ip) ?? 0) - 1;
-    if (left > 0) this.#inside.set(ip, left);
-    else this.#inside.delete(ip);
+    const left = (this.#unfinished.get(ip) ?? 0) - 1;
+    if (left > 0) this.#unfinished.set(ip, left);
+    else this.#unfinished.delete(ip);
   }
 
-  #admit(ip: string, nowMs: number): boolean {
+  #takeToken(ip: string, nowMs: number): boolean {
     let bucket = this.#buckets.get(ip);
     if (bucket === undefined) {
       if (this.#buckets.size >= maxSources) this.#buckets.clear();
@@ -50,7 +50,7 @@ export class HandshakeLimits {
   }
 }
 
-/** @param remote "host:port" of whoever comes. @returns why there is no room; null: there is. */
+/** @param remote the new connection's "host:port". @returns which connection limit it would exceed, or null. */
 export function crowding(sessions: ReadonlySet<Session>, remote: string): string | null {
   if (sessions.size >= maxConnections) return "too many connections";
   const host = hostOf(remote);

@@ -1,25 +1,25 @@
-/** A session's signs of life: since when an answer is due, and how long the other side takes for one. */
+/** Tracks a session's liveness: how long a reply has been outstanding, and how long pings take. */
 import { lateRttFactor, lateRttMs, lateRttPings } from "./limits.ts";
 
 export class Keepalive {
-  /** Since when an answer is owed to us; 0: none is. */
+  /** Since when a reply has been outstanding; 0 if none is. */
   #waitingSinceMs = 0;
-  /** When a ping that was not answered yet was sent; 0: there is none. */
+  /** When the unanswered ping was sent; 0 if there is none. */
   #pingedMs = 0;
-  /** Answered pings in a row that were far faster than the carrier believes. */
+  /** Consecutive pings that were answered far faster than the carrier's round-trip estimate. */
   #latePings = 0;
 
-  /** The carrier's idea of a round trip, by which it finds what is lost, is absurd and stays so. */
+  /** Whether the carrier's round-trip estimate, which drives its loss detection, is persistently far too high. */
   get late(): boolean {
     return this.#latePings >= lateRttPings;
   }
 
-  /** Something was sent that the other side acknowledges. */
+  /** Records that something was sent that the peer should acknowledge. */
   spoke(nowMs: number, heardMs: number): void {
     if (this.#waitingSinceMs === 0 || heardMs >= this.#waitingSinceMs) this.#waitingSinceMs = nowMs;
   }
 
-  /** For how long an answer is due. @param slackMs how long this program itself stood still. */
+  /** How long a reply has been outstanding. @param slackMs how long this process itself was stalled. */
   silentMs(nowMs: number, heardMs: number, slackMs: number): number {
     if (this.#waitingSinceMs === 0) return 0;
     if (slackMs > 0) this.#waitingSinceMs += slackMs;
@@ -27,14 +27,14 @@ export class Keepalive {
     return this.#waitingSinceMs === 0 ? 0 : nowMs - this.#waitingSinceMs;
   }
 
-  /** @returns whether a ping is to be sent: one at a time. */
+  /** @returns whether to send a ping. Only one is outstanding at a time. */
   ping(nowMs: number): boolean {
     if (this.#pingedMs > 0) return false;
     this.#pingedMs = nowMs;
     return true;
   }
 
-  /** @returns how long the ping took; null: none was sent. */
+  /** @returns the ping's round-trip time, or null if no ping was outstanding. */
   pong(nowMs: number, carrierMs: number | null): number | null {
     if (this.#pingedMs === 0) return null;
     const ms = nowMs - this.#pingedMs;

@@ -3,94 +3,94 @@
 /** Connections to peers, dialled and accepted: three times the largest fleet that is tested. */
 export const maxConnections = 1024;
 
-/** Accepted connections that have not said who they are; more are turned away. */
+/** Accepted connections that have not identified themselves yet. More are rejected. */
 export const maxHandshakes = 256;
 
-/** Of these, how many may come from one source address: nobody keeps all others out alone. */
+/** How many of those may come from one source address, so that no single host can lock out all others. */
 export const maxHandshakesPerAddress = 128;
 
-/** From so many unfinished handshakes on, a stranger proves its address before any state is kept for it. */
+/** With this many unfinished handshakes, a new client must prove its address before any state is kept for it. */
 export const retryFromHandshakes = 16;
 
-/** Handshakes that one source address may begin: so many at once… */
+/** The burst of handshakes that one source address may start. A machine with thirty nodes starts them together. */
 export const handshakeBurst = 100;
-/** …and so many a second after that. A machine that runs thirty nodes starts them together. */
+/** The handshakes per second that one source address may start after its burst. */
 export const handshakesPerSecond = 50;
 
-/** From dialling to the peer's welcome. As the simulator: a handshake with its retries takes about 2 s. */
+/** From dialling to the peer's welcome. As in the simulator: a handshake with its retries takes about 2 s. */
 export const dialTimeoutMs = 3000;
 
-/** With kind `auto`: UDP has this long before TCP is tried beside it… */
+/** With kind `auto`: UDP's head start before TCP is tried as well. */
 export const udpHeadStartMs = 1200;
-/** …and a peer that only TCP reached is tried by UDP again after this. */
+/** With kind `auto`: a peer that only TCP reached is dialled by TCP first for this long. */
 export const tcpRememberedMs = 120_000;
 
-/**
- * With kind `auto`: a connection over TCP is moved to UDP after this long, if UDP passes by then…
- */
+/** With kind `auto`: the delay before the first attempt to move a TCP connection to UDP. */
 export const firstMoveMs = 3000;
-/** …and tried again after twice the time, up to this. */
+/** The delay doubles after each failed move, up to this. */
 export const lastMoveMs = 300_000;
 
-/** A carrier's round trip is wrong when it is longer than this… */
+/** A carrier's round-trip estimate counts as wrong only if it exceeds this. */
 export const lateRttMs = 1000;
-/** …and so many times as long as what a ping took… */
+/** The estimate must also be this many times a ping's round trip. */
 export const lateRttFactor = 20;
-/** …for so many pings in a row: what a busy machine is late passes. */
+/** Both must hold for this many pings in a row, because delays on a busy machine are temporary. */
 export const lateRttPings = 3;
 
-/** An accepted connection says who it is within this time. */
+/** An accepted connection must identify itself within this time. */
 export const helloTimeoutMs = 5000;
 
 /** A live peer acknowledges within milliseconds; one that is silent for this long is gone. */
 export const silenceMs = 6000;
-/** TCP gives no sign of its acknowledgements: after this much silence the peer is asked. */
+/** TCP's acknowledgements are invisible to us, so the peer is pinged after this much silence. */
 export const pingAfterMs = 2000;
 
 /** A connection that carried nothing for this long is ended. Dialling again costs 5 ms. */
 export const idleMs = 300_000;
 
-/** The orderly end of a connection is cut when nothing has moved for this long… */
+/** A graceful close is aborted after this long without progress. */
 export const endingMs = 3000;
-/** …and at the latest after this long. The longest frame takes it on 20 Mbit/s. */
+/** The longest a graceful close may take. The largest frame needs this long at 20 Mbit/s. */
 export const maxEndingMs = 30_000;
 
-/** How often connections are looked over. */
+/** How often connections are checked. */
 export const tickMs = 1000;
 
-/** A connection in use tells its round trip this often. */
+/** How often a connection in use reports its round-trip time. */
 export const rttEveryMs = 5000;
 
-/** After a failed dial the next one waits, from… */
+/** The first backoff after a failed dial. */
 export const minBackoffMs = 100;
-/** …doubling to this. A peer that restarts dials by itself, which ends the wait. */
+/** The backoff doubles up to this. A restarted peer dials us itself, which ends the wait. */
 export const maxBackoffMs = 2000;
 
 /**
- * Bytes that may wait for one peer. A message that is longer alone is taken when nothing else
- * waits, so that the longest frame always gets through.
+ * Bytes that may be queued for one peer. A larger message is still accepted if the queue is empty, so that the largest
+ * frame always gets through.
  */
 export const maxQueuedBytes = 32 * 1024 * 1024;
 
-/** Datagrams kept while a connection is being made; a membership probe is worth no more than a handshake's wait. */
+/**
+ * Datagrams queued while connecting. Few are needed: a membership probe is useless after more than a handshake's wait.
+ */
 export const maxEarlyDatagrams = 16;
 
 /**
- * Bytes of messages that a carrier hands on in one turn of the event loop, of all connections together:
- * two milliseconds of work with long versions, several with the shortest.
+ * Message bytes that a carrier delivers per event loop turn, across all connections. That is 2 ms of work with large
+ * versions, and several with the smallest.
  */
 export const turnBytes = 128 * 1024;
 
-/** What is handed to a connection at a time. */
+/** The most bytes written to a connection at a time. */
 export const writeBytes = 64 * 1024;
 
-/** A control frame: names and addresses, no more. */
+/** The size limit of a control frame, which holds only names and addresses. */
 export const maxControlBytes = 4096;
 
-/** How long a resolved name is believed. */
+/** How long a resolved name is cached. */
 export const resolvedMs = 30_000;
-/** Names kept. */
+/** The most names cached. */
 export const maxResolved = 1024;
 
-/** Sources whose turning away is told one by one each second; past it they are only counted. */
+/** Rejections reported individually per second. Further ones are only counted. */
 export const maxToldPerSecond = 20;

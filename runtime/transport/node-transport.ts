@@ -1,6 +1,6 @@
 /**
- * The transport of a node: carriers below, peers and their sessions, and the port above. See
- * `transport.ts` for what it promises, `connection-arbitration.ts` for how a connection comes about.
+ * Implements the Transport port on top of carriers, and manages peers and their sessions. See `transport.ts` for its
+ * guarantees, and `connection-arbitration.ts` for how a connection is established.
  */
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
@@ -35,7 +35,7 @@ import type {
   TransportTls,
 } from "./transport.ts";
 
-/** A carrier whose certificates can be exchanged. */
+/** A carrier whose certificates can be replaced. */
 export interface RotatingCarrier extends Carrier {
   rotate(credentials: Credentials): void;
 }
@@ -46,13 +46,13 @@ export interface NodeTransportOptions {
   readonly clusterId: number;
   readonly events: TransportEvents;
   readonly credentials: Credentials | null;
-  /** Makes credentials of what `rotate` is given; throws CertificateError. */
+  /** Builds credentials from the argument of `rotate`; throws CertificateError. */
   readonly parse: (tls: TransportTls) => Credentials;
-  /** Plaintext beyond this machine is meant. */
+  /** Whether plaintext is allowed beyond loopback. */
   readonly plaintextAnywhere: boolean;
 }
 
-/** Below this, whole milliseconds tell too little. */
+/** Below this, the carrier's whole-millisecond round-trip time is too coarse. */
 const pingBelowMs = 10;
 
 export class NodeTransport implements Transport, CarrierOwner, DialOwner, ArbitrationOwner {
@@ -62,16 +62,16 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   readonly self: Introduction;
   readonly #options: NodeTransportOptions;
   readonly #events: TransportEvents;
-  readonly #tally: TransportCounters;
-  readonly #meeting = new ConnectionArbitration(this);
+  readonly #counters: TransportCounters;
+  readonly #arbitration = new ConnectionArbitration(this);
   readonly #sessions = new Set<Session>();
   readonly #dials = new Map<Session, Dial>();
   /** In the order of preference. Set once, before anything else happens. */
   #carriers: readonly RotatingCarrier[] = [];
-  #moves: ConnectionMigration;
+  #migration: ConnectionMigration;
   #credentials: Credentials | null;
   #timer: NodeJS.Timeout | null = null;
-  #lookedMs = performance.now();
+  #lastTickMs = performance.now();
   #datagramBytes = 0;
   #closing = false;
   #onQuiet: (() => void) | null = null;
@@ -80,8 +80,8 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     this.#options = options;
     this.listening = options.listening;
     this.#events = options.events;
-    this.#moves = new ConnectionMigration(this, [], options.events);
-    this.#tally = new TransportCounters(options.events);
+    this.#migration = new ConnectionMigration(this, [], options.events);
+    this.#counters = new TransportCounters(options.events);
     this.#credentials = options.credentials;
     this.self = {
       version: protocolVersion,
@@ -95,8 +95,8 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   start(carriers: readonly RotatingCarrier[]): void {
     assert(this.#carriers.length === 0 && carriers.length > 0, "carriers are set once");
     this.#carriers = carriers;
-    this.#moves = new ConnectionMigration(this, carriers, this.#events);
-    this.#timer = setInterval(() => this.#look(), tickMs);
+    this.#migration = new ConnectionMigration(this, carriers, this.#events);
+    this.#timer = setInterval(() => this.#tick(), tickMs);
   }
 
   // The port
@@ -109,13 +109,13 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       return;
     }
     if (this.#closing) {
-      this.#tell(peer, [channel], "this node stops");
+      this.#reportUnreachable(peer, [channel], "this node stops");
       return;
     }
     if (!peer.outbox.push(channel, bytes)) {
       if (peer.overflowing.has(channel)) return;
       peer.overflowing.add(channel);
-      this.#tell(peer, [channel], "too many bytes wait for it");
+      this.#reportUnreachable(peer, [channel], "too many bytes wait for it");
       return;
     }
     if (peer.session !== null) peer.session.wake();
@@ -136,7 +136,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   stats(): TransportStats {
-    return transportStats(this.peers.all(), this.#carriers, this.#tally);
+    return transportStats(this.peers.all(), this.#carriers, this.#counters);
   }
 
   async close(graceMs: number): Promise<void> {
@@ -168,12 +168,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     datagram[0] = laneOf(channel);
     datagram.set(bytes, 1);
     if (peer.session?.usable) {
-      this.#tally.datagram(peer.session.datagram(datagram));
+      this.#counters.datagram(peer.session.datagram(datagram));
     } else if (this.#closing) {
-      this.#tally.datagram(false);
+      this.#counters.datagram(false);
     } else {
       for (let dropped = peer.outbox.keepDatagram(datagram); dropped > 0; dropped--) {
-        this.#tally.datagram(false);
+        this.#counters.datagram(false);
       }
       if (peer.session === null) this.connect(peer, "meet");
     }
@@ -195,13 +195,13 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     }
   }
 
-  /** What waits for a peer is dropped, and told of. */
+  /** Drops the messages queued for a peer, and reports their channels as unreachable. */
   #drop(peer: PeerState, why: string, more: Iterable<Channel> = []): void {
-    this.#tell(peer, new Set([...peer.outbox.clear(), ...more]), why);
+    this.#reportUnreachable(peer, new Set([...peer.outbox.clear(), ...more]), why);
   }
 
-  /** Later, so that nobody is told before `send` has returned. */
-  #tell(peer: PeerState, about: Iterable<Channel>, why: string): void {
+  /** Deferred, so that no event fires before `send` has returned. */
+  #reportUnreachable(peer: PeerState, about: Iterable<Channel>, why: string): void {
     const told = [...about];
     if (told.length === 0) return;
     const names = this.peers.namesOf(peer);
@@ -212,10 +212,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     });
   }
 
-  // What carriers ask
+  // Calls from carriers
 
   accepted(pipe: Pipe): PipeEvents | null {
-    // Nobody is to blame for it.
+    // Not the peer's fault, so it is not counted as a refusal.
     if (this.#closing) return null;
     const why = crowding(this.#sessions, pipe.remote);
     if (why !== null) {
@@ -229,27 +229,27 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   rejected(from: string, why: string): void {
-    this.#tally.rejected(from, why, performance.now());
+    this.#counters.rejected(from, why, performance.now());
   }
 
   stray(): void {
-    this.#tally.stray();
+    this.#counters.stray();
   }
 
   handshakeRefused(from: string, why: string): void {
-    this.#tally.handshakesRefused++;
+    this.#counters.handshakesRefused++;
     this.rejected(from, why);
   }
 
   fault(from: string, error: unknown): void {
-    this.#tally.fault(from, error);
+    this.#counters.fault(from, error);
   }
 
   get behind(): boolean {
     return this.#events.behind?.() ?? false;
   }
 
-  // What dials and sessions tell
+  // Events from dials and sessions
 
   forbidden(ip: string): string | null {
     return this.#credentials !== null || this.#options.plaintextAnywhere || isLoopback(ip)
@@ -267,7 +267,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   opened(session: Session): void {
-    this.#tally.handshakes++;
+    this.#counters.handshakes++;
     const { certificate } = session.pipe;
     if (this.#credentials !== null) {
       const refusal =
@@ -286,21 +286,21 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   hello(session: Session, who: Introduction, intent: Intent): void {
     if (this.#closing) session.abort(closeCodes.going, "the node stops");
-    else this.#meeting.hello(session, who, intent);
+    else this.#arbitration.hello(session, who, intent);
   }
 
   welcome(session: Session, who: Introduction): void {
-    this.#meeting.welcome(session, who);
+    this.#arbitration.welcome(session, who);
   }
 
   refused(session: Session, refusal: Extract<Control, { type: "refused" }>): void {
-    this.#meeting.refused(session, refusal);
+    this.#arbitration.refused(session, refusal);
   }
 
   /**
-   * The carrier's own figure is smooth, but whole milliseconds, so a short one is what a ping took. A
-   * ping waits behind what else is sent, and quiche has been seen to tell minutes where a ping took a
-   * millisecond: the smaller of the two is nearer to the truth.
+   * Reports a round-trip time. The carrier's estimate is smoothed but in whole milliseconds, so for short round trips
+   * the ping's time is used. Otherwise the smaller of the two is more accurate: a ping queues behind other data, and
+   * quiche has been seen to report minutes when a ping took a millisecond.
    */
   rtt(session: Session, ms: number): void {
     if (session.peer === null) return;
@@ -328,16 +328,16 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   connected(peer: PeerState, session: Session): void {
     this.#dials.delete(session);
-    this.#moves.connected(peer, session, performance.now());
+    this.#migration.connected(peer, session, performance.now());
     if (session.dialled) {
       const tcp = session.pipe.kind === "tcp" && this.#carriers.length > 1;
       peer.tcpUntilMs = tcp ? performance.now() + tcpRememberedMs : 0;
     }
     for (const datagram of peer.outbox.takeDatagrams()) {
-      this.#tally.datagram(session.datagram(datagram));
+      this.#counters.datagram(session.datagram(datagram));
     }
-    this.#tellRtt(session, performance.now());
-    this.#tellDatagramBytes();
+    this.#measureRtt(session, performance.now());
+    this.#reportDatagramBytes();
   }
 
   dialRefused(session: Session, why: string): void {
@@ -350,14 +350,14 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   dialFailed(dial: Dial, why: string): void {
     const peer = this.peers.known(dial.to);
     if (peer === undefined) return;
-    if (this.#moves.failed(peer, dial, performance.now())) {
-      // It may have come to an end meanwhile.
+    if (this.#migration.failed(peer, dial, performance.now())) {
+      // The old session may have closed in the meantime.
       if (!peer.outbox.empty) this.connect(peer, "meet");
       return;
     }
     if (peer.dial !== dial) return;
     peer.dial = null;
-    if (this.#meeting.admitHeld(peer)) return;
+    if (this.#arbitration.admitHeld(peer)) return;
     failed(peer, performance.now(), why);
     this.#drop(peer, why);
   }
@@ -371,31 +371,31 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     if (peer !== undefined && peer.session === session) {
       peer.session = null;
       const cut = peer.outbox.restart();
-      if (this.#meeting.useNext(peer)) {
-        if (!clean) this.#tell(peer, new Set([...session.used, ...cut]), why);
+      if (this.#arbitration.useNext(peer)) {
+        if (!clean) this.#reportUnreachable(peer, new Set([...session.used, ...cut]), why);
       } else if (clean) {
         if (!peer.outbox.empty) this.connect(peer, "meet");
       } else {
         this.#drop(peer, why, new Set([...session.used, ...cut]));
       }
-      this.#tellDatagramBytes();
+      this.#reportDatagramBytes();
     }
     if (peer?.next === session) peer.next = null;
     for (const state of this.peers.all()) if (state.held?.session === session) state.held = null;
     if (this.#closing) this.#endQuietSessions();
   }
 
-  // Now and then
+  // Periodic checks
 
-  #look(): void {
+  #tick(): void {
     const now = performance.now();
-    // A program that was stopped for a while must not take its own silence for that of others.
-    const slackMs = Math.max(0, now - this.#lookedMs - 2 * tickMs);
-    this.#lookedMs = now;
+    // If this process was stalled, that time must not count as its peers' silence.
+    const slackMs = Math.max(0, now - this.#lastTickMs - 2 * tickMs);
+    this.#lastTickMs = now;
     for (const carrier of this.#carriers) carrier.look();
     for (const session of this.#sessions) {
       try {
-        this.#lookAfter(session, now, slackMs);
+        this.#checkSession(session, now, slackMs);
       } catch (error) {
         this.fault(session.pipe.remote, error);
         session.abort(closeCodes.broken, "a fault of this node");
@@ -404,28 +404,28 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     for (const peer of this.peers.all()) {
       if (peer.overflowing.size > 0 && peer.outbox.bytes === 0) peer.overflowing.clear();
     }
-    if (!this.#closing) this.#moves.look(this.peers.all(), now);
+    if (!this.#closing) this.#migration.look(this.peers.all(), now);
     this.peers.prune(now);
-    this.#tellDatagramBytes();
+    this.#reportDatagramBytes();
     if (this.#closing) this.#endQuietSessions();
   }
 
-  #lookAfter(session: Session, now: number, slackMs: number): void {
+  #checkSession(session: Session, now: number, slackMs: number): void {
     session.look(now, slackMs);
     if (!session.usable) return;
     if (now - session.lastUsedMs > idleMs) session.end();
     else if (now >= session.nextRttMs && session.lastUsedMs > session.nextRttMs - rttEveryMs) {
-      this.#tellRtt(session, now);
+      this.#measureRtt(session, now);
     }
     if (Date.now() > session.validUntilMs) session.end();
   }
 
-  #tellRtt(session: Session, now: number): void {
+  #measureRtt(session: Session, now: number): void {
     session.nextRttMs = now + rttEveryMs;
     session.ping();
   }
 
-  #tellDatagramBytes(): void {
+  #reportDatagramBytes(): void {
     let least = Number.POSITIVE_INFINITY;
     for (const session of this.#sessions) {
       if (session.usable) least = Math.min(least, session.pipe.maxDatagramBytes - 1);
@@ -435,7 +435,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     this.#events.datagramBytes(least);
   }
 
-  /** While closing: sessions whose messages have all been handed over end; when all have, it is quiet. */
+  /** During shutdown, ends the sessions that have nothing left to send, and calls `#onQuiet` once none remain. */
   #endQuietSessions(): void {
     for (const peer of this.peers.all()) {
       if (peer.session?.usable && peer.outbox.empty) peer.session.end();

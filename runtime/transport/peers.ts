@@ -1,4 +1,4 @@
-/** The peers that this node talks to, by the address that they advertise, and the other names by which they were dialled. */
+/** The state of each peer, keyed by its advertised address, and the aliases under which peers were dialled. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Dial } from "./dial.ts";
 import { maxBackoffMs, minBackoffMs } from "./limits.ts";
@@ -12,23 +12,23 @@ export interface PeerState {
   readonly outbox: SendQueue;
   /** The session that messages travel on: ready, or ending. */
   session: Session | null;
-  /** Takes over when `session` has ended in good order. */
+  /** Takes over once `session` has closed gracefully. */
   next: Session | null;
   dial: Dial | null;
-  /** To a better connection than `session`; see `connection-migration.ts`. */
+  /** The dial for a better connection than `session`; see `connection-migration.ts`. */
   move: Dial | null;
   movesFailed: number;
-  /** It was told that UDP does not reach this peer. */
+  /** Whether we have reported that UDP does not reach this peer. */
   toldTcp: boolean;
   moveAtMs: number;
-  /** It dialled while we were dialling: answered when our own dial has come to something. */
+  /** The peer's dial that crossed ours. It is answered once our own dial succeeds or fails. */
   held: { readonly session: Session; readonly who: Introduction } | null;
   failures: number;
   retryAtMs: number;
   why: string;
-  /** Channels whose overflow was told since there was room last. */
+  /** Channels whose current queue overflow has already been reported. */
   readonly overflowing: Set<Channel>;
-  /** With kind `auto`: until when TCP is tried at once. */
+  /** With kind `auto`: until when TCP is tried first. */
   tcpUntilMs: number;
 }
 
@@ -70,7 +70,7 @@ export class Peers {
     return this.#states.values();
   }
 
-  /** Whoever dials `other` from now on means the peer that advertises `address`. What waited for the one waits for the other. */
+  /** Makes `other` an alias of the peer that advertises `address`, and moves its queued messages to that peer. */
   alias(other: Address, address: Address): PeerState {
     const to = this.of(address);
     const from = this.#states.get(other);
@@ -88,7 +88,7 @@ export class Peers {
     return names;
   }
 
-  /** Forgets peers of which there is nothing to remember. */
+  /** Removes peers that have no state worth keeping. */
   prune(nowMs: number): void {
     for (const [address, peer] of this.#states) {
       const dialling = peer.dial !== null || peer.move !== null;
@@ -96,7 +96,7 @@ export class Peers {
       if (busy || !peer.outbox.empty || peer.tcpUntilMs > nowMs) continue;
       if (peer.failures > 0 && nowMs < peer.retryAtMs + maxBackoffMs) continue;
       this.#states.delete(address);
-      // A name may come to mean another node; it is asked anew.
+      // An alias may come to mean another node, so it is learned again at the next dial.
       for (const name of this.namesOf(peer)) this.#aliases.delete(name);
     }
   }

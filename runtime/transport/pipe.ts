@@ -1,11 +1,11 @@
 /**
- * A pipe is one connection as its carrier (QUIC, TLS, plain TCP) made it: five ordered lanes of
- * bytes in both directions, and datagrams. What the bytes mean is the session's business.
+ * A pipe is one connection of a carrier (QUIC, TLS or plain TCP): five ordered byte streams in both directions, called
+ * lanes, plus datagrams. The session interprets the bytes.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Channel } from "./transport.ts";
 
-/** The control lane carries what sessions say to each other; the others a channel each. */
+/** The control lane carries the sessions' own protocol. Each other lane carries one channel. */
 export const controlLane = 0;
 export const channels: readonly Channel[] = ["swim", "gossip", "host", "sync"];
 export const laneCount = channels.length + 1;
@@ -18,32 +18,32 @@ export type PipeKind = "quic" | "tcp" | "plaintext";
 
 export interface Pipe {
   readonly kind: PipeKind;
-  /** "host:port" as seen. */
+  /** The observed "host:port" of the other side. */
   readonly remote: string;
-  /** Whether this side began it. */
+  /** Whether this side opened the connection. */
   readonly dialled: boolean;
-  /** The other side's, of whose key it has proof. Null in plaintext. */
+  /** The peer's certificate; the handshake proved that it has the key. Null in plaintext. */
   readonly certificate: X509Certificate | null;
-  /** The longest datagram that passes at present. */
+  /** The largest datagram that can currently be sent. */
   readonly maxDatagramBytes: number;
   /** Null until measured, or where the carrier cannot tell. */
   readonly rttMs: number | null;
-  /** When something was last heard that the other side must have sent, by `performance.now()`. */
+  /** When something was last received that must have come from the peer, by `performance.now()`. */
   readonly heardMs: number;
-  /** Bytes taken that have not left yet. */
+  /** Bytes written but not yet sent. */
   readonly bufferedBytes: number;
-  /** How many bytes a lane takes now. */
+  /** How many bytes can be written to a lane now. */
   capacity(lane: number): number;
   /** At most `capacity(lane)` bytes; they are copied. */
   write(lane: number, bytes: Uint8Array): void;
-  /** @returns whether it was taken; it may still be lost. */
+  /** @returns whether the datagram was accepted; it may still be lost. */
   datagram(bytes: Uint8Array): boolean;
-  /** Asks for `writable` soon. */
+  /** Requests a `writable` event soon. */
   wake(): void;
-  /** What the other side needs to tell us of its restart; see `stateless-reset.ts`. Empty where not needed. */
+  /** The token that proves this node's restart to the peer; see `stateless-reset.ts`. Empty if not needed. */
   readonly resetToken: Uint8Array;
   expectReset(token: Uint8Array): void;
-  /** Ends it and tells the other side; what has not arrived is lost. No event follows. */
+  /** Closes the pipe and notifies the peer. Data that has not arrived is lost. No event follows. */
   close(code: CloseCode, reason: string): void;
 }
 
@@ -60,13 +60,13 @@ export interface PipeEvents {
   closed(code: number | null, reason: string): void;
 }
 
-/** What the side that closes says by it. */
+/** Why a connection was closed. */
 export const closeCodes = {
   /** Everything arrived on both sides. */
   done: 0,
-  /** It was turned away, or broke a rule. */
+  /** The peer was rejected, or violated the protocol. */
   refused: 1,
-  /** It stopped answering, or its turn is over. */
+  /** The peer stopped answering, or ran out of time. */
   broken: 2,
   /** Another connection between the two is used instead. */
   duplicate: 3,
@@ -76,15 +76,15 @@ export const closeCodes = {
 
 export type CloseCode = (typeof closeCodes)[keyof typeof closeCodes];
 
-/** Makes pipes: listens at one address, and dials. */
+/** Creates pipes: listens on one address, and dials. */
 export interface Carrier {
   readonly kind: PipeKind;
   readonly port: number;
-  /** Bytes sent and received, as they stand in packets or on the socket. */
+  /** Bytes sent and received, as counted in packets or on the socket. */
   readonly traffic: Traffic;
   /** Begins a connection. Events begin after the call has returned. */
   dial(ip: string, port: number, events: PipeEvents): Pipe;
-  /** Called every second: for what has no event of its own. */
+  /** Called every second, for checks that no event triggers. */
   look(): void;
   close(): Promise<void>;
 }
@@ -94,24 +94,24 @@ export interface Traffic {
   bytesReceived: number;
 }
 
-/** What a carrier asks of its owner. */
+/** A carrier's callbacks to its owner. */
 export interface CarrierOwner {
-  /** A stranger has passed the carrier's handshake: who takes its pipe? Null: nobody, it is closed. */
+  /** An incoming connection has completed the handshake. Returns the handler for its events, or null to close it. */
   accepted(pipe: Pipe): PipeEvents | null;
-  /** Something that is no connection, or failed to become one. */
+  /** Reports input that is not a connection, or that failed to become one. */
   rejected(from: string, why: string): void;
   /**
-   * A packet of a connection that is not there: peers send some whenever a node restarts or a connection
-   * ends. Counted, and told to nobody: it does not say who sent it.
+   * A packet for an unknown connection. Peers send these whenever a node restarts or a connection ends. It is counted
+   * but not reported, because its sender cannot be identified.
    */
   stray(): void;
   /**
-   * A handler threw over what `from` sent, or over its address. Its connection is gone; nothing else of
-   * this node may suffer by it.
+   * A handler threw while processing data from `from`, or its address. That connection is closed, and nothing else in
+   * the node may be affected.
    */
   fault(from: string, error: unknown): void;
-  /** A handshake failed at the door of this node. */
+  /** This node refused a handshake. */
   handshakeRefused(from: string, why: string): void;
-  /** What was read before is not dealt with yet: messages have time. */
+  /** Whether the owner is still processing earlier messages. If so, reading more messages can wait. */
   readonly behind: boolean;
 }

@@ -1,4 +1,4 @@
-/** Host names to IP addresses, remembered for a while. */
+/** Resolves host names to IP addresses, with a cache. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { maxResolved, resolvedMs } from "./limits.ts";

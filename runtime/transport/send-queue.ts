@@ -1,4 +1,4 @@
-/** What waits for one peer: a queue a channel, and datagrams that came before there was a connection. */
+/** The outgoing data for one peer: one queue per channel, and datagrams sent before there was a connection. */
 import { assert } from "../../core/base/assert.ts";
 import { FrameQueue } from "./frames.ts";
 import { maxEarlyDatagrams, maxQueuedBytes } from "./limits.ts";
@@ -25,7 +25,7 @@ export class SendQueue {
     return this.#queues.every((queue) => queue.empty);
   }
 
-  /** @returns false when too much waits already. */
+  /** @returns false if the queue is full. */
   push(channel: Channel, bytes: Uint8Array): boolean {
     const waiting = this.bytes;
     if (waiting > 0 && waiting + bytes.length > maxQueuedBytes) return false;
@@ -33,7 +33,7 @@ export class SendQueue {
     return true;
   }
 
-  /** The oldest goes when there are too many. @returns how many were dropped. */
+  /** Queues a datagram, and drops the oldest if there are too many. @returns how many were dropped. */
   keepDatagram(bytes: Uint8Array): number {
     this.#datagrams.push(bytes);
     if (this.#datagrams.length <= maxEarlyDatagrams) return 0;
@@ -47,7 +47,7 @@ export class SendQueue {
     return taken;
   }
 
-  /** Adds what waits in another, of which nothing was begun. */
+  /** Moves everything from another queue to this one. `other` must have no partly written frame. */
   take(other: SendQueue): void {
     for (const channel of channels) {
       for (const message of other.queue(channel).drain()) this.queue(channel).push(message);
@@ -55,12 +55,12 @@ export class SendQueue {
     for (const bytes of other.takeDatagrams()) this.keepDatagram(bytes);
   }
 
-  /** For a new connection. @returns the channels on which a message was cut short by the end of the last one. */
+  /** Resets for a new connection. @returns the channels on which the last connection cut off a message. */
   restart(): Channel[] {
     return channels.filter((channel) => this.queue(channel).restart());
   }
 
-  /** @returns the channels on which something waited. */
+  /** @returns the channels that had queued messages. */
   clear(): Channel[] {
     this.#datagrams = [];
     return channels.filter((channel) => this.queue(channel).clear());

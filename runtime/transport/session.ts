@@ -1,7 +1,6 @@
 /**
- * A session is a pipe and what two nodes say on it: who they are, messages as frames, and an
- * orderly end in which no message is lost. It begins with one hello of the side that dialled and
- * one welcome or refusal of the other.
+ * A session is the protocol that two nodes run on a pipe: identification, framed messages, and a graceful close that
+ * loses no message. The side that dialled sends one hello, and the other answers with a welcome or a refusal.
  */
 import { Buffer } from "node:buffer";
 import { performance } from "node:perf_hooks";
@@ -26,7 +25,10 @@ import type { CloseCode, Pipe, PipeEvents } from "./pipe.ts";
 import { Keepalive } from "./keepalive.ts";
 import type { Channel, Peer } from "./transport.ts";
 
-/** `opening`: the carrier's handshake. `meeting`: hello was or will be said. `ready`: messages pass. `ending`: no more are sent. */
+/**
+ * `opening`: the carrier's handshake. `meeting`: the hello exchange. `ready`: messages flow. `ending`: no new messages
+ * are sent.
+ */
 export type SessionState = "opening" | "meeting" | "ready" | "ending" | "closed";
 
 export interface SessionOwner {
@@ -38,12 +40,12 @@ export interface SessionOwner {
   /** A ping was answered. */
   rtt(session: Session, ms: number): void;
   refused(session: Session, refusal: Extract<Control, { type: "refused" }>): void;
-  /** All that waited for it has been handed to the pipe. */
+  /** Everything in the outbox has been written to the pipe. */
   drained(session: Session): void;
   message(session: Session, channel: Channel, bytes: Uint8Array): void;
   /** The last event. `clean`: everything that either side sent has arrived. */
   closed(session: Session, clean: boolean, why: string): void;
-  /** The other side broke a rule, and the connection was closed for it. */
+  /** The peer violated the protocol, and the connection is closed for it. */
   violation(session: Session, why: string): void;
 }
 
@@ -54,21 +56,21 @@ export class Session implements PipeEvents {
   /** Null until the other side has proven who it is. */
   peer: Peer | null = null;
   instance = "";
-  /** For a session that this side dialled: under which address. */
+  /** The address that this side dialled; null for an accepted session. */
   readonly dialledAs: Address | null;
   /** Which channels have carried a message of ours. */
   readonly used = new Set<Channel>();
   lastUsedMs = performance.now();
   readonly startedMs = performance.now();
   nextRttMs = 0;
-  /** When the other side's certificate expires, since 1970: nobody is trusted for longer. */
+  /** When the peer's certificate expires, in Unix ms. The session is not trusted beyond that. */
   validUntilMs = Number.POSITIVE_INFINITY;
   readonly #owner: SessionOwner;
   #pipe: Pipe | null = null;
   #outbox: SendQueue | null = null;
   readonly #control = new FrameQueue();
   readonly #readers: readonly FrameReader[];
-  /** Frames that came before the welcome: lanes overtake one another. */
+  /** Frames that arrived before the welcome, which can happen because lanes overtake each other. */
   #early: (readonly [Channel, Uint8Array])[] | null = [];
   #earlyBytes = 0;
   #framesReceived = 0;
@@ -78,8 +80,8 @@ export class Session implements PipeEvents {
   #doneReceived = false;
   #endingSinceMs = 0;
   /** When bytes were last read or written. */
-  #movedMs = 0;
-  readonly #pulse = new Keepalive();
+  #lastProgressMs = 0;
+  readonly #keepalive = new Keepalive();
 
   constructor(owner: SessionOwner, dialledAs: Address | null) {
     this.#owner = owner;
@@ -110,18 +112,18 @@ export class Session implements PipeEvents {
 
   /** See `keepalive.ts`. */
   get late(): boolean {
-    return this.#pulse.late;
+    return this.#keepalive.late;
   }
 
-  // What the owner asks
+  // Calls from the owner
 
   sayHello(intent: Intent): void {
-    this.#say({ type: "hello", who: this.#owner.introduction(this.pipe), intent });
+    this.#sendControl({ type: "hello", who: this.#owner.introduction(this.pipe), intent });
   }
 
   /**
-   * Messages pass from now on. The side that accepted says welcome by it.
-   * @param outbox whose messages are written; null: none for now.
+   * Starts the flow of messages. On the accepting side, this sends the welcome.
+   * @param outbox the queue to send from; null to send nothing yet.
    */
   begin(peer: Peer, who: Introduction, outbox: SendQueue | null): void {
     assert(this.state === "meeting", "a session begins once, when both have met");
@@ -132,7 +134,8 @@ export class Session implements PipeEvents {
     if (certificate !== null) this.validUntilMs = Date.parse(certificate.validTo);
     this.pipe.expectReset(who.resetToken);
     this.#outbox = outbox;
-    if (!this.dialled) this.#say({ type: "welcome", who: this.#owner.introduction(this.pipe) });
+    if (!this.dialled)
+      this.#sendControl({ type: "welcome", who: this.#owner.introduction(this.pipe) });
     const early = this.#early ?? [];
     this.#early = null;
     for (const [channel, bytes] of early) this.#deliver(channel, bytes);
@@ -145,35 +148,35 @@ export class Session implements PipeEvents {
     this.pipe.wake();
   }
 
-  /** Turns the other side away; it gets the reason. */
+  /** Rejects the peer and sends it the reason. */
   refuse(refusal: Omit<Extract<Control, { type: "refused" }>, "type">): void {
-    this.#say({ type: "refused", ...refusal });
+    this.#sendControl({ type: "refused", ...refusal });
     this.#pump();
     this.state = "ending";
     this.#endingSinceMs = performance.now();
-    // The other side closes when it has read the refusal; `look` does if it does not.
+    // The peer closes after reading the refusal. If it does not, `look` times the session out.
     this.pipe.wake();
   }
 
-  /** There is something in the outbox. */
+  /** Signals that the outbox has data. */
   wake(): void {
     if (this.state === "ready") this.pipe.wake();
   }
 
   datagram(bytes: Uint8Array): boolean {
     if (this.state !== "ready") return false;
-    this.#spoke();
+    this.#noteSent();
     this.lastUsedMs = performance.now();
     return this.pipe.datagram(bytes);
   }
 
-  /** Asks for a sign of life, whose time is told as a round trip. */
+  /** Sends a ping. Its round-trip time is reported to the owner. */
   ping(): void {
-    if (this.state === "closed" || !this.#pulse.ping(performance.now())) return;
-    this.#say({ type: "ping" });
+    if (this.state === "closed" || !this.#keepalive.ping(performance.now())) return;
+    this.#sendControl({ type: "ping" });
   }
 
-  /** Begins the orderly end: what waits in the outbox stays there. */
+  /** Starts a graceful close. Unsent messages stay in the outbox. */
   end(): void {
     if (this.state !== "ready" || this.#byeSent) return;
     this.state = "ending";
@@ -181,19 +184,19 @@ export class Session implements PipeEvents {
     this.pipe.wake();
   }
 
-  /** Cuts it off. What has not arrived is lost. */
+  /** Closes at once. Data that has not arrived is lost. */
   abort(code: CloseCode, why: string): void {
     if (this.state === "closed") return;
     this.pipe.close(code, why);
     this.#finish(false, why);
   }
 
-  /** Looks after it now and then. `slackMs`: how long this program itself stood still. */
+  /** The periodic timeout check. @param slackMs how long this process itself was stalled. */
   look(nowMs: number, slackMs: number): void {
     if (this.state === "ending") {
       const sinceMs = this.#endingSinceMs;
-      // A stranger who is turned away has nothing to hand over.
-      const movedMs = this.peer === null ? sinceMs : Math.max(sinceMs, this.#movedMs);
+      // A rejected peer has no messages to finish, so its traffic does not extend the timeout.
+      const movedMs = this.peer === null ? sinceMs : Math.max(sinceMs, this.#lastProgressMs);
       const stuck = nowMs - movedMs > endingMs + slackMs;
       if (stuck || nowMs - sinceMs > maxEndingMs + slackMs) {
         this.abort(closeCodes.broken, "its end took too long");
@@ -206,7 +209,7 @@ export class Session implements PipeEvents {
       return;
     }
     if (this.state === "opening") return;
-    const silentMs = this.#pulse.silentMs(nowMs, this.pipe.heardMs, slackMs);
+    const silentMs = this.#keepalive.silentMs(nowMs, this.pipe.heardMs, slackMs);
     if (silentMs > silenceMs) {
       this.abort(closeCodes.broken, "it does not answer any more");
     } else if (silentMs > pingAfterMs && this.pipe.kind !== "quic") {
@@ -214,7 +217,7 @@ export class Session implements PipeEvents {
     }
   }
 
-  // What the pipe tells
+  // Events from the pipe
 
   opened(): void {
     assert(this.state === "opening", "a pipe opens once");
@@ -224,24 +227,24 @@ export class Session implements PipeEvents {
 
   data(lane: number, bytes: Uint8Array): void {
     if (this.state === "closed") return;
-    this.#movedMs = performance.now();
+    this.#lastProgressMs = performance.now();
     const reader = this.#readers[lane];
     assert(reader !== undefined, "a pipe has the lanes of a session");
     const fits = reader.push(bytes, (frame) => {
       if (this.state === "closed") return;
-      if (lane === controlLane) this.#heard(frame);
-      else this.#frame(channels[lane - 1] as Channel, frame);
+      if (lane === controlLane) this.#onControlFrame(frame);
+      else this.#onMessageFrame(channels[lane - 1] as Channel, frame);
     });
-    if (!fits) this.#violate("a frame is longer than allowed");
+    if (!fits) this.#abortForViolation("a frame is longer than allowed");
   }
 
   datagramReceived(bytes: Uint8Array): void {
-    // One that overtook the welcome is lost, as datagrams may be.
+    // Drop a datagram that overtook the welcome. Datagrams may be lost anyway.
     if (this.state !== "ready" && this.state !== "ending") return;
     if (this.peer === null) return;
     const channel = channels[(bytes[0] as number) - 1];
     if (channel === undefined) {
-      this.#violate("a datagram of no channel");
+      this.#abortForViolation("a datagram of no channel");
       return;
     }
     this.lastUsedMs = performance.now();
@@ -254,22 +257,22 @@ export class Session implements PipeEvents {
 
   closed(code: number | null, reason: string): void {
     if (this.state === "closed") return;
-    // By "done" the other side says that it has everything, and knows that this side has.
+    // The code `done` means that the peer has received everything, and knows that this side has too.
     const clean = code === closeCodes.done && this.#byeSent && this.#doneSent;
     this.#finish(clean, reason);
   }
 
   // Frames
 
-  #say(control: Control): void {
+  #sendControl(control: Control): void {
     this.#control.push(encodeControl(control));
     this.pipe.wake();
   }
 
-  #heard(frame: Uint8Array): void {
+  #onControlFrame(frame: Uint8Array): void {
     const control = decodeControl(frame);
     if (control === null) {
-      this.#violate("a control frame that is not understood");
+      this.#abortForViolation("a control frame that is not understood");
       return;
     }
     switch (control.type) {
@@ -290,38 +293,38 @@ export class Session implements PipeEvents {
         if (this.peer === null || this.#byeReceived !== null) break;
         this.#byeReceived = control.frames;
         if (this.state === "ready") this.end();
-        this.#settle();
+        this.#advanceClose();
         return;
       case "done":
         if (!this.#byeSent) break;
         this.#doneReceived = true;
-        this.#settle();
+        this.#advanceClose();
         return;
       case "ping":
-        // Whoever asks reads the answers: they wait in no great number.
+        // A peer that pings must read the pongs. Letting them pile up is a violation.
         if (this.#control.bytes > maxControlBytes) break;
-        this.#say({ type: "pong" });
+        this.#sendControl({ type: "pong" });
         return;
       case "pong":
-        this.#ponged();
+        this.#onPong();
         return;
       default:
         control satisfies never;
     }
-    this.#violate(`${control.type} out of turn`);
+    this.#abortForViolation(`${control.type} out of turn`);
   }
 
-  #ponged(): void {
-    const ms = this.#pulse.pong(performance.now(), this.pipe.rttMs);
+  #onPong(): void {
+    const ms = this.#keepalive.pong(performance.now(), this.pipe.rttMs);
     if (ms !== null) this.#owner.rtt(this, ms);
   }
 
-  #frame(channel: Channel, bytes: Uint8Array): void {
+  #onMessageFrame(channel: Channel, bytes: Uint8Array): void {
     if (this.#early !== null) {
       this.#earlyBytes += bytes.length;
-      // The side that accepted has nothing to say before its welcome but what shares a flight with it.
+      // Only the accepting side's messages can arrive early, and only those sent together with its welcome.
       if (!this.dialled || this.#earlyBytes > maxFrameBytes)
-        this.#violate("a message before the welcome");
+        this.#abortForViolation("a message before the welcome");
       else this.#early.push([channel, bytes]);
       return;
     }
@@ -332,15 +335,15 @@ export class Session implements PipeEvents {
     this.#framesReceived++;
     this.lastUsedMs = performance.now();
     this.#owner.message(this, channel, bytes);
-    this.#settle();
+    this.#advanceClose();
   }
 
-  /** Writes what there is and what fits. */
+  /** Writes as much queued data as the pipe accepts. */
   #pump(): void {
     this.#write(controlLane, this.#control);
     const outbox = this.#outbox;
     if (this.#byeSent) {
-      this.#settle();
+      this.#advanceClose();
       return;
     }
     if (this.state === "ready") {
@@ -359,12 +362,12 @@ export class Session implements PipeEvents {
       }
       if (outbox.empty) this.#owner.drained(this);
     } else if (this.state === "ending" && this.peer !== null) {
-      this.#finishBegun(outbox);
+      this.#finishPartialFrames(outbox);
     }
   }
 
-  /** Frames that were begun are completed before the bye; the rest waits for the next connection. */
-  #finishBegun(outbox: SendQueue | null): void {
+  /** Finishes partly written frames before the bye. Other messages wait for the next connection. */
+  #finishPartialFrames(outbox: SendQueue | null): void {
     let whole = true;
     let frames = 0;
     for (const channel of channels) {
@@ -378,7 +381,7 @@ export class Session implements PipeEvents {
     this.#byeSent = true;
     this.#control.push(encodeControl({ type: "bye", frames }));
     this.#write(controlLane, this.#control);
-    this.#settle();
+    this.#advanceClose();
   }
 
   #write(lane: number, queue: FrameQueue, most = writeBytes): boolean {
@@ -387,31 +390,33 @@ export class Session implements PipeEvents {
     if (room <= 0) return false;
     const bytes = queue.fill(scratch.subarray(0, room) as Buffer);
     if (bytes === 0) return false;
-    this.#spoke();
+    this.#noteSent();
     if (lane !== controlLane) this.lastUsedMs = performance.now();
     this.pipe.write(lane, scratch.subarray(0, bytes));
     return true;
   }
 
-  #spoke(): void {
+  #noteSent(): void {
     const now = performance.now();
-    this.#movedMs = now;
-    this.#pulse.spoke(now, this.pipe.heardMs);
+    this.#lastProgressMs = now;
+    this.#keepalive.spoke(now, this.pipe.heardMs);
   }
 
-  /** Moves the orderly end on: `done` when all has arrived, and the close when both have said so. */
-  #settle(): void {
+  /**
+   * Advances the graceful close: sends `done` once all frames have arrived, and closes once both sides have sent it.
+   */
+  #advanceClose(): void {
     if (this.#byeReceived === null || this.state !== "ending") return;
     if (this.#framesReceived > this.#byeReceived) {
-      this.#violate("more frames than its bye told of");
+      this.#abortForViolation("more frames than its bye told of");
       return;
     }
     if (this.#framesReceived === this.#byeReceived && this.#byeSent && !this.#doneSent) {
       this.#doneSent = true;
-      this.#say({ type: "done" });
+      this.#sendControl({ type: "done" });
     }
     if (this.#doneSent && this.#doneReceived) {
-      // TCP closes without a code: the other side has to read that this one has everything.
+      // TCP has no close code, so our `done` must be written before we close.
       this.#write(controlLane, this.#control);
       if (!this.#control.empty) return;
       this.pipe.close(closeCodes.done, "done");
@@ -419,7 +424,7 @@ export class Session implements PipeEvents {
     }
   }
 
-  #violate(why: string): void {
+  #abortForViolation(why: string): void {
     if (this.state === "closed") return;
     this.#owner.violation(this, why);
     this.abort(closeCodes.refused, why);

@@ -1,20 +1,19 @@
 /**
- * The Transport port: how messages get from node to node. One contract suite
- * (`test/contract/transport-contract.ts`) runs on each implementation: QUIC, TLS over TCP, plaintext
- * on loopback, and the simulated network.
+ * The Transport port: how messages get from node to node. One contract suite (`test/contract/transport-contract.ts`)
+ * runs on each implementation: QUIC, TLS over TCP, plaintext on loopback, and the simulated network.
  *
- * A peer is known by the address that it advertises (`external_addr`), which it says when a
- * connection begins and which its certificate must cover; not by the port that a packet came from.
+ * A peer is identified by the address that it advertises (`external_addr`), not by a packet's source port. It sends
+ * that address when a connection starts, and its certificate must cover it.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Plane } from "../../core/node/event.ts";
 
-/** What a message is for: the three planes of the protocol, and what hosts say to each other beside it. */
+/** What a message is for: one of the protocol's three planes, or host-to-host traffic outside the protocol. */
 export type Channel = Plane | "host";
 
 /** Who is at the other end, as far as its certificate proves it. */
 export interface Peer {
-  /** What it advertises: where it can be dialled. */
+  /** The advertised address, at which the peer can be dialled. */
   readonly address: Address;
   /** Name in its certificate; null without TLS. */
   readonly name: string | null;
@@ -25,24 +24,27 @@ export interface TransportEvents {
   refused?(to: Address, why: string): void;
   /** `bytes` belong to the receiver. */
   message(from: Peer, channel: Channel, bytes: Uint8Array): void;
-  /** A reliable message to `to` was not delivered: refused, broken or timed out. Told once a connection and channel. */
+  /**
+   * A reliable message to `to` was not delivered: refused, broken or timed out. Reported once per connection and
+   * channel.
+   */
   unreachable(to: Address, channel: Channel, why: string): void;
   rtt(peer: Address, rttMs: number): void;
-  /** Datagrams of this length are known to pass to every peer that is connected. */
+  /** Reports the largest datagram size known to reach every connected peer. */
   datagramBytes(bytes: number): void;
-  /** Something was turned away at the door: a stranger, garbage, too much of something. `from`: "host:port" as seen. */
+  /** Input was rejected: an unknown peer, garbage, or a limit exceeded. `from` is the observed "host:port". */
   rejected(from: string, why: string): void;
-  /**
-   * A fault in this program, found by what `from` sent. Its connection was cut; the others go on. Left
-   * out: nobody wants to know.
-   */
+  /** Data from `from` triggered a bug in this program. That connection was closed; the others continue. */
   fault?(from: string, error: unknown): void;
   /**
-   * With `auto`: `passes` false when QUIC was tried again for a peer that TCP reached and got no answer,
-   * more than once; true when it does after all. Left out: nobody wants to know.
+   * With `auto`: `passes` is false after repeated QUIC retries to a peer that TCP reaches got no answer, and true once
+   * QUIC works after all.
    */
   udp?(to: Address, passes: boolean): void;
-  /** The receiver has not dealt with what it was handed: messages wait, datagrams do not. Left out: it always has. */
+  /**
+   * Whether the receiver is still processing earlier messages. If so, messages wait but datagrams do not. Default:
+   * false.
+   */
   behind?(): boolean;
 }
 
@@ -65,21 +67,20 @@ export interface TransportStats {
 }
 
 export interface Transport {
-  /** Where it listens, with the port that it got: "127.0.0.1:8787". */
+  /** The listen address, with the actual port: "127.0.0.1:8787". */
   readonly listening: Address;
   /**
-   * Sends to the advertised address `to`; dials when there is no connection. `reliable`: whole, and in
-   * the order of this channel, or `unreachable` is told; otherwise one datagram that may be lost.
-   * Never throws for what the network does. Past the bound of a peer's queue the message is dropped
-   * and `unreachable` is told.
+   * Sends to the advertised address `to`, and dials if there is no connection. A `reliable` message arrives whole and
+   * in order within its channel, or `unreachable` fires. Any other is one datagram that may be lost. Never throws on
+   * network errors. If the peer's queue is full, the message is dropped and `unreachable` fires.
    */
   send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array): void;
-  /** Bytes that wait for this peer: back-pressure for whoever makes more of them. */
+  /** Bytes queued for this peer. Producers use it for back-pressure. */
   queuedBytes(to: Address): number;
-  /** Puts new certificates in force for connections begun from now on; those in use live on. */
+  /** Uses these certificates for new connections. Existing connections continue. */
   rotate(tls: TransportTls): void;
   stats(): TransportStats;
-  /** Tells peers that it goes, sends what waits for at most `graceMs`, and frees the port. */
+  /** Notifies peers, sends queued messages for at most `graceMs`, and frees the port. */
   close(graceMs: number): Promise<void>;
 }
 
@@ -90,13 +91,13 @@ export interface TransportTls {
   readonly key: string;
 }
 
-/** `auto`: QUIC, and TCP to those whom UDP does not reach. */
+/** `auto`: QUIC, with TCP as the fallback for peers that UDP does not reach. */
 export type TransportKind = "auto" | "quic" | "tcp";
 
 export interface TransportOptions {
   /** "host:port"; port 0 takes a free one. */
   readonly listen: string;
-  /** What peers dial; `listening` where left out. */
+  /** The address that peers dial. Default: `listening`. */
   readonly advertise?: Address;
   /** Peers of another cluster are turned away. */
   readonly clusterId: number;
@@ -104,11 +105,11 @@ export interface TransportOptions {
   readonly tls: TransportTls | null;
   /** QUIC packets are never longer, whatever the path seems to carry. */
   readonly maxPacketBytes?: number;
-  /** Plaintext beyond this machine's loopback is meant. */
+  /** Whether plaintext is allowed beyond loopback. */
   readonly plaintextAnywhere?: boolean;
   /** Without TLS the only kind is plaintext. */
   readonly kind: TransportKind;
   readonly events: TransportEvents;
-  /** With `auto`: told once when there is no QUIC on this machine, and why, so that TCP has to do. */
+  /** With `auto`: called once, with the reason, if QUIC is unavailable on this machine and only TCP is used. */
   readonly withoutQuic?: (why: string) => void;
 }

@@ -1,6 +1,6 @@
 /**
- * The API of a node, whichever process answers: the front end of the main process, and workers where they
- * are wanted. What changes while it runs is told to all of them.
+ * A node's API across all its processes: the main process's HTTP server and any API workers. Changes at run time are
+ * passed to all of them.
  */
 import type { Socket } from "node:net";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
@@ -11,20 +11,20 @@ import { ApiWorkers, mostWorkers } from "./api-workers.ts";
 export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed"> {
   /** The database. */
   readonly path: string;
-  /** Cores that this machine lets us have. */
+  /** The number of cores available to the node. */
   readonly cores: number;
   /** How workers log. */
   readonly logged: NodeConfig["log"] & { readonly name: string };
-  /** Where the spans of workers go; null: nobody collects them. */
+  /** Where workers send their spans; null if tracing is off. */
   readonly collected: SpanOptions | null;
-  /** Reader processes of all that answer clients. */
+  /** The limit on reader processes, shared by all processes that serve clients. */
   readonly mostReaders: number;
 }
 
 export class ApiFront {
   readonly #options: ApiFrontOptions;
   readonly #api: ApiServer;
-  /** Null: this process answers all clients. */
+  /** Null if this process serves all clients. */
   readonly workers: ApiWorkers | null;
 
   private constructor(options: ApiFrontOptions, api: ApiServer, most: number) {
@@ -53,12 +53,12 @@ export class ApiFront {
     return this.#api.addresses;
   }
 
-  /** Requests of this process whose bodies are on their way. */
+  /** The number of requests in this process whose bodies are still arriving. */
   get bodiesArriving(): number {
     return this.#api.bodiesArriving;
   }
 
-  /** Whoever shows none of these is turned away from now on. */
+  /** Replaces the tokens. Any other token is refused from now on. */
   reloadTokens(tokens: ApiConfig["tokens"]): void {
     this.#options.service.reloadTokens(tokens);
     this.workers?.reloadTokens(tokens);
@@ -70,22 +70,22 @@ export class ApiFront {
     this.workers?.reloadTls();
   }
 
-  /** Nobody is let in for lack of memory, or everybody again. */
+  /** Starts or stops refusing request bodies for lack of memory. */
   short(isShort: boolean): void {
     this.#api.short(isShort);
   }
 
-  /** Of what workers log. */
+  /** Sets the workers' log level. */
   setLevel(level: NodeConfig["log"]["level"]): void {
     this.workers?.setLevel(level);
   }
 
-  /** Settled when all that was changed is in force, the schema too, whichever process answers next. */
+  /** Resolves once all changes, including the schema, are in effect in every process. */
   async settled(): Promise<void> {
     await this.workers?.settled();
   }
 
-  /** Takes no new requests, ends the live streams with a last line, and waits for what is under way, at most `graceMs`. */
+  /** Refuses new requests, ends live streams with a last line, and waits up to `graceMs` for running requests. */
   async close(graceMs: number): Promise<void> {
     await Promise.all([this.#api.close(graceMs), this.workers?.close(graceMs)]);
   }

@@ -1,4 +1,4 @@
-/** One API worker, as the main process has it. */
+/** The main process's handle on one API worker. */
 import type { Socket } from "node:net";
 import type { NodeConfig } from "../config/node-config.ts";
 import { type Counts, noCounts } from "../http/shared-limits.ts";
@@ -13,11 +13,11 @@ export interface ApiWorkerOptions {
   readonly tokens: NodeConfig["api"]["tokens"];
   readonly node: NodeService;
   readonly metrics: () => Promise<string>;
-  /** It takes connections. */
+  /** Called when the worker is ready for connections. */
   readonly up: () => void;
-  /** Its counts of requests and connections have changed. */
+  /** Called when its counts of requests and connections have changed. */
   readonly counted: () => void;
-  /** It has ended. @param left connections that were on their way to it. */
+  /** Called when it has exited. @param left connections that had not been handed over yet. */
   readonly ended: (left: readonly Socket[]) => void;
 }
 
@@ -32,19 +32,19 @@ export class ApiWorker {
     counts: noCounts,
     counted: null,
   };
-  /** What it has counted when it was asked last. */
+  /** Its metrics from the last time they were requested. */
   counted: CountedMetrics = [];
   counts: Counts = noCounts;
-  /** Connections that it was given since it has said how many it has. */
+  /** Connections given to it since it last reported its count. */
   #given = 0;
-  /** Connections on their way to it. */
+  /** Connections that are being handed over. */
   readonly #handing = new Set<Socket>();
   isUp = false;
-  /** It gets no more connections, and ends with its last. */
+  /** Whether it is draining: it gets no new connections, and stops after its last one closes. */
   isLeaving = false;
   #isClosing = false;
-  #looking: (() => void)[] = [];
-  /** Since when it owes an answer. */
+  #pendingPolls: (() => void)[] = [];
+  /** Since when a poll has been unanswered. */
   #askedMs: number | null = null;
 
   constructor({ options, tokens, node, metrics, up, counted, ended }: ApiWorkerOptions) {
@@ -61,14 +61,14 @@ export class ApiWorker {
           this.#count(message.counts);
           counted();
         } else if (message.type === "use") {
-          this.#looked(message.use);
+          this.#onUsage(message.use);
           counted();
         }
       },
       ended: () => {
         this.#endpoint.close();
-        for (const looked of this.#looking.splice(0)) looked();
-        // One that has left this process has no handle here any more.
+        for (const looked of this.#pendingPolls.splice(0)) looked();
+        // A socket that was already handed over has no handle in this process.
         ended([...this.#handing].filter(({ pending }) => !pending));
       },
     });
@@ -90,7 +90,7 @@ export class ApiWorker {
     return this.counts.connections + this.#given;
   }
 
-  /** For how long it has not answered, in ms. */
+  /** How long a poll has been unanswered, in ms. */
   silentMs(nowMs: number): number {
     return this.#askedMs === null ? 0 : nowMs - this.#askedMs;
   }
@@ -105,16 +105,16 @@ export class ApiWorker {
     this.#child.send(message);
   }
 
-  /** Settled when it has answered, with all that it was sent before in force, or has ended. */
+  /** Polls the worker. Resolves when it answers, by which time all earlier messages are in effect, or exits. */
   look(counted: boolean, isScraped: boolean): Promise<void> {
     this.#askedMs ??= performance.now();
     return new Promise((done) => {
-      this.#looking.push(done);
+      this.#pendingPolls.push(done);
       this.#child.send({ type: "look", counted, isScraped });
     });
   }
 
-  /** Ends it when all that is under way there has ended, after `graceMs` at the latest. */
+  /** Stops the worker once its running requests finish, or after `graceMs` at the latest. */
   close(graceMs: number): void {
     if (this.#isClosing) return;
     this.#isClosing = true;
@@ -131,11 +131,11 @@ export class ApiWorker {
     this.#given = 0;
   }
 
-  #looked(use: WorkerUse): void {
+  #onUsage(use: WorkerUse): void {
     this.#use = use;
     if (use.counted !== null) this.counted = use.counted;
     this.#count(use.counts);
-    this.#looking.shift()?.();
-    this.#askedMs = this.#looking.length === 0 ? null : performance.now();
+    this.#pendingPolls.shift()?.();
+    this.#askedMs = this.#pendingPolls.length === 0 ? null : performance.now();
   }
 }

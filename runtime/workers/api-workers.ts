@@ -1,8 +1,7 @@
 /**
- * The API workers of a node: how many there are, and which connection goes to whom. The main process accepts
- * all connections. While it has room it answers them itself; past that it hands them to workers. A port that
- * several processes listen on would do without that step, but loses the connections that wait for a
- * process when it ends (SO_REUSEPORT).
+ * Manages a node's API workers: how many run, and which one gets each connection. The main process accepts all
+ * connections. It serves them itself while it has capacity, and otherwise hands them to workers. A shared port
+ * (SO_REUSEPORT) would avoid the handover, but loses the connections queued for a process when it exits.
  */
 import type { Socket } from "node:net";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
@@ -25,40 +24,40 @@ export interface ApiWorkersOptions {
   readonly metrics: NodeMetrics;
   readonly log: Logger;
   readonly worker: Omit<WorkerOptions, "tls">;
-  /** Workers at the most. */
+  /** The maximum number of workers. */
   readonly most: number;
-  /** As many from the start to the end; else only when the main thread is busy. */
+  /** If true, `most` workers always run. Otherwise they start only when the main thread is busy. */
   readonly isFixed: boolean;
-  /** Reader processes of the main process and of all workers together. */
+  /** The limit on reader processes, for the main process and all workers together. */
   readonly mostReaders: number;
 }
 
-/** What the readers of all workers do. */
+/** Totals over the reader pools of all workers. */
 export interface WorkerReaders {
   readonly size: number;
   readonly kills: number;
   readonly queued: number;
 }
 
-/** By itself a node starts no more; each takes some 50 MB. */
+/** The limit for `auto`. Each worker takes about 50 MB. */
 const mostByItself = 32;
 
-/** @param workers as configured. @param cores that this machine lets us have. */
+/** @param workers as configured. @param cores available to the node. */
 export function mostWorkers(workers: ApiConfig["workers"], cores: number): number {
   if (workers !== "auto") return workers;
-  // One for what only the main process and the store can do; with two there is none to spare.
+  // Reserve one core for the main process and the store. With two cores there is none to spare.
   return cores <= 2 ? 0 : Math.min(cores - 1, mostByItself);
 }
 
 const lookMs = 1000;
-/** What a worker has counted is asked for so often, for the case that it ends without a word. */
+/** Every this many polls, fetch a worker's metrics too, in case it dies without reporting them. */
 const looksToCount = 10;
-/** One that says nothing for so long is ended. */
+/** A worker that does not answer for this long is killed. */
 const silentMs = 30_000;
-/** Whoever does not take what a reload has changed in this time goes on with nothing. */
+/** A worker that has not applied a reload within this time is killed. */
 const reloadMs = 5000;
 const scrapeMs = 1000;
-/** After a worker that did not come up, the next is tried so much later, and twice as much each time. */
+/** The delay before retrying after a worker fails to start. It doubles each time. */
 const againMs = 1000;
 const maxAgainMs = 60_000;
 const closeMs = 1000;
@@ -73,14 +72,14 @@ export class ApiWorkers {
   #wanted: number;
   #tokens: ApiConfig["tokens"];
   #level: NodeConfig["log"]["level"];
-  #looks = 0;
+  #polls = 0;
   readonly #use = new ThreadUse();
   /** Starts that failed in a row, and when the next may be tried. */
   #failed = 0;
   #againMs = 0;
-  #isTelling = false;
-  /** Those that are up, and what they were told last. */
-  readonly #told = new Map<
+  #isShareScheduled = false;
+  /** The workers that are up, with the counts last sent to each. */
+  readonly #lastSent = new Map<
     ApiWorker,
     { readonly counts: Counts; readonly readers: number } | null
   >();
@@ -92,15 +91,15 @@ export class ApiWorkers {
     this.#wanted = options.isFixed ? options.most : 0;
     this.#tokens = options.worker.config.tokens;
     this.#level = options.worker.log.level;
-    this.#timer = setInterval(() => this.#look(), lookMs);
+    this.#timer = setInterval(() => this.#poll(), lookMs);
     this.#timer.unref();
-    options.metrics.addOthers(() => this.#counted());
-    this.#bringTo(this.#wanted);
+    options.metrics.addOthers(() => this.#collectMetrics());
+    this.#scaleTo(this.#wanted);
   }
 
-  /** Those that take connections. */
+  /** The number of workers that accept connections. */
   get up(): number {
-    return this.#told.size;
+    return this.#lastSent.size;
   }
 
   /** Their process ids. */
@@ -118,7 +117,7 @@ export class ApiWorkers {
     return { size, kills, queued };
   }
 
-  /** Hands a connection to the worker that has fewest. @returns false: the main process answers it. */
+  /** Hands a connection to the worker with the fewest. @returns false if the main process must serve it. */
   take(socket: Socket): boolean {
     let best: ApiWorker | null = null;
     let all = 0;
@@ -137,24 +136,24 @@ export class ApiWorkers {
 
   reloadTokens(tokens: ApiConfig["tokens"]): void {
     this.#tokens = tokens;
-    this.#tellAll({ type: "tokens", tokens });
+    this.#broadcast({ type: "tokens", tokens });
   }
 
-  /** The main process shows another certificate from now on. */
+  /** Sends the main process's new certificate to the workers. */
   reloadTls(): void {
     const { tls } = this.#options.api;
-    if (tls !== null) this.#tellAll({ type: "certificate", tls });
+    if (tls !== null) this.#broadcast({ type: "certificate", tls });
   }
 
   setLevel(level: NodeConfig["log"]["level"]): void {
     this.#level = level;
-    this.#tellAll({ type: "level", level });
+    this.#broadcast({ type: "level", level });
   }
 
-  /** Settled when everything that was told is in force. A worker that does not come to it is ended. */
+  /** Resolves once every worker has applied all earlier messages. A worker that takes too long is killed. */
   async settled(): Promise<void> {
     await Promise.all(
-      // One that is not up yet takes no connection before it has heard all of that.
+      // A worker that is still starting applies them before it takes any connection.
       this.#up.map(async (worker) => {
         const timer = setTimeout(() => worker.kill(), reloadMs);
         await worker.look(false, false);
@@ -163,11 +162,11 @@ export class ApiWorkers {
     );
   }
 
-  #tellAll(message: ToWorker): void {
+  #broadcast(message: ToWorker): void {
     for (const worker of this.#workers) worker.send(message);
   }
 
-  /** Takes no more connections, and ends when all that is under way has ended, after `graceMs` at the latest. */
+  /** Stops all workers once their running requests finish, or after `graceMs` at the latest. */
   async close(graceMs: number): Promise<void> {
     clearInterval(this.#timer);
     if (this.#workers.size === 0) {
@@ -185,13 +184,13 @@ export class ApiWorkers {
     clearTimeout(late);
   }
 
-  // How many there are
+  // Scaling
 
-  #look(): void {
+  #poll(): void {
     const used = this.#use.part();
-    // What keeps it busy without clients is nothing that workers could do.
+    // Load without clients is not work that workers could take over.
     const main = this.#options.api.limits.own.connections === 0 ? 0 : used;
-    const counted = ++this.#looks % looksToCount === 0;
+    const counted = ++this.#polls % looksToCount === 0;
     for (const worker of this.#workers) {
       if (worker.silentMs(performance.now()) > silentMs) worker.kill();
       else if (worker.isUp) void worker.look(counted, false);
@@ -204,10 +203,10 @@ export class ApiWorkers {
       const busy = staying.map(({ use }) => use.busy);
       this.#wanted = this.#need.look(main, busy);
     }
-    this.#bringTo(this.#wanted);
+    this.#scaleTo(this.#wanted);
   }
 
-  #bringTo(wanted: number): void {
+  #scaleTo(wanted: number): void {
     if (this.#closing !== null) return;
     const staying = [...this.#workers].filter(({ isLeaving }) => !isLeaving);
     const leaving = [...this.#workers].filter(({ isLeaving }) => isLeaving);
@@ -233,9 +232,9 @@ export class ApiWorkers {
       tokens: this.#tokens,
       node,
       metrics: async () => await metrics.text(await node.status()),
-      up: () => this.#isUp(worker),
-      counted: () => this.#tellCounts(),
-      ended: (left) => this.#gone(worker, left),
+      up: () => this.#onUp(worker),
+      counted: () => this.#shareCounts(),
+      ended: (left) => this.#onExit(worker, left),
     });
     this.#workers.add(worker);
   }
@@ -244,14 +243,14 @@ export class ApiWorkers {
     return [...this.#workers].filter(({ isUp }) => isUp);
   }
 
-  #isUp(worker: ApiWorker): void {
+  #onUp(worker: ApiWorker): void {
     const { api, log } = this.#options;
     this.#failed = 0;
     log.info({ pid: worker.pid }, "an API worker takes connections");
-    if (this.#told.size === 0) api.limits.share(() => this.#tellCounts());
-    this.#told.set(worker, null);
-    this.#tellCounts();
-    // The main thread has enough to do with what only it can do.
+    if (this.#lastSent.size === 0) api.limits.share(() => this.#shareCounts());
+    this.#lastSent.set(worker, null);
+    this.#shareCounts();
+    // Move the main process's clients to workers: it has enough work that only it can do.
     api.closeAfterAnswer(Infinity);
     const staying = this.#up.filter(({ isLeaving }) => !isLeaving);
     const all = staying.reduce((sum, { connections }) => sum + connections, 0);
@@ -262,16 +261,16 @@ export class ApiWorkers {
     }
   }
 
-  #gone(worker: ApiWorker, left: readonly Socket[]): void {
+  #onExit(worker: ApiWorker, left: readonly Socket[]): void {
     const { api, log } = this.#options;
     this.#workers.delete(worker);
-    this.#told.delete(worker);
+    this.#lastSent.delete(worker);
     this.#endedKills += worker.use.kills;
     this.#ended.add(worker.counted);
-    if (this.#told.size === 0) {
+    if (this.#lastSent.size === 0) {
       api.limits.share(null);
       api.limits.takeElsewhere(noCounts);
-    } else this.#tellCounts();
+    } else this.#shareCounts();
     if (this.#closing !== null) {
       if (this.#workers.size === 0) this.#closing();
       return;
@@ -287,35 +286,35 @@ export class ApiWorkers {
       { pid: worker.pid },
       "an API worker has ended and is replaced; its connections are lost",
     );
-    this.#bringTo(this.#wanted);
+    this.#scaleTo(this.#wanted);
   }
 
-  // What all have counted
+  // Shared counts and metrics
 
-  /** Each is told how much is under way with all others, once a turn of the event loop. */
-  #tellCounts(): void {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
+  /** Sends each process the combined usage of all others, at most once per turn of the event loop. */
+  #shareCounts(): void {
+    if (this.#isShareScheduled) return;
+    this.#isShareScheduled = true;
     setImmediate(() => {
-      this.#isTelling = false;
+      this.#isShareScheduled = false;
       const { api, mostReaders } = this.#options;
-      const there = [...this.#told.keys()];
+      const there = [...this.#lastSent.keys()];
       api.limits.takeElsewhere(sumOf(there.map(({ counts }) => counts)));
       const readers = this.readers.size;
       for (const worker of there) {
         const others = there.filter((other) => other !== worker).map(({ counts }) => counts);
         const counts = sumOf([api.limits.own, ...others]);
         const news = { counts, readers: readers - worker.use.readers };
-        const told = this.#told.get(worker) ?? null;
+        const told = this.#lastSent.get(worker) ?? null;
         if (told !== null && told.readers === news.readers && areSame(counts, told.counts))
           continue;
-        this.#told.set(worker, news);
+        this.#lastSent.set(worker, news);
         worker.send({ type: "elsewhere", ...news, mostReaders });
       }
     });
   }
 
-  async #counted(): Promise<readonly CountedMetrics[]> {
+  async #collectMetrics(): Promise<readonly CountedMetrics[]> {
     const up = this.#up;
     let timer: NodeJS.Timeout | null = null;
     const late = new Promise<void>((resolve) => {

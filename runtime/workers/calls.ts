@@ -1,4 +1,4 @@
-/** What a worker has asked the main process, until it is answered. */
+/** A worker's pending calls to the main process. */
 import type { ServiceError, Withdrawal } from "../service/node-service.ts";
 import { errorOf } from "../service/result.ts";
 import type { Ask, Asks, ToMain, ToWorker } from "./messages.ts";
@@ -17,7 +17,7 @@ export class Calls {
     this.#send = send;
   }
 
-  /** @param withdrawal the answer comes all the same. @throws ServiceError */
+  /** @param withdrawal a withdrawn call still gets an answer. @throws ServiceError */
   ask<What extends keyof Asks>(
     what: What,
     given: Asks[What]["given"],

@@ -1,9 +1,9 @@
-/** What API workers have counted, those that have ended among them: a counter must not go back. */
+/** Keeps the metrics of API workers that have exited, because a counter must never decrease. */
 import { type CountedMetrics, sumMetrics } from "../observe/metrics.ts";
 
 export class EndedCounts {
   #sum: CountedMetrics = [];
-  /** Of workers that are not in the sum yet. */
+  /** Metrics that have not been added to the sum yet. */
   readonly #fresh = new Set<CountedMetrics>();
   #adding: Promise<void> = Promise.resolve();
 
@@ -11,7 +11,7 @@ export class EndedCounts {
     return [this.#sum, ...this.#fresh];
   }
 
-  /** What is open goes with the worker; what it has counted stays. */
+  /** Keeps a worker's counters. Its gauges end with it. */
   add(counted: CountedMetrics): void {
     const counters = counted.filter(({ type }) => String(type) !== "gauge");
     if (counters.length === 0) return;

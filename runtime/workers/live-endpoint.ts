@@ -1,28 +1,28 @@
 /**
- * Tells an API worker what its clients follow. What several of them are told at one time goes over the
- * pipe once. Who is behind there is waited for, and so is the worker where it does not keep up.
+ * Forwards live events to an API worker. An event for several of its clients crosses the pipe once. A client that is
+ * behind causes backpressure, and so does a worker that cannot keep up.
  */
 import type { LiveSubscription, LiveSink, UpdateSink } from "../service/live.ts";
 import type { ServiceError } from "../service/node-service.ts";
 import { plainError } from "../service/result.ts";
 import type { Found, SinkNumber, Told, ToWorker } from "./messages.ts";
 
-/** Frames on their way, past which those who follow are waited for. */
+/** With more unacknowledged frames than this, followers get backpressure. */
 const maxFrames = 32;
 
 interface Follower {
-  /** Null until it is found. */
+  /** Null until the subscription is established. */
   found: LiveSubscription | null;
   isBehind: boolean;
-  /** Wait until it has taken what it was told, up to a frame. */
+  /** Promises that resolve once the worker has acknowledged `frame` and the client is not behind. */
   waiting: { readonly frame: number; readonly done: () => void }[];
 }
 
 export class LiveEndpoint {
   readonly #send: (message: ToWorker) => void;
   readonly #followers = new Map<SinkNumber, Follower>();
-  /** What is told in this turn, to whom. */
-  #telling = new Map<Told, SinkNumber[]>();
+  /** The events of this turn, each with its recipients. */
+  #batch = new Map<Told, SinkNumber[]>();
   #frame = 0;
   #taken = 0;
 
@@ -30,7 +30,7 @@ export class LiveEndpoint {
     this.#send = send;
   }
 
-  /** @param follow begins to tell the sink. @throws ServiceError */
+  /** @param follow starts the subscription that feeds the sink. @throws ServiceError */
   async follow(
     sink: SinkNumber,
     follow: (sink: LiveSink & UpdateSink) => Promise<LiveSubscription>,
@@ -39,10 +39,10 @@ export class LiveEndpoint {
     this.#followers.set(sink, follower);
     try {
       const found = await follow({
-        take: (told: Told) => this.#tell(sink, follower, told),
+        take: (told: Told) => this.#enqueue(sink, follower, told),
         end: (why: ServiceError) => this.#end(sink, why),
       });
-      // The worker is gone by now.
+      // The worker may have exited meanwhile.
       if (this.#followers.get(sink) === follower) follower.found = found;
       else found.stop();
       return { id: found.id, hash: found.hash };
@@ -60,12 +60,12 @@ export class LiveEndpoint {
     for (const { done } of follower.waiting.splice(0)) done();
   }
 
-  /** The worker is gone. */
+  /** Call when the worker has exited. */
   close(): void {
     for (const sink of this.#followers.keys()) this.stop(sink);
   }
 
-  /** The worker says how one of them keeps up. */
+  /** Records the worker's report that a client is behind or has caught up. */
   pace(sink: SinkNumber, isBehind: boolean): void {
     const follower = this.#followers.get(sink);
     if (follower === undefined) return;
@@ -73,7 +73,7 @@ export class LiveEndpoint {
     this.#wake(follower);
   }
 
-  /** The worker has handed on all up to that frame. */
+  /** Records that the worker has delivered everything up to this frame. */
   taken(frame: number): void {
     this.#taken = frame;
     for (const follower of this.#followers.values()) {
@@ -90,12 +90,12 @@ export class LiveEndpoint {
     for (const { done } of over) done();
   }
 
-  #tell(sink: SinkNumber, follower: Follower, told: Told): void | Promise<void> {
-    if (this.#telling.size === 0) queueMicrotask(() => this.#flush());
-    const all = this.#telling.get(told);
-    if (all === undefined) this.#telling.set(told, [sink]);
+  #enqueue(sink: SinkNumber, follower: Follower, told: Told): void | Promise<void> {
+    if (this.#batch.size === 0) queueMicrotask(() => this.#flush());
+    const all = this.#batch.get(told);
+    if (all === undefined) this.#batch.set(told, [sink]);
     else all.push(sink);
-    // Rows come in pages as fast as they are taken; changes are awaited only by those who do not keep up.
+    // Always wait for a page of rows, since the next follows at once. Wait for changes only if the receiver is behind.
     const isPage = "type" in told && told.type === "rows";
     const isLate = this.#frame - this.#taken > maxFrames;
     if (!isPage && !isLate && !follower.isBehind) return;
@@ -104,9 +104,9 @@ export class LiveEndpoint {
   }
 
   #flush(): void {
-    if (this.#telling.size === 0) return;
-    const told = [...this.#telling];
-    this.#telling = new Map();
+    if (this.#batch.size === 0) return;
+    const told = [...this.#batch];
+    this.#batch = new Map();
     this.#send({ type: "tell", frame: ++this.#frame, told });
   }
 

@@ -1,6 +1,6 @@
 /**
- * An API worker: the HTTP front end of a node once more, in a process of its own. The main process accepts
- * connections and hands them here.
+ * An API worker: another copy of the node's HTTP server, in its own process. The main process accepts connections and
+ * hands them over.
  */
 import type { Socket } from "node:net";
 import { type ApiServer, startApi } from "../http/server.ts";
@@ -15,7 +15,7 @@ import { ClientService } from "../service/client-service.ts";
 import type { ToMain, ToWorker, WorkerOptions } from "./messages.ts";
 import { RemoteNode } from "./remote-node.ts";
 
-/** What its clients see is what the whole node has counted. */
+/** Serves the metrics of the whole node, not only of this worker. */
 class WorkerMetrics extends NodeMetrics {
   readonly #node: RemoteNode;
 
@@ -40,10 +40,10 @@ interface Parts {
 
 const send = (message: ToMain): void => pipe.send(message);
 let parts: Parts | null = null;
-/** What came before it was open. */
+/** Messages that arrived before `open` finished. */
 let early: ToWorker[] = [];
 const use = new ThreadUse();
-/** One look after another: each is answered in its turn. */
+/** Chains polls, so that they are answered in order. */
 let looks = Promise.resolve();
 
 async function open(options: WorkerOptions): Promise<void> {
@@ -126,7 +126,7 @@ async function close(all: Parts, graceMs: number): Promise<void> {
   pipe.flush(() => process.exit(0));
 }
 
-// The parent ends this process; what a terminal sends to all of them is the parent's to answer.
+// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const pipe: ParentPipe<ToWorker> = new ParentPipe((message) => {

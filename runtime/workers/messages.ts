@@ -1,6 +1,6 @@
 /**
- * What the main process and an API worker tell each other, over the pipe between them. A worker answers
- * by itself what it can read in the database; for the rest it asks (`Asks`).
+ * Messages on the pipe between the main process and an API worker. A worker answers by itself whatever it can read from
+ * the database, and asks the main process for the rest (`Asks`).
  */
 import type { ApiConfig, NodeConfig, TokenConfig } from "../config/node-config.ts";
 import type { ClientTimeouts } from "../http/client-timeouts.ts";
@@ -32,17 +32,17 @@ import type { PlainError, PlainResult } from "../service/result.ts";
 export interface WorkerOptions {
   /** The database. */
   readonly path: string;
-  /** As it was when the node started: whether the API may be open to everybody is settled by that. */
+  /** The configuration at the node's start, which decides whether the API may be open to everybody. */
   readonly config: ApiConfig;
   /** The certificate as the main process has read it: the files may be about to change. */
   readonly tls: ListenerTls | null;
   readonly log: NodeConfig["log"] & { readonly name: string };
-  /** Null: nobody collects spans. */
+  /** Null if tracing is off. */
   readonly spans: SpanOptions | null;
   readonly patience: Partial<ClientTimeouts>;
 }
 
-/** What the node tells of itself without a wait. */
+/** Node state that is available without waiting. */
 export interface NodeFacts {
   readonly actorId: string;
   readonly unready: string | null;
@@ -57,7 +57,7 @@ export function factsOf(node: NodeService): NodeFacts {
   return { actorId, unready, clockOffSeconds, schemaDifferingPeers, members: node.members() };
 }
 
-/** Whoever follows something by way of a worker: a number that the worker has given it. */
+/** Identifies a subscriber within a worker. The worker assigns it. */
 export type SinkNumber = number;
 
 export type Found = Pick<LiveSubscription, "id" | "hash">;
@@ -111,37 +111,37 @@ export type Ask = {
   };
 }[keyof Asks];
 
-/** What somebody who follows is told: the same object for all of them. */
+/** An event for subscribers. All its recipients share the same object. */
 export type Told = LiveEvent | readonly RowUpdate[];
 
-/** How much a worker has to do. */
+/** A worker's load. */
 export interface WorkerUse {
-  /** What its thread has taken of a core since the last look. */
+  /** The fraction of a core that its thread has used since the last poll. */
   readonly busy: number;
   readonly readers: number;
   readonly kills: number;
   readonly queries: number;
   readonly counts: Counts;
-  /** Null: nobody has asked. */
+  /** Null unless metrics were requested. */
   readonly counted: CountedMetrics | null;
 }
 
 export type ToMain =
-  /** It takes connections. */
+  /** The worker is ready for connections. */
   | { readonly type: "up" }
   | Ask
-  /** The transaction that was asked for is not to be begun any more. */
+  /** Cancels a requested transaction if it has not started. */
   | { readonly type: "withdraw"; readonly call: number }
   | {
       readonly type: "trace";
       readonly sink: SinkNumber;
       readonly planes: ReadonlySet<string> | null;
     }
-  /** That one follows nothing any more. */
+  /** The subscriber has unsubscribed. */
   | { readonly type: "stop"; readonly sink: SinkNumber }
-  /** That one takes its time with what it was told, or has caught up. */
+  /** The subscriber has fallen behind (`behind`) or caught up (`level`). */
   | { readonly type: "behind" | "level"; readonly sink: SinkNumber }
-  /** All of that frame has been handed on. */
+  /** Acknowledges that all events of this frame were delivered. */
   | { readonly type: "told"; readonly frame: number }
   | { readonly type: "counts"; readonly counts: Counts }
   | { readonly type: "use"; readonly use: WorkerUse };
@@ -160,7 +160,7 @@ export type ToWorker =
       readonly type: "elsewhere";
       readonly counts: Counts;
       readonly readers: number;
-      /** That all processes may have together. */
+      /** The limit for all processes together. */
       readonly mostReaders: number;
     }
   | {
@@ -170,7 +170,7 @@ export type ToWorker =
     }
   | { readonly type: "lines"; readonly sink: SinkNumber; readonly lines: readonly string[] }
   | { readonly type: "end"; readonly sink: SinkNumber; readonly error: PlainError }
-  /** How much has it to do? @param counted with what it has counted. @param isScraped for somebody who asks for metrics. */
+  /** Polls the worker's load. @param counted include its metrics. @param isScraped the poll is for a metrics scrape. */
   | { readonly type: "look"; readonly counted: boolean; readonly isScraped: boolean }
   | { readonly type: "closeAfterAnswer"; readonly connections: number }
   | { readonly type: "close"; readonly graceMs: number };

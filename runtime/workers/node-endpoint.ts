@@ -1,4 +1,4 @@
-/** The main process's side of an API worker's node: answers what it asks, for as long as it is there. */
+/** The main process's end of an API worker's `RemoteNode`: answers the worker's calls for as long as it runs. */
 import { type NodeService, ServiceError, Withdrawal } from "../service/node-service.ts";
 import { plainError, type PlainResult } from "../service/result.ts";
 import { LiveEndpoint } from "./live-endpoint.ts";
@@ -20,7 +20,7 @@ type Answers = {
 
 export interface NodeEndpointOptions {
   readonly node: NodeService;
-  /** What the whole node has counted, in Prometheus' text format. */
+  /** The metrics of the whole node, in Prometheus' text format. */
   readonly metrics: () => Promise<string>;
   readonly send: (message: ToWorker) => void;
 }
@@ -30,9 +30,9 @@ export class NodeEndpoint {
   readonly #send: (message: ToWorker) => void;
   readonly #live: LiveEndpoint;
   readonly #answers: Answers;
-  /** Transactions under way, by their calls. */
+  /** Running transactions, by call id. */
   readonly #withdrawals = new Map<number, Withdrawal>();
-  /** Traces that are followed. */
+  /** Active trace subscriptions, each with the function that stops it. */
   readonly #traces = new Map<SinkNumber, () => void>();
   readonly #forget: readonly (() => void)[];
 
@@ -79,7 +79,7 @@ export class NodeEndpoint {
     ];
   }
 
-  /** @returns false for what is not for here. */
+  /** @returns false if the message is not for this endpoint. */
   take(message: ToMain): boolean {
     switch (message.type) {
       case "ask":
@@ -124,7 +124,7 @@ export class NodeEndpoint {
     }
   }
 
-  /** The lines of one turn of the event loop go together. */
+  /** Sends the lines of one turn of the event loop in one message. */
   #trace({ sink, planes }: Extract<ToMain, { readonly type: "trace" }>): void {
     let lines: string[] = [];
     const stop = this.#node.onTrace((line) => {
@@ -137,7 +137,7 @@ export class NodeEndpoint {
     this.#traces.set(sink, stop);
   }
 
-  /** The worker is gone: what its clients have begun and is not done yet goes on, as it does when they leave. */
+  /** Call when the worker has exited. Work that its clients started continues, as it does when they disconnect. */
   close(): void {
     for (const forget of this.#forget) forget();
     for (const stop of this.#traces.values()) stop();

@@ -1,4 +1,4 @@
-/** Live queries in an API worker: the main process has them, and tells each thing once for all who follow here. */
+/** Live queries in an API worker. The main process owns them, and sends each event once for all subscribers here. */
 import type {
   LiveEvent,
   LiveInfo,
@@ -14,12 +14,12 @@ import { errorOf } from "../service/result.ts";
 import type { Calls } from "./calls.ts";
 import type { Found, SinkNumber, Told, ToMain, ToWorker } from "./messages.ts";
 
-/** Tells somebody who follows one thing after another, and has the main process wait while that takes long. */
+/** Delivers events to one subscriber in order, and asks the main process to wait while it is behind. */
 class Listener {
   readonly #take: (told: Told) => void | Promise<void>;
   readonly #end: LiveSink["end"];
   readonly #isBehind: (isBehind: boolean) => void;
-  /** What came since it was behind. */
+  /** Events that arrived since it fell behind. */
   #waiting: Told[] | null = null;
 
   constructor(
@@ -129,7 +129,7 @@ export class RemoteLive implements LiveQueries {
     }
   }
 
-  /** In a later turn of the event loop: who has just been answered opens its stream first. */
+  /** Deferred to a later turn of the event loop, so that a new subscriber opens its stream first. */
   take(message: Extract<ToWorker, { readonly type: "tell" | "end" }>): void {
     setImmediate(() => {
       if (message.type === "end") {

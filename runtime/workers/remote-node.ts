@@ -1,6 +1,6 @@
 /**
- * The node's service in an API worker: queries are answered here, from the database itself; for everything
- * else the main process is asked, where the node is.
+ * The node service as an API worker sees it. Queries are answered here, straight from the database. Everything else is
+ * forwarded to the main process, which runs the node.
  */
 import { InlineReader } from "../readers/inline-reader.ts";
 import { KnownSchema } from "../readers/known-schema.ts";
@@ -30,9 +30,9 @@ import { Calls } from "./calls.ts";
 import type { NodeFacts, SinkNumber, ToMain, ToWorker } from "./messages.ts";
 import { RemoteLive } from "./remote-live.ts";
 
-/** Readers of a worker that had nothing to do for so long are ended: there may be many workers. */
+/** A worker's readers are stopped after this much idle time, because there may be many workers. */
 const readerIdleMs = 60_000;
-/** However many readers the others have. */
+/** A worker may always have this many readers, however many the others have. */
 const leastReaders = 2;
 
 export class RemoteNode implements NodeService {
@@ -47,7 +47,7 @@ export class RemoteNode implements NodeService {
   readonly #traces = new Map<SinkNumber, (line: string) => void>();
   #lastSink = 0;
   #isStopping = false;
-  /** Reader processes that it may have. */
+  /** This worker's current limit on reader processes. */
   #maxReaders = leastReaders;
   actorId = "";
   unready: string | null = null;
@@ -75,9 +75,9 @@ export class RemoteNode implements NodeService {
     return this.#readers;
   }
 
-  /** @returns false for what is not for here. */
+  /** @returns false if the message is not for this class. */
   take(message: ToWorker): boolean {
-    // What comes may tell of a commit, which whoever is told must be able to read.
+    // The message may announce a commit, and a client that hears of it must be able to read it.
     this.#inlineReader.refresh();
     switch (message.type) {
       case "got":
@@ -97,7 +97,7 @@ export class RemoteNode implements NodeService {
         this.#schema.take(message.schema);
         return true;
       case "facts":
-        this.#know(message.facts);
+        this.#applyFacts(message.facts);
         return true;
       case "member":
         this.#members.set(message.member.addr, message.member);
@@ -108,18 +108,18 @@ export class RemoteNode implements NodeService {
     }
   }
 
-  #know({ members, ...facts }: NodeFacts): void {
+  #applyFacts({ members, ...facts }: NodeFacts): void {
     Object.assign(this, facts);
     this.#members.clear();
     for (const member of members) this.#members.set(member.addr, member);
   }
 
-  /** @param elsewhere readers that the other processes have, of so many in all. */
+  /** @param elsewhere how many of the `most` readers the other processes have. */
   shareReaders(most: number, elsewhere: number): void {
     this.#maxReaders = Math.max(leastReaders, most - elsewhere);
   }
 
-  // What is answered here
+  // Answered locally
 
   queryNow(statement: Statement, schemaVersion: number): WholeResult | null {
     return this.#isStopping ? null : this.#inlineReader.query(statement, schemaVersion);
@@ -147,18 +147,18 @@ export class RemoteNode implements NodeService {
     return () => this.#memberListeners.delete(changed);
   }
 
-  /** Nothing more is read. */
+  /** Stops serving queries. */
   close(): void {
     this.#isStopping = true;
     this.#readers.close();
     this.#inlineReader.close();
   }
 
-  // What the main process is asked
+  // Forwarded to the main process
 
   async transact({ withdrawal, ...given }: TransactRequest): Promise<TransactResult> {
     const { result, actorId } = await this.#calls.ask("transact", given, withdrawal);
-    // Versions are its author's.
+    // The returned version belongs to this actor, which may have changed.
     this.actorId = actorId;
     const told = resultOf(result);
     if (told.type === "failed") this.#schema.learnFrom(told.error);
@@ -180,14 +180,14 @@ export class RemoteNode implements NodeService {
   }
 
   async renew(): Promise<void> {
-    this.#know(await this.#calls.ask("facts", null));
+    this.#applyFacts(await this.#calls.ask("facts", null));
   }
 
   status(): Promise<NodeStatus> {
     return this.#calls.ask("status", null);
   }
 
-  /** What the whole node has counted, in Prometheus' text format. */
+  /** The metrics of the whole node, in Prometheus' text format. */
   metrics(): Promise<string> {
     return this.#calls.ask("metrics", null);
   }
@@ -228,7 +228,7 @@ export class RemoteNode implements NodeService {
     };
   }
 
-  /** Only what keeps live queries listens to changes of tables, and that is not here. */
+  /** Only the live query code watches table changes, and it runs in the main process. */
   onChange(_changed: Parameters<NodeService["onChange"]>[0], _wish?: ChangeWish): () => void {
     throw new Error("changes of tables are told in the main process");
   }

@@ -1,15 +1,15 @@
 /**
- * How many API workers a node needs, by what its threads have to do: none while the main thread has room,
- * then two, and twice as many whenever all are busy. They go when fewer have been enough for a minute.
+ * Decides from thread load how many API workers a node needs: none while the main thread has capacity, then two, then
+ * twice as many whenever all are busy. It scales down once fewer would have been enough for a minute.
  */
 
-/** A thread that takes so much of a core lets its clients wait. */
+/** A thread that uses this fraction of a core makes its clients wait. */
 const busyPart = 0.7;
-/** What one worker is to have to do where there are as many as needed. */
+/** The target load per worker. */
 const aimedPart = 0.5;
-/** What all workers do together, below which the main thread can do it alone. */
+/** Below this total load, the main thread can serve all clients alone. */
 const littlePart = 0.3;
-/** So many looks in a row, and it is no short burst. */
+/** This many busy samples in a row rule out a short burst. */
 const busyLooks = 2;
 const calmLooks = 60;
 
@@ -17,7 +17,7 @@ export class WorkerNeed {
   readonly #most: number;
   #busy = 0;
   #calm = 0;
-  /** The most that were needed at one of the calm looks. */
+  /** The most workers needed at any sample of the current calm period. */
   #needed = 0;
 
   constructor(most: number) {
@@ -25,8 +25,8 @@ export class WorkerNeed {
   }
 
   /**
-   * Once a second. @param main and @param workers: what each thread has taken of a core since the last look.
-   * @returns how many workers there are to be.
+   * Call once a second. `main` and `workers` are the fractions of a core that each thread has used since the last call.
+   * @returns how many workers should run.
    */
   look(main: number, workers: readonly number[]): number {
     const there = workers.length;
@@ -38,7 +38,7 @@ export class WorkerNeed {
       this.#calm = 0;
       return Math.min(this.#most, Math.max(2, there * 2));
     }
-    // One stays where the main thread is busy with connections that do not leave it, for those that come.
+    // Keep one for new connections while the main thread is busy with connections that it cannot hand over.
     const enough = Math.max(1, Math.ceil(sum / aimedPart));
     const needed = sum + main < littlePart ? 0 : Math.min(there, enough);
     this.#needed = this.#calm === 0 ? needed : Math.max(this.#needed, needed);

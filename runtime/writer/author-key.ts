@@ -1,4 +1,4 @@
-/** Whose a database's actor is, and the key that signs for it from now on. */
+/** Binds a database's actor to the node's certificate, and installs the key that signs its versions. */
 import type { X509Certificate } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
 import { randomHexId } from "../process/random.ts";
@@ -9,16 +9,17 @@ import { StoreOpenError } from "../store/engine/open-database.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import { FreshActor, type SigningKey } from "./signing-key.ts";
 
-/** What comes of a database's actor under this certificate. */
+/** Whether the database can keep its actor under this certificate. */
 export type Binding =
-  /** It signs as this actor from now on. */
+  /** The store signs as this actor from now on. */
   | { readonly type: "bound" }
-  /** It is to be opened again under the fresh actor: what it wrote so far is another's, or nothing. */
+  /** The store must be reopened under the fresh actor: its old actor belongs to another name, or wrote nothing. */
   | { readonly type: "renew"; readonly why: string };
 
 /**
- * Has the store sign what it writes. @param fresh what was offered when it was opened.
- * @throws StoreOpenError for a database that wrote without signatures.
+ * Makes the store sign its versions.
+ * @param fresh the actor that was offered when the store was opened
+ * @throws StoreOpenError if the database holds unsigned versions
  */
 export function bindActor(
   store: SqliteStore,
@@ -46,7 +47,7 @@ export function bindActor(
   }
 }
 
-/** Has the store write as an actor that nobody has been yet. @returns the credential of its key; null: nothing is signed */
+/** Switches the store to a new, unused actor. @returns the credential of its key; null if versions are not signed */
 export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): Uint8Array | null {
   const former = store.actor;
   if (signing === null) {
@@ -64,8 +65,8 @@ export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): 
 }
 
 /**
- * Of equal stamps that of the larger actor wins: so what is written again takes the place of the former
- * author's, and leaves the same rows everywhere. Where none is found soon, rows are repaired.
+ * With equal stamps the larger actor wins. A larger actor makes rewritten changes replace the former author's, so all
+ * nodes end with the same rows. If a few draws find none, row repair fixes the difference.
  */
 function largerThan<T>(former: ActorId, draw: () => T, actorOfIt: (drawn: T) => string): T {
   let drawn = draw();
@@ -73,7 +74,7 @@ function largerThan<T>(former: ActorId, draw: () => T, actorOfIt: (drawn: T) => 
   return drawn;
 }
 
-/** Where it wrote nothing itself and knows credentials, it is one that signs: its peers' versions are signed. */
+/** A database that has credentials and wrote nothing itself holds only its peers' signed versions. */
 function nothingUnsigned(store: SqliteStore): boolean {
   const holdings = store.holdings();
   if (holdings.length === 0) return true;
@@ -81,8 +82,9 @@ function nothingUnsigned(store: SqliteStore): boolean {
 }
 
 /**
- * Another certificate for the same name. @returns its credential, which others will ask for.
- * @throws StoreOpenError when the certificate is another node's.
+ * Switches to a new certificate for the same name.
+ * @returns its credential, which peers will ask for
+ * @throws StoreOpenError if the certificate is another node's
  */
 export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
   const certificate = parseCertificate(signing.cert);

@@ -1,4 +1,4 @@
-/** What operators order about canary tables (`core/crdt/canary.ts`), and what this node holds back for them. */
+/** Carries out operators' orders about canary tables (`core/crdt/canary.ts`), and reports what this node holds back. */
 import { type Canary, opOfCanary } from "../../core/crdt/canary.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { formatHlc } from "../../core/clock/hlc.ts";
@@ -20,13 +20,13 @@ export function canariesOf({ engine, schemaChanges }: Ordered): readonly CanaryI
   });
 }
 
-/** What is to be written for the order, and what that does: a line for each table. */
+/** Returns the ops to write for the order, and one line per table that describes the effect. */
 export function carryOut(
   { engine, schemaChanges }: Ordered,
   { order, tables, first, after = null }: CanaryOrder,
 ): { readonly ops: readonly Op[]; readonly told: readonly string[] } {
   const running = new Map(schemaChanges.canaries().map((canary) => [canary.table, canary]));
-  // Later than all that this node holds, and earlier than all that is written by who knows of the order.
+  // Later than every stamp that this node holds, and earlier than any write by a node that has seen the order.
   const upTo = formatHlc(engine.clock.last);
   const ops = new Map<string, Op>();
   const told = new Set<string>();

@@ -1,23 +1,23 @@
 /**
- * Who wants to hear of changed rows, and of which tables. The store tells of all that somebody wants; a table that
- * nobody asked for costs it nothing. Each listener is told when its tables are covered, and whenever something
- * may have been missed.
+ * Tracks the listeners for changed rows and the tables they want. The store reports only those tables, so the others
+ * cost it nothing. A listener is called with null once the store covers its tables, and whenever something may have
+ * been missed.
  */
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { ChangeWish } from "../service/node-service.ts";
 import type { TableChange } from "../store/tables/change-feed.ts";
 
 export type TableChanges = readonly TableChange[] | null;
-/** By actor: all of its versions up to this one are here. What a listener is told has all actors. */
+/** For each actor, the version up to which all are here. A listener always gets all actors. */
 export type Versions = Readonly<Record<string, number>>;
 
-/** What the store is to tell. */
+/** The tables whose changes the store must report. */
 export interface ListenOrder {
   readonly tables: ReadonlySet<string> | null;
   readonly exact: ReadonlySet<string>;
 }
 
-/** As of `NodeService.onChange`. */
+/** See `NodeService.onChange`. */
 export type TellChanges = (
   changes: TableChanges,
   versions: Versions,
@@ -27,14 +27,14 @@ export type TellChanges = (
 interface Listener {
   readonly changed: TellChanges;
   readonly wish: ChangeWish;
-  /** The order to the store that covers it. Nothing is told for certain before that is answered. */
+  /** The number of the order that covers this listener. Changes may be missed until the store has answered it. */
   readonly order: number;
 }
 
 export class ChangeListeners {
   readonly #order: (order: ListenOrder | null) => void;
   readonly #all = new Set<Listener>();
-  /** What the store was asked for last. */
+  /** The last order sent to the store. */
   #covered: ListenOrder | null = null;
   #orders = 0;
   #answers = 0;
@@ -42,34 +42,37 @@ export class ChangeListeners {
   #versions: Versions = {};
   #commit: number | null = null;
 
-  /** @param order asks the store, which answers with null, in its place among the changes; to null with nothing. */
+  /**
+   * @param order sends an order to the store, which confirms it with a null in the stream of changes. A null order gets
+   *   no answer.
+   */
   constructor(order: (order: ListenOrder | null) => void) {
     this.#order = order;
   }
 
-  /** @returns how to stop. */
+  /** @returns a function that removes the listener */
   add(changed: Listener["changed"], wish: ChangeWish): () => void {
     const isCovered = covers(this.#covered, wish);
     const listener = { changed, wish, order: isCovered ? this.#orders : this.#orders + 1 };
     this.#all.add(listener);
-    if (!isCovered) this.#ask();
+    if (!isCovered) this.#sendOrder();
     else if (this.#answers === this.#orders) {
       queueMicrotask(() => this.#all.has(listener) && changed(null, this.#versions, this.#commit));
     }
     return () => {
-      if (this.#all.delete(listener) && this.#all.size === 0) this.#ask();
+      if (this.#all.delete(listener) && this.#all.size === 0) this.#sendOrder();
     };
   }
 
-  /** Another store process has taken over, and has to be asked anew. */
+  /** Sends the order again after the store process has restarted. */
   renew(): void {
     if (this.#all.size === 0) return;
     this.#lost = true;
     this.#answers = this.#orders;
-    this.#ask();
+    this.#sendOrder();
   }
 
-  /** What the store tells. */
+  /** Passes a report from the store to the listeners. */
   take(changes: TableChanges, versions: Versions = {}, commit: number | null = null): void {
     this.#commit = commit ?? this.#commit;
     this.#versions = changes === null ? versions : { ...this.#versions, ...versions };
@@ -87,8 +90,8 @@ export class ChangeListeners {
     if (changes === null) this.#lost = false;
   }
 
-  /** What all want together. */
-  #ask(): void {
+  /** Sends the union of all listeners' wishes to the store. */
+  #sendOrder(): void {
     if (this.#all.size === 0) {
       this.#covered = null;
       this.#order(null);
@@ -117,7 +120,7 @@ function covers(covered: ListenOrder | null, { tables, exact = false }: ChangeWi
   });
 }
 
-/** Has a store tell what is wanted: null, and then changes, each with the versions that are new by then. */
+/** Makes a store report the wanted tables: first null, then changes, each with the newly complete versions. */
 export function listenTo(
   store: Pick<SqliteStore, "onChanges" | "engine" | "lastCommit">,
   order: ListenOrder | null,
@@ -135,8 +138,8 @@ export function listenTo(
 }
 
 /**
- * Of which authors more is complete by now: all up to that version is held here.
- * @param known what there was, which is brought up to date.
+ * Returns the actors whose highest gap-free version has advanced, with that version.
+ * @param known the versions reported so far; updated in place
  */
 function completeSince(
   { engine }: Pick<SqliteStore, "engine">,

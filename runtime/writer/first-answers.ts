@@ -1,4 +1,4 @@
-/** Answers that the first release kept under idempotency keys: found until their day is over. */
+/** Answers that the first release stored under idempotency keys. They stay readable until they expire after a day. */
 import { bytesEqual } from "../../core/crdt/value.ts";
 import type { Db, Statement } from "../store/file/db.ts";
 import { firstAnswerKey } from "../service/answer-key.ts";
@@ -12,7 +12,7 @@ const forgottenAtOnce = 1000;
 interface Row {
   readonly version: number | null;
   readonly result: Uint8Array;
-  /** Null: written by a build that did not keep it. */
+  /** Null if written by a build that stored no request fingerprint. */
   readonly print?: Uint8Array | null;
 }
 
@@ -21,7 +21,7 @@ export class FirstAnswers {
   readonly #get: Statement;
   size: number;
 
-  /** @returns null where there are none. */
+  /** @returns null if the database has no such answers */
   static open(db: Db): FirstAnswers | null {
     const table = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_answer'");
     if (table.get() === undefined) return null;
@@ -37,7 +37,7 @@ export class FirstAnswers {
     this.size = db.prepare("SELECT count(*) FROM patina_answer").pluck().get() as number;
   }
 
-  /** @returns "other" where the key was used for another request, null where it was not. */
+  /** @returns "other" if the key was used for a different request, null if it is unknown */
   find({ key, print }: Keyed): PlainResult | "other" | null {
     const row = this.#get.get(firstAnswerKey(key)) as Row | undefined;
     if (row === undefined) return null;
@@ -46,7 +46,7 @@ export class FirstAnswers {
     return result.type === "committed" ? { ...result, version: row.version } : result;
   }
 
-  /** @param key as it stood beside the outcome of its group. */
+  /** @param key as stored with the outcome of its group */
   hadNoVersion(key: string): void {
     this.#db.prepare("UPDATE patina_answer SET version = NULL WHERE key = ?").run(key);
   }

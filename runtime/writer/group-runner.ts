@@ -1,6 +1,6 @@
 /**
- * Runs transactions of clients in groups, each group with one commit. What came of each transaction is
- * written with it, so that one that was under way when the process was killed is neither lost nor run twice.
+ * Runs client transactions in groups, with one commit per group. Each transaction's outcome is written in the same
+ * commit, so a transaction that was running when the process was killed is neither lost nor run twice.
  */
 import { OpError } from "../../core/crdt/op-values.ts";
 import { machineMs } from "../process/clock.ts";
@@ -22,14 +22,14 @@ export interface GroupAnswer {
   readonly results: PlainResult[];
 }
 
-/** What a member's body found, told by it since the store knows only how it ended. */
+/** The state that a member's body records while it runs. The store itself reports only how it ended. */
 interface Attempt {
   readonly member: Member;
   readonly index: number;
   readonly beganMs: number;
   statement: number;
   result: PlainResult | null;
-  /** It was answered from an earlier run, or not begun: its body did nothing. */
+  /** Whether the body did nothing: it was answered from an earlier run, or never started. */
   idle: boolean;
 }
 
@@ -38,10 +38,10 @@ export class GroupRunner {
   readonly #outcomes: OutcomeTable;
   readonly #begins: (group: number, member: number) => void;
   #lastGroup = 0;
-  /** Members of groups that have arrived, or are about to. */
+  /** Withdrawn members of groups that are queued or about to arrive. */
   readonly #withdrawn = new Set<string>();
 
-  /** @param begins is told of each member of a group before its first statement. */
+  /** @param begins called for each member of a group before its first statement */
   constructor(
     store: SqliteStore,
     outcomes: OutcomeTable,
@@ -52,12 +52,12 @@ export class GroupRunner {
     this.#begins = begins;
   }
 
-  /** What the last groups came to, for a parent that has had no answer. */
+  /** The results of the last groups, for a parent that got no answer. */
   committed(): CommittedGroup[] {
     return this.#outcomes.committed(this.#heads);
   }
 
-  /** What is not begun yet of a group to come is not begun. */
+  /** Cancels a member, unless its group has already run. */
   withdraw(group: number, member: number): void {
     if (group > this.#lastGroup) this.#withdrawn.add(`${group}/${member}`);
   }
@@ -86,8 +86,8 @@ export class GroupRunner {
 
   #runMember(group: number, attempt: Attempt, transaction: LocalTransaction): void {
     const { member, index } = attempt;
-    // Said before the look at the clock: so a parent that sees nothing said after the deadline knows
-    // that the transaction will not be begun.
+    // Report progress before reading the clock. A parent that sees no such report after the deadline then knows that
+    // the transaction will not start.
     this.#begins(group, index);
     const now = machineMs();
     if (member.deadlineMs !== null && now >= member.deadlineMs) {
@@ -171,7 +171,7 @@ export class GroupRunner {
     const whole = { ...result, version, ...(isRegional ? { author: chunk.actor } : {}) };
     if ((version === null || isRegional) && member.key !== null)
       this.#outcomes.change(member.key, whole);
-    // Under a key it is answered as it was kept, so that a repeat gets the same to the last digit.
+    // With a key, return the stored time, so that a repeat gets exactly the same answer.
     return { ...whole, seconds: member.key === null ? seconds : result.seconds };
   }
 }

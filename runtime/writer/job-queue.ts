@@ -1,6 +1,6 @@
 /**
- * What the node itself asks of the store, in two lanes: what the protocol asks goes before upkeep, but
- * neither waits longer than its bound.
+ * The queue of the node's own commands to the store. Protocol requests go before upkeep, but upkeep waits only for a
+ * bounded time.
  */
 import type { StoreAnswer, StoreCommand } from "./messages.ts";
 
@@ -12,7 +12,7 @@ export interface Job {
   done(answer: StoreAnswer): void;
 }
 
-/** Whether it may leave the database other than it was. */
+/** Whether the command may change the database. */
 export function changes(command: StoreCommand): boolean {
   if (
     command.type === "migrate" ||
@@ -23,21 +23,21 @@ export function changes(command: StoreCommand): boolean {
     return true;
   if (command.type !== "protocol") return false;
   const { type } = command.request;
-  // After a round of collection there is upkeep to do.
+  // A round of tombstone collection leaves upkeep to do.
   return type === "receive" || type === "mergeRows" || type === "keepCollection";
 }
 
-/** Whether it only tells something: when that fails nothing else is concerned. */
+/** Whether the command only reads, so that its failure affects nothing else. */
 export function tellsOnly({ type }: StoreCommand): boolean {
   return type === "info" || type === "check" || type === "planSchema";
 }
 
-/** Whether a process may be asked again for what another one was at when it ended, and may have done. */
+/** Whether the command is safe to resend after a crash of the store process, which may already have run it. */
 export function mayRepeat({ type }: StoreCommand): boolean {
   return type !== "changeSchema" && type !== "undoSchema";
 }
 
-/** Upkeep waits at most so long for its turn. */
+/** The longest that upkeep waits behind protocol requests. */
 const maxUpkeepWaitMs = 2000;
 
 export class JobQueue {
@@ -52,17 +52,17 @@ export class JobQueue {
     (lane === "remote" ? this.#remote : this.#upkeep).push(job);
   }
 
-  /** Puts back what a process that ended had not finished, in front and in its order. */
+  /** Requeues the unfinished jobs of a dead process, at the front and in order. */
   putBack(jobs: readonly Job[]): void {
     this.#remote.unshift(...jobs);
   }
 
-  /** Takes out all of them, for a store that is gone. */
+  /** Removes all jobs, for a store that is gone. */
   takeAll(): Job[] {
     return [...this.#remote.splice(0), ...this.#upkeep.splice(0)];
   }
 
-  /** @param idle nothing of these is with the store. */
+  /** @param idle whether the store has no job in flight */
   next(nowMs: number, idle: boolean): Job | null {
     const [upkeep] = this.#upkeep;
     if (upkeep !== undefined && nowMs - upkeep.queuedMs > maxUpkeepWaitMs) {

@@ -1,22 +1,22 @@
 /**
- * What was answered under idempotency keys, in some 40 bytes each. Of a key a hash is kept: most of it is the
- * number of the row, so that no index is needed. Rows of one age lie together and go together, once all of
- * them are old enough.
+ * Stores answers under idempotency keys, in about 40 bytes each. Only a hash of the key is kept, and most of it forms
+ * the rowid, so no index is needed. Rows are grouped by time into ages. Each age has its own rowid range and is deleted
+ * once all its rows have expired.
  */
 import { createHash } from "node:crypto";
 import type { Db, Statement } from "../store/file/db.ts";
 
-/** Past so many the oldest go, however old they are. */
+/** Above this many answers the oldest are deleted, even if they have not expired. */
 const maxAnswers = 10_000_000;
-/** A key is kept for as long as it is to be, and for one part more at the most. */
+/** The retention time is split into this many ages. A key outlives it by at most one of them. */
 const parts = 4;
-/** Rows forgotten in one slice of upkeep. */
+/** Rows deleted in one slice of upkeep. */
 const forgottenAtOnce = 5000;
 
-/** Numbers of rows that an age has, of 53 bits that a number holds. */
+/** Rowids per age, out of the 53 bits that a number holds. */
 const places = 2 ** 40;
 const ageNumbers = 2 ** 12;
-/** Two keys with one number, about one in millions of days, are next to each other. */
+/** Colliding keys (about once in millions of days) take the next rowid, so the end of each range is spare. */
 const lastPlace = places - 64;
 const keyBytes = 3;
 const printBytes = 4;
@@ -41,10 +41,10 @@ interface Row {
   readonly answer: Uint8Array;
 }
 
-/** A transaction that runs once under its key. */
+/** A transaction with an idempotency key. */
 export interface Keyed {
   readonly key: string;
-  /** What it asks for (`request-print.ts`). */
+  /** The fingerprint of the request (`request-print.ts`). */
   readonly print: Uint8Array;
 }
 
@@ -54,7 +54,7 @@ export class KeptAnswers {
   readonly #get: Statement;
   readonly #put: Statement;
   readonly #change: Statement;
-  /** The oldest first; the last takes what comes. */
+  /** Oldest first. New answers go into the last. */
   #ages: Age[];
 
   constructor(db: Db, keptMs: number) {
@@ -65,8 +65,8 @@ export class KeptAnswers {
     this.#put = db.prepare("INSERT INTO patina_kept_answer VALUES (?, ?)");
     this.#change = db.prepare("UPDATE patina_kept_answer SET answer = ? WHERE id = ?");
     this.#ages = db.prepare("SELECT * FROM patina_kept_age ORDER BY age").all() as Age[];
-    if (this.#ages.length === 0) this.#begin(0);
-    // Of those before it the number was written when it ended.
+    if (this.#ages.length === 0) this.#startAge(0);
+    // Only the last age needs counting: the others' counts were stored when they were closed.
     const last = this.#last;
     const [from, to] = rangeOf(last);
     const counted = db.prepare("SELECT count(*) FROM patina_kept_answer WHERE id >= ? AND id < ?");
@@ -77,7 +77,7 @@ export class KeptAnswers {
     return this.#ages.reduce((sum, { answers }) => sum + answers, 0);
   }
 
-  /** @returns the answer; "other" where the key was used for another request, null where it was not. */
+  /** @returns the answer; "other" if the key was used for a different request, null if it is unknown */
   find({ key, print }: Keyed): Uint8Array | "other" | null {
     const row = this.#find(key);
     if (row === null) return null;
@@ -100,16 +100,16 @@ export class KeptAnswers {
     this.#change.run(Buffer.concat([head, answer]), row.id);
   }
 
-  /** Outside of transactions. @returns whether there is more to forget. */
+  /** Deletes some expired answers. Call it outside transactions. @returns whether there is more to delete */
   forgetSome(wallMs: number): boolean {
     const last = this.#last;
     const partMs = this.#keptMs / parts;
-    // A clock that was set back counts too.
+    // A clock that was set back also closes the age.
     const isOver = Math.abs(wallMs - last.since) >= partMs || last.answers >= maxAnswers / parts;
     if (isOver && last.answers > 0) {
       const ended = this.#db.prepare("UPDATE patina_kept_age SET answers = ? WHERE age = ?");
       ended.run(last.answers, last.age);
-      this.#begin(wallMs);
+      this.#startAge(wallMs);
     }
     const [oldest, ...later] = this.#ages as [Age, ...Age[]];
     const isOld = later.some(({ since }) => since <= wallMs - this.#keptMs);
@@ -130,7 +130,7 @@ export class KeptAnswers {
     return this.#ages.at(-1) as Age;
   }
 
-  #begin(since: number): void {
+  #startAge(since: number): void {
     const age = (this.#ages.at(-1)?.age ?? -1) + 1;
     const began = { age, since: Math.floor(since), answers: 0 };
     this.#db.prepare("INSERT INTO patina_kept_age VALUES (@age, @since, @answers)").run(began);
@@ -153,7 +153,7 @@ export class KeptAnswers {
   }
 }
 
-/** Its rows: from the first on, below the second. */
+/** The rowids of an age: `from` inclusive, `to` exclusive. */
 function rangeOf({ age }: Age): readonly [from: number, to: number] {
   const from = (age % ageNumbers) * places;
   return [from, from + places];

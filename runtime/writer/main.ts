@@ -1,6 +1,6 @@
 /**
- * The store process: the one connection that writes. It carries out commands one after another and
- * answers each; when it has taken too long is for those to decide who asked.
+ * The store process, which owns the only writing connection. It runs commands one at a time and answers each. Timeouts
+ * are enforced by the callers.
  */
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { ParentPipe } from "../process/parent-pipe.ts";
@@ -10,7 +10,7 @@ import type { StoreAnswer, StoreCommand, TransactAnswer, TransactCommand } from 
 import { StoreServer } from "./store-server.ts";
 import { Scheduler } from "./scheduler.ts";
 
-// The parent ends this process; what a terminal sends to all of them is the parent's to answer.
+// The parent stops this process. Signals that a terminal sends to all processes are left to the parent.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const server = new StoreServer();
@@ -19,19 +19,19 @@ let isOpenToClients = false;
 const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
   turns.add("node", () => {
     const answer = server.carryOut(command);
-    // First, as the answer says what the node holds with the schema that it has by now.
+    // Send the schema change first: the answer describes the node under the new schema.
     const followed = server.takeFollowed();
     if (followed !== null) pipe.send(followed);
     pipe.send(answer);
     const versions = server.carry();
     if (versions.length > 0) pipe.send({ type: "committed", versions });
-    // Who started this process may have asked it already for one that has ended.
+    // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
     if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
     if (command.type === "close") pipe.flush(() => process.exit(0));
   }),
 );
 
-/** A process that clients cannot reach is of no use: it ends, and is started again. */
+/** Connects to the main thread. If that connection closes, the process is useless, so it exits and is restarted. */
 function admitClients(key: SocketKey): void {
   isOpenToClients = true;
   const clients: FramePipe<TransactCommand> = new FramePipe(
@@ -51,7 +51,7 @@ function admitClients(key: SocketKey): void {
       }
       turns.add("client", () => {
         const { answer, committed } = server.runGroup(command);
-        // Clients first: what the node does with a version takes a while.
+        // Answer the clients first: the node takes a while to process a version.
         clients.send(answer);
         pipe.send({ type: "committed", versions: committed } satisfies StoreAnswer);
       });

@@ -1,4 +1,4 @@
-/** What the writer process does for its file between two transactions, a few milliseconds at a time. */
+/** Upkeep of the database file, done by the writer process between transactions, a few milliseconds at a time. */
 import { machineMs } from "../process/clock.ts";
 import { Scrub } from "../store/check/scrub.ts";
 import { Statistics } from "../store/engine/statistics.ts";
@@ -7,33 +7,33 @@ import { storeError } from "../store/file/store-error.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
 
-/** Everything is made safe against power loss so often, and content that nobody needs is dropped. */
+/** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
 const saveEveryMs = 15_000;
 const forgetEveryMs = 60_000;
-/** What canary tables hold back for a time is looked at so often. */
+/** How often to check whether versions held back for canary tables are due. */
 const releaseEveryMs = 1000;
-/** A change of the schema that found no room is tried again so often. */
+/** How often to retry a schema change that ran out of disk space. */
 const finishEveryMs = 10_000;
-/** A write-ahead log of this length is copied into the database… */
+/** A larger write-ahead log is copied into the database. */
 const walWorthCopying = 4 * 1024 * 1024;
-/** …and one of this length begun anew, for which readers are waited for a moment. */
+/** A larger write-ahead log is restarted, which waits briefly for readers. */
 const maxWalBytes = 64 * 1024 * 1024;
-/** So many free pages are given back, in steps of so many. */
+/** With this many free pages the file is shrunk, `vacuumPages` at a time. */
 const freePagesWorth = 256;
 const vacuumPages = 64;
 
-/** Clocks of rows looked at in a slice, for those that may be forgotten. */
+/** Row clocks scanned per slice for tombstones that can be deleted. */
 const clocksAtOnce = 2048;
-/** So many tombstones are worth a round of collection, and at least so large a part of all rows. */
+/** A round of collection needs this many tombstones, and at least this fraction of all rows. */
 const worthCollecting = { tombstones: 1000, ofRows: 1 / 20 };
 
-/** The log is looked through in slices of this length, one a second at the most. */
+/** The log is scrubbed in slices of this length, at most one a second. */
 const scrubSliceMs = 4;
 
 export interface ScrubTimes {
-  /** From the start to the first look. */
+  /** From startup to the first scrub. */
   readonly firstMs: number;
-  /** From the end of one to the next. */
+  /** From the end of one scrub to the start of the next. */
   readonly everyMs: number;
 }
 
@@ -50,11 +50,11 @@ export class Maintenance {
   #forgotMs = 0;
   #releasedMs = 0;
   #finishedMs = -Infinity;
-  /** When the log was last looked through, by the wall clock; 0: not since the start. */
+  /** Wall-clock time of the last finished scrub; 0 if none since startup. */
   #scrubbedMs = 0;
   #scrubDamage = 0;
 
-  /** @param scrub when the log is looked through for damage; null: never */
+  /** @param scrub when to scan the log for damage; null: never */
   constructor(store: SqliteStore, path: string, outcomes: OutcomeTable, scrub: ScrubTimes | null) {
     this.#store = store;
     this.#path = path;
@@ -63,16 +63,16 @@ export class Maintenance {
     this.#scrubTimes = scrub;
     this.#scrubDueMs = scrub === null ? Infinity : machineMs() + scrub.firstMs;
     this.#statistics = new Statistics(store.engine);
-    // Who asks first gets a good plan, also after a start that followed many writes.
-    this.#keepStatistics();
+    // So that the first query gets a good plan, even if many writes preceded this start.
+    this.#updateStatistics();
   }
 
-  /** When the log was last looked through, by the wall clock (0: not since the start), and what was damaged then. */
+  /** The wall-clock time of the last scrub (0 if none since startup), and how much damage it found. */
   get scrubbed(): { readonly scrubbedMs: number; readonly scrubDamage: number } {
     return { scrubbedMs: this.#scrubbedMs, scrubDamage: this.#scrubDamage };
   }
 
-  /** So many deleted rows are remembered that a round of collection is worth it. */
+  /** Whether there are enough tombstones to be worth a round of collection. */
   get forgettable(): boolean {
     let [rows, dead] = [0, 0];
     for (const plan of this.#store.engine.plans.values()) {
@@ -84,8 +84,9 @@ export class Maintenance {
   }
 
   /**
-   * One slice of upkeep, some milliseconds long. @param dirty something was written since the last.
-   * @returns whether another slice would find work.
+   * Runs one slice of upkeep, a few milliseconds long.
+   * @param dirty whether anything was written since the last slice
+   * @returns when another slice would find work
    */
   run(wallMs: number, dirty: boolean): "now" | "later" | "no" {
     const nowMs = machineMs();
@@ -117,16 +118,16 @@ export class Maintenance {
       this.#store.schemaChanges.forgetOldUndo(wallMs);
       this.#forgotMs = nowMs;
     }
-    if (dirty && this.#keepStatistics()) return "now";
+    if (dirty && this.#updateStatistics()) return "now";
     const free = freePagesOf(this.#store.engine.db);
     if (free >= freePagesWorth && this.#store.file.vacuumSome(vacuumPages) > 0) return "now";
-    if (this.#lookForDamage(wallMs, nowMs)) return "later";
+    if (this.#scrubIfDue(wallMs, nowMs)) return "later";
     const waits = this.#outcomes.answers > 0 || this.#store.engine.held.size > 0;
     return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
   }
 
-  /** @returns whether there was something to do. A disk that has no room is no reason to stop for. */
-  #keepStatistics(): boolean {
+  /** @returns whether there was work to do. A full disk is not treated as an error. */
+  #updateStatistics(): boolean {
     try {
       return this.#statistics.run(machineMs());
     } catch (error) {
@@ -135,15 +136,15 @@ export class Maintenance {
     }
   }
 
-  /** @returns whether the look through the log goes on */
-  #lookForDamage(wallMs: number, nowMs: number): boolean {
+  /** @returns whether a scrub is still in progress */
+  #scrubIfDue(wallMs: number, nowMs: number): boolean {
     if (nowMs < this.#scrubDueMs) return false;
     const done = this.#scrubSlice();
     this.#scrubDamage = done ? this.#scrub.damage : Math.max(this.#scrubDamage, this.#scrub.damage);
     if (!done) return true;
     this.#scrubbedMs = wallMs;
     this.#scrubDueMs = nowMs + (this.#scrubTimes?.everyMs ?? Infinity);
-    // The log's pages are not what the next transactions need.
+    // The scrub filled the page cache with pages that the next transactions do not need.
     this.shrink();
     return false;
   }
@@ -157,12 +158,12 @@ export class Maintenance {
     }
   }
 
-  /** Damage that was found since the last call, a line each. */
+  /** Damage found since the last call, one line each. */
   takeDamage(): readonly string[] {
     return this.#scrub.takeTold();
   }
 
-  /** Gives back the pages that SQLite keeps; the next that are read come from the system's cache. */
+  /** Frees SQLite's page cache. Later reads come from the operating system's cache. */
   shrink(): void {
     this.#store.engine.db.pragma("shrink_memory");
   }

@@ -1,7 +1,7 @@
 /**
- * What the network thread asks of the store process, and what it answers; and what the main thread
- * does, on a connection of its own. Every command has one answer, in the order of the commands: so
- * each of the two always knows what of its own the store is at.
+ * The messages between the store process and the network thread, and between it and the main thread, which has its own
+ * connection. Answers come in the order of the commands, one each, so both threads always know which of their commands
+ * the store is running.
  */
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
@@ -23,26 +23,26 @@ import type { PlainResult, PlainStatement } from "../service/result.ts";
 
 export interface OpenStore {
   readonly path: string;
-  /** Of the node. */
+  /** The node's name. */
   readonly name: string;
   readonly synchronous: "full" | "normal";
   readonly pagesKiB: number;
-  /** From one look through the log for damage to the next; 0: none. */
+  /** Time between scans of the log for damage; 0 disables them. */
   readonly scrubHours: number;
-  /** For so long the answers to keyed transactions are kept. */
+  /** How long answers are kept under their idempotency keys. */
   readonly idempotencyHours: number;
-  /** Null: the one that the file has. */
+  /** Null: keep the schema that the file has. */
   readonly schema: readonly SchemaSource[] | null;
-  /** Where the node is to be. Left out: where its database has it. */
+  /** The region that the node should be in. Absent: the region recorded in its database. */
   readonly region?: string;
-  /** Taken by a new database; where it signs, an actor of its certificate's name is taken instead. */
+  /** The actor for a new database. If versions are signed, one derived from the certificate's name is used instead. */
   readonly freshActor: ActorId;
   /** Null: versions are not signed. */
   readonly signing: SigningKey | null;
   readonly freshNode: NodeId;
-  /** A file in which the store says which transaction of a group it is at (`progress.ts`). */
+  /** The file in which the store records which transaction it is running (`progress.ts`). */
   readonly progressPath: string;
-  /** Wait so long for another process, one that is about to end, to let go of the file. */
+  /** How long to wait for an exiting process to release the file lock. */
   readonly lockWaitMs: number;
 }
 
@@ -57,10 +57,10 @@ export interface StoredSchema {
 /** A transaction in a group. */
 export interface Member {
   readonly statements: readonly PlainStatement[];
-  /** `machineMs` at which it must not be begun any more; null: whenever. */
+  /** The `machineMs` from which it must not be started; null: no deadline. */
   readonly deadlineMs: number | null;
   readonly key: string | null;
-  /** With another schema it is not begun. */
+  /** If set, the transaction runs only with this schema version. */
   readonly schemaVersion?: number | undefined;
   /** Each of its statements has to change a row. */
   readonly mustChange?: boolean | undefined;
@@ -68,13 +68,13 @@ export interface Member {
 
 export type StoreCommand =
   | { readonly type: "open"; readonly options: OpenStore }
-  /** Lets the transactions of clients in: the node has been told of all that is committed. */
+  /** Starts accepting client transactions. Sent once the node knows of every committed version. */
   | { readonly type: "admit"; readonly clientSocket: SocketKey }
   | { readonly type: "protocol"; readonly request: StoreRequest }
   | { readonly type: "saveEpoch"; readonly epoch: number }
-  /** The author is known to be this node's alone, which peers reach at this address. */
+  /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
   | { readonly type: "settle"; readonly address: string }
-  /** Write as another author from now on, and again what was written since then. */
+  /** Switch to a fresh author, and rewrite under it everything written since `sinceMs`. */
   | { readonly type: "renew"; readonly sinceMs: number }
   | {
       readonly type: "saveCredential";
@@ -84,9 +84,9 @@ export type StoreCommand =
   /** Sign with another key. */
   | { readonly type: "rekey"; readonly signing: SigningKey }
   | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
-  /** Take back the last change that was made here. */
+  /** Undo the last schema change that is still in effect. */
   | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
-  /** What giving the whole cluster this schema would do. */
+  /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
   | {
       readonly type: "changeSchema";
@@ -94,9 +94,12 @@ export type StoreCommand =
       readonly options: SchemaChangeOptions;
     }
   | { readonly type: "orderCanary"; readonly order: CanaryOrder }
-  /** Let go of the present region for this one, if it has written nothing there behind version `upTo`. */
+  /** Move to this region, unless the node has written to its current one after version `upTo`. */
   | { readonly type: "enterRegion"; readonly region: string; readonly upTo: number }
-  /** The node's own versions above `after`, whole, as far as one answer goes; `regional`: above that in regional tables. */
+  /**
+   * Fetch the node's own versions above `after`, as many whole ones as fit in an answer. `regional` is the same bound
+   * for regional tables.
+   */
   | { readonly type: "serveOwn"; readonly after: number; readonly regional: number }
   | { readonly type: "upkeep"; readonly dirty: boolean }
   | { readonly type: "info" }
@@ -112,23 +115,26 @@ export interface GroupCommand {
 
 export type TransactCommand =
   | GroupCommand
-  /** No answer of its own: a member that is not begun yet is not to be begun. */
+  /** Cancels a member that has not started yet. Gets no answer. */
   | { readonly type: "withdraw"; readonly group: number; readonly member: number }
-  /** Of which tables changed rows are to be told, from now on; null: of none. */
+  /** Sets the tables whose changed rows are reported from now on; null: none. */
   | { readonly type: "listen"; readonly order: ListenOrder | null };
 
 /** To the main thread. */
 export type TransactAnswer =
-  /** The first, when the store is ready: what the last groups came to. */
+  /** The first message, sent when the store is ready, with the results of the last groups. */
   | { readonly type: "hello"; readonly groups: readonly CommittedGroup[] }
   /** By index. */
   | { readonly type: "group"; readonly results: readonly PlainResult[] }
-  /** No answer: what one commit or one merge has changed, before the transaction is answered. Null: telling begins. */
+  /**
+   * Unsolicited: the rows that a commit or merge changed, sent before the transaction is answered. Null `changes` mark
+   * the start of reporting.
+   */
   | {
       readonly type: "changed";
       readonly changes: TableChanges;
       readonly versions: Versions;
-      /** As of `ChangeListener`. */
+      /** See `ChangeListener`. */
       readonly commit: number | null;
     }
   | FailedAnswer;
@@ -142,32 +148,32 @@ export interface CommittedVersion {
 export interface StoreInfo {
   readonly bytes: number;
   readonly walBytes: number;
-  /** Of the bytes, those that hold nothing. */
+  /** The part of `bytes` that is free pages. */
   readonly freeBytes: number;
-  /** Rows in breach of a CHECK or a foreign key… */
+  /** Rows that violate a constraint, such as a CHECK or a foreign key. */
   readonly conflicts: number;
   readonly tombstones: number;
   readonly quarantined: number;
-  /** What the schema lacks for them. */
+  /** What the schema lacks for the quarantined versions. */
   readonly quarantinedFor: readonly string[];
-  /** In what the node's schema files and the cluster's schema differ, and what of that this node cannot have. */
+  /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
   readonly schemaTrouble: readonly string[];
   readonly canaries: readonly CanaryInfo[];
   /** Idempotency keys remembered. */
   readonly answers: number;
-  /** When the log was last looked through for damage, by the wall clock; 0: not since the start. */
+  /** Wall-clock time of the last scan of the log for damage; 0 if none since startup. */
   readonly scrubbedMs: number;
-  /** What was damaged or missing then. */
+  /** How many damaged or missing items that scan found. */
   readonly scrubDamage: number;
 }
 
-/** The last groups that were committed: results by index, as they were answered. */
+/** A recently committed group, with its results by member index, as they were answered. */
 export interface CommittedGroup {
   readonly group: number;
   readonly results: readonly PlainResult[];
 }
 
-/** The node has another schema than before. */
+/** A report that the node's schema has changed. */
 export interface SchemaNews {
   readonly schema: StoredSchema;
   readonly summary: StoreSummary;
@@ -183,35 +189,35 @@ export type StoreAnswer =
       readonly actor: ActorId;
       readonly node: NodeId;
       readonly epoch: number;
-      /** Why it goes on under a fresh name; null: it does not. */
+      /** Why the node continues under a fresh actor or node id; null if it does not. */
       readonly renewal: { readonly why: string; readonly what: "actor" | "node" } | null;
       readonly holdings: readonly ActorHoldings[];
       readonly summary: StoreSummary;
       readonly collection: Collection;
       readonly schema: StoredSchema;
-      /** The file was of an older release; null: it was not. */
+      /** Set if the file was upgraded from an older release. */
       readonly upgraded: UpgradeCopy | null;
       /** Tables and columns that the database has and the schema files lack. */
       readonly lacking: readonly string[];
       /** Why indexes of the schema files were left out, a line each. */
       readonly unfit: readonly string[];
-      /** Tables that can take no row, and why: a line each. */
+      /** Tables that cannot accept any row, and why: one line each. */
       readonly dead: readonly string[];
-      /** The database had another schema before. */
+      /** Whether opening changed the database's schema. */
       readonly schemaGrew: boolean;
-      /** Which rows that has put aside, or brought back: a line for each table. */
+      /** The rows that this change put aside or brought back: one line per table. */
       readonly aside: readonly string[];
-      /** As of `StoreInfo`. */
+      /** See `StoreInfo`. */
       readonly schemaTrouble: readonly string[];
       /** Versions that wait for a schema that knows them. */
       readonly quarantined: readonly HeldVersion[];
-      /** What proves the keys of authors, this node's own among them. */
+      /** The credentials that prove authors' keys, including this node's own. */
       readonly credentials: readonly Uint8Array[];
-      /** The file may be an image of another, whose author it has. */
+      /** Whether the file may be a disk image of another node's, and so share its author. */
       readonly mayBeImage: boolean;
       /** Where peers reached the node when the file was last open; "" where that is not known. */
       readonly addressBefore: string;
-      /** Of which it has the rows of regional tables, and where it is to be instead; null: there. */
+      /** `region`: the region whose rows the file holds. `movesTo`: the configured region; null if it is the same. */
       readonly region: string;
       readonly movesTo: string | null;
     }
@@ -220,21 +226,21 @@ export type StoreAnswer =
       readonly type: "renewed";
       readonly actor: ActorId;
       readonly credential: Uint8Array | null;
-      /** Its first versions: what was written again. */
+      /** The new author's first versions, which hold the rewritten changes. */
       readonly versions: readonly CommittedVersion[];
     }
   | {
       readonly type: "moved";
-      /** As of `renewed`. */
+      /** As in `renewed`. */
       readonly actor: ActorId;
       readonly credential: Uint8Array | null;
       readonly summary: StoreSummary;
     }
-  /** No answer: it comes when transactions of clients were run, in the order of the work. */
+  /** Unsolicited: sent after client transactions have run, in the order of the work. */
   | { readonly type: "committed"; readonly versions: readonly CommittedVersion[] }
   | { readonly type: "protocol"; readonly response: StoreResponse }
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
-  /** No answer: the cluster's schema has changed, and this node has followed. `left`: what of it this node cannot have. */
+  /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */
   | (SchemaNews & { readonly type: "followed"; readonly left: readonly string[] })
   | { readonly type: "planned"; readonly plan: SchemaPlan }
   | (SchemaNews & {
@@ -246,7 +252,7 @@ export type StoreAnswer =
   | {
       readonly type: "upkeep";
       readonly more: "now" | "later" | "no";
-      /** So many deleted rows are remembered that a round of collection is worth it. */
+      /** Whether there are enough tombstones to be worth a round of collection. */
       readonly forgettable: boolean;
       /** Damage that was found meanwhile, a line each. */
       readonly damage: readonly string[];

@@ -1,4 +1,4 @@
-/** What the writer process of a node has: the store, the transactions of clients, and the upkeep of the file. */
+/** The state of the writer process: the store, client transactions and the upkeep of the file. */
 import { createHash } from "node:crypto";
 import { freePagesOf } from "../store/engine/upkeep.ts";
 import { asideCounts } from "../store/engine/counts.ts";
@@ -41,7 +41,7 @@ export class ClusterDecidesError extends RangeError {
   }
 }
 
-/** Somebody may have left something out by mistake. */
+/** A change would drop data without permission. The operator may have left something out by mistake. */
 export class DestructiveError extends RangeError {
   override name = "DestructiveError";
 
@@ -54,16 +54,16 @@ export class DestructiveError extends RangeError {
   }
 }
 
-/** What was dropped is kept for a week, by the nodes that were there. */
+/** The change cannot be undone here. Dropped data is kept for a week, and only by nodes that were up at the time. */
 export class NothingToUndoError extends RangeError {
   override name = "NothingToUndoError";
 
   constructor(found: NotUndoable) {
-    super(whyNothing(found));
+    super(notUndoableMessage(found));
   }
 }
 
-function whyNothing(found: NotUndoable): string {
+function notUndoableMessage(found: NotUndoable): string {
   switch (found.why) {
     case "none":
       return "there is no change to take back: patina schema apply has changed nothing within seven days, or all of that is taken back";
@@ -93,7 +93,7 @@ export class OtherStateError extends RangeError {
   }
 }
 
-/** An index that would hide rows is refused. */
+/** Refuses an index that would hide rows. */
 const unfit = (why: Error): never => {
   throw why;
 };
@@ -110,8 +110,8 @@ export class NodeStore {
   #followed = -1;
 
   /**
-   * @param begins is told of each member of a group before its first statement.
-   * @param scrub when the log is looked through for damage; null: never
+   * @param begins called for each member of a group before its first statement
+   * @param scrub when to scan the log for damage; null: never
    * @param keptMs how long idempotency keys are remembered
    */
   constructor(
@@ -147,7 +147,7 @@ export class NodeStore {
     };
   }
 
-  /** For people: where this node's files, or its rows, stand against the cluster's schema. */
+  /** For operators: how this node's schema files or rows conflict with the cluster's schema. */
   schemaTrouble(): readonly string[] {
     const { left, unlike } = this.sqlite.cluster;
     return [
@@ -166,7 +166,7 @@ export class NodeStore {
       : [];
   }
 
-  /** What was written to tables before it was known that they begin anew goes where it belongs by now. */
+  /** Moves writes into rebuilt tables, if they were made before this node knew of the rebuild. */
   carry(): readonly CommittedVersion[] {
     const versions: CommittedVersion[] = [];
     for (const outcome of this.sqlite.schemaChanges.carry(Date.now())) {
@@ -180,13 +180,13 @@ export class NodeStore {
     return quarantinedVersions(this.sqlite.engine);
   }
 
-  /** Takes over the node's own schema files. @throws SchemaRefusedError */
+  /** Applies the node's own schema files. @throws SchemaRefusedError */
   migrate(schema: readonly SchemaSource[]): SchemaNews & { readonly changed: boolean } {
     const before = JSON.stringify(this.schema());
     const unlike = this.sqlite.cluster.compare(schema);
     const asked = unlike.flatMap(({ what, asks }) => (asks ? [what] : []));
     if (asked.length > 0) throw new ClusterDecidesError(asked);
-    const news = this.#telling(() => void this.sqlite.migrate(Date.now(), schema, { unfit }));
+    const news = this.#runAndReport(() => void this.sqlite.migrate(Date.now(), schema, { unfit }));
     return { ...news, changed: JSON.stringify(news.schema) !== before };
   }
 
@@ -195,7 +195,7 @@ export class NodeStore {
     return planSchema(this.sqlite, schema);
   }
 
-  /** Gives the whole cluster this schema. @throws SchemaRefusedError, OtherStateError, DestructiveError */
+  /** Changes the whole cluster to this schema. @throws SchemaRefusedError, OtherStateError, DestructiveError */
   changeSchema(
     schema: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
@@ -209,17 +209,17 @@ export class NodeStore {
     const change = (): void => {
       versions = versionsOf(this.sqlite.changeSchema(Date.now(), schema, { unfit, mayDrop }));
     };
-    const news = this.#telling(() => {
+    const news = this.#runAndReport(() => {
       try {
         change();
       } catch (error) {
-        throw destructive ? error : this.#withWay(error, schema);
+        throw destructive ? error : this.#withRecreateHint(error, schema);
       }
     });
     return { ...news, versions };
   }
 
-  /** Takes back the last change that stands, whoever made it. @throws SchemaRefusedError, DestructiveError */
+  /** Undoes the last change still in effect, whoever made it. @throws SchemaRefusedError, DestructiveError */
   undoSchema({
     destructive = false,
     change = null,
@@ -232,7 +232,7 @@ export class NodeStore {
     const loses = found.schema === null ? [] : lossesBy(this.sqlite, found.schema, true);
     if (loses.length > 0 && !destructive) throw new DestructiveError(loses, true);
     let versions: CommittedVersion[] = [];
-    const news = this.#telling(() => {
+    const news = this.#runAndReport(() => {
       versions = versionsOf(this.sqlite.schemaChanges.undo(wallMs, found));
     });
     const tables = regionalTables(found.record).join(", ");
@@ -242,19 +242,19 @@ export class NodeStore {
     return { ...news, news: [...news.news, line], versions };
   }
 
-  /** Has some nodes apply what is written to tables before all others do, or all of them. */
+  /** Starts, releases or stops a canary rollout for tables. */
   orderCanary(order: CanaryOrder): SchemaNews & { readonly versions: readonly CommittedVersion[] } {
     const { ops, told } = carryOut(this.sqlite, order);
     const versions: CommittedVersion[] = [];
-    const { news, ...rest } = this.#telling(() => {
+    const { news, ...rest } = this.#runAndReport(() => {
       if (ops.length === 0) return;
       versions.push(...versionsOf(this.sqlite.schemaChanges.orderCanaries(Date.now(), ops)));
     });
     return { ...rest, news: [...told, ...news], versions };
   }
 
-  /** What SQLite cannot change in place may be done by making the table anew. */
-  #withWay(error: unknown, schema: readonly SchemaSource[]): unknown {
+  /** If recreating the table would allow a change that SQLite cannot make in place, adds that hint to the error. */
+  #withRecreateHint(error: unknown, schema: readonly SchemaSource[]): unknown {
     if (!(error instanceof SchemaRefusedError)) return error;
     try {
       this.planSchema(schema);
@@ -265,7 +265,7 @@ export class NodeStore {
     return new SchemaRefusedError({ ...error.refusal, why });
   }
 
-  /** Null: the cluster's schema has not changed since it was asked last. */
+  /** The changes of the cluster's schema since the last call; null if there were none. */
   takeFollowed(): (SchemaNews & { readonly left: readonly string[] }) | null {
     const { followed, cluster, schemaChanges } = this.sqlite;
     const told = schemaChanges.late.takeTold();
@@ -275,7 +275,7 @@ export class NodeStore {
     return { ...rest, news: [...news, ...told], left: cluster.left };
   }
 
-  #telling(change: () => void): SchemaNews {
+  #runAndReport(change: () => void): SchemaNews {
     const { engine } = this.sqlite;
     const [had, stood] = [storedSchema(engine.db), asideCounts(engine)];
     change();
@@ -298,7 +298,7 @@ export class NodeStore {
     return { schema: this.schema(), summary: this.sqlite.summary(), news, quarantined };
   }
 
-  /** As it was told last. */
+  /** Remembers the schema as last reported. */
   #noteSchema(): void {
     const { engine } = this.sqlite;
     this.#schema = { objects: storedSchema(engine.db), aside: asideCounts(engine) };
@@ -319,7 +319,7 @@ export class NodeStore {
   }
 }
 
-/** @throws Error where it has failed */
+/** @throws Error if the commit failed */
 function versionsOf(outcome: CommitOutcome): CommittedVersion[] {
   if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
   const versions = Map.groupBy(outcome.chunks, ({ actor, version }) => `${actor}/${version}`);

@@ -1,10 +1,10 @@
 /**
- * What came of transactions, written by each of them as its last act and so durable exactly when
- * it is. `patina_outcome` keeps the last groups, for a parent that had no answer when the process
- * was killed; what was answered under idempotency keys is kept beside it.
+ * The outcomes of transactions. Each transaction writes its own as its last step, so the outcome is durable exactly
+ * when the transaction is. `patina_outcome` keeps the last groups, for a parent that got no answer because the process
+ * was killed. Answers under idempotency keys are kept separately.
  *
- * A transaction cannot know whether it will get a version, since that is decided after its last
- * statement. So it writes the head of its author as it was before; who reads that later compares.
+ * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it
+ * records its author's head from before it ran, and a later reader compares heads.
  */
 import type { Db, Statement } from "../store/file/db.ts";
 import { FirstAnswers } from "./first-answers.ts";
@@ -13,7 +13,7 @@ import type { CommittedGroup } from "./messages.ts";
 import { packResult, unpackResult } from "./packed-result.ts";
 import { failedResult, type PlainResult } from "../service/result.ts";
 
-/** One can be under way when the process ends; in the first release it was two. */
+/** One group can be in flight when the process dies; in the first release it was two. */
 const groupsKept = 4;
 export const maxGroupMembers = 64;
 
@@ -37,14 +37,14 @@ interface OutcomeRow {
 
 type Committed = Extract<PlainResult, { type: "committed" }>;
 
-/** The last versions of this node. */
+/** This node's latest versions. */
 export interface Heads {
   readonly own: number;
-  /** Of those that write regional tables, which are of an author of their own; null: there are no such tables. */
+  /** The head of the separate author that writes regional tables; null if there are no such tables. */
   readonly regional: { readonly author: string; readonly version: number } | null;
 }
 
-/** As it is kept where there are regional tables: with the heads before it. */
+/** The stored form if there are regional tables: includes the regional head before the transaction. */
 interface KeptResult extends Committed {
   readonly before?: Heads["regional"];
 }
@@ -74,7 +74,7 @@ export class OutcomeTable {
     return this.#kept.size + (this.#first?.size ?? 0);
   }
 
-  /** Inside the transaction, as its last act. @param heads before it. */
+  /** Call inside the transaction, as its last step. @param heads the heads before the transaction */
   write(
     group: number,
     member: number,
@@ -88,14 +88,14 @@ export class OutcomeTable {
     if (keyed !== null) this.#kept.put(keyed, packResult({ ...result, version: own + 1 }));
   }
 
-  /** A keyed transaction that was committed has changed nothing replicated, or regional tables. */
+  /** Corrects the stored answer of a keyed transaction that changed nothing replicated, or changed regional tables. */
   change(key: string, result: Committed): void {
     this.#kept.change(key, packResult(result));
   }
 
   /**
-   * How the transaction under this key was answered; null when there was none.
-   * @returns a failure where it was another transaction.
+   * The stored answer for this key; null if there is none.
+   * @returns a failure if the key was used for a different transaction
    */
   answerOf(keyed: Keyed): PlainResult | null {
     const kept = this.#kept.find(keyed) ?? this.#first?.find(keyed) ?? null;
@@ -103,7 +103,7 @@ export class OutcomeTable {
     return kept instanceof Uint8Array ? unpackResult(kept) : kept;
   }
 
-  /** At the start: what the last groups came to. @param heads now. */
+  /** Recovers the results of the last groups at startup. @param heads the current heads */
   committed(heads: Heads): CommittedGroup[] {
     const rows = this.#db
       .prepare("SELECT grp, member, head, key, result FROM patina_outcome ORDER BY grp, member")
@@ -140,7 +140,7 @@ export class OutcomeTable {
         ...(isRegional && after !== null ? { author: after.author } : {}),
       };
       results[row.member] = whole;
-      // Under a fresh author the heads say nothing of it, and what was answered stays.
+      // After a switch to a fresh author the heads cannot be compared, so the stored answer is left unchanged.
       const isRenewed = next < row.head || (before?.author ?? null) !== (after?.author ?? null);
       if (isShared || isRenewed || row.key === null) return;
       this.change(row.key, whole);

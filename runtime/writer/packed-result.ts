@@ -1,20 +1,20 @@
-/** Results of transactions as they are kept: a few bytes, where they have no rows. */
+/** The stored form of transaction results: only a few bytes if they have no rows. */
 import { deserialize, serialize } from "node:v8";
 import { Reader } from "../../core/wire/reader.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import type { PlainResult } from "../service/result.ts";
 
-/** What V8 writes begins with 0xff. */
+/** Tags the compact form. V8's serialization begins with 0xff. */
 const plainForm = 1;
 const perSecond = 1_000_000;
 const writer = new Writer();
 
-/** @returns what is good until the next call. */
+/** @returns bytes that are valid only until the next call */
 export function packResult(result: PlainResult): Uint8Array {
   const isPlain =
     result.type === "committed" &&
     result.results.every(({ answer }) => answer === undefined) &&
-    // As where it wrote regional tables.
+    // These fields appear with regional tables.
     !("author" in result || "before" in result);
   if (!isPlain) return serialize(result);
   writer.reset();
@@ -40,7 +40,7 @@ export function unpackResult(bytes: Uint8Array): PlainResult {
   return { type: "committed", version: next === 0 ? null : next - 1, results, seconds };
 }
 
-/** So exactly are times kept, and told. */
+/** Converts ms to seconds, rounded to the microsecond, as times are stored and reported. */
 export function keptSeconds(ms: number): number {
   return microseconds(ms / 1000) / perSecond;
 }

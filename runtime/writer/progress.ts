@@ -1,7 +1,7 @@
 /**
- * What the store process is at, kept in a small file that is read when a transaction is overdue:
- * while SQLite is at a statement the process can say nothing else. The file also names the process,
- * so that one that outlived its parent can be found and ended.
+ * A small file that records what the store process is running. It is read when a transaction is overdue, because a
+ * process inside a SQLite statement cannot answer messages. The file also holds the pid, so that a process that
+ * outlived its parent can be found and killed.
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
 import { machineMs } from "../process/clock.ts";
@@ -10,13 +10,13 @@ export interface Progress {
   readonly group: number;
   /** The member that was begun last. */
   readonly member: number;
-  /** That group is over: the store is at something that the node itself asked. */
+  /** Whether that group is finished and the store is running one of the node's own commands. */
   readonly job: boolean;
-  /** When it began that, by `machineMs`; of jobs, the first after a group. */
+  /** When that work began, by `machineMs`. For jobs, when the first one after a group began. */
   readonly sinceMs: number;
 }
 
-/** Group, member, whether it is at a job, since when, process id: 64-bit floats. */
+/** Group, member, job flag, start time and pid, as 64-bit floats. */
 const fieldCount = 5;
 const bytes = fieldCount * 8;
 
@@ -38,7 +38,7 @@ export class ProgressWriter {
     this.#write();
   }
 
-  /** It begins something that the node asked. */
+  /** Records that one of the node's own commands begins. */
   atJob(): void {
     if (this.#fields[2] === 1) return;
     this.#fields[2] = 1;
@@ -51,9 +51,9 @@ export class ProgressWriter {
   }
 }
 
-/** Begins the file anew, before a process is started. @throws what the file system says */
+/** Resets the file before a store process is started. @throws file system errors */
 export function beginProgress(path: string): void {
-  endOrphan(path);
+  killOrphan(path);
   const file = openSync(path, "w");
   ftruncateSync(file, bytes);
   closeSync(file);
@@ -72,17 +72,17 @@ export function readProgress(path: string): Progress {
 }
 
 /**
- * A store process ends with its parent, unless SQLite keeps it at a statement. Nobody waits for what
- * it does any more, and it holds the lock of the database. The caller knows that no node runs on it.
+ * A store process exits with its parent unless it is stuck in a SQLite statement. Such an orphan holds the database
+ * lock and nobody needs its result, so it is killed. The caller must know that no node runs on this database.
  */
-function endOrphan(path: string): void {
+function killOrphan(path: string): void {
   let pid: number;
   try {
     const text = readFileSync(path);
     if (text.length < bytes) return;
     pid = text.readDoubleLE(bytes - 8);
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
-    // An older program's folder had another name.
+    // Older releases had the script in the folder "store-process".
     if (!/runtime.writer|store-process/.test(words)) return;
   } catch {
     // No such file, or no such process.
@@ -91,6 +91,6 @@ function endOrphan(path: string): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has just ended.
+    // It has just exited.
   }
 }

@@ -1,9 +1,9 @@
-/** What becomes of the transactions that a store process was at when it ended. */
+/** Decides what happens to the transactions that were in flight when the store process died. */
 import type { PlainError, PlainResult } from "../service/result.ts";
 import type { CommittedGroup } from "./messages.ts";
 import type { Group, Waiting } from "./transaction-queue.ts";
 
-/** Why a transaction is not run, or not again. */
+/** Why a transaction is not run, or not retried. */
 export type Refusal = Pick<PlainError, "code" | "message">;
 
 export const refusals = {
@@ -35,7 +35,7 @@ export const refusals = {
   },
 } as const satisfies Record<string, Refusal>;
 
-/** A transaction that ends the process so often is the reason for it. */
+/** A transaction that is in flight during more crashes than this is taken to be their cause. */
 const maxCrashes = 2;
 
 export interface Recovered {
@@ -46,10 +46,9 @@ export interface Recovered {
 }
 
 /**
- * Transactions that were committed are answered as they would have been; of the others those run
- * again that have time left.
+ * Committed transactions get their normal answer. The others are retried if they have time left.
  * @param committed the last groups, as the database has them
- * @param wasKilled the process did not end by itself
+ * @param wasKilled whether the process was killed on purpose
  */
 export function recover(
   lost: Group | null,

@@ -1,12 +1,12 @@
 /**
- * What a transaction asked for, as a few bytes: kept with the answer under an idempotency key, so that
- * the key, sent again with something else, is not answered with what was never asked.
+ * A short fingerprint of a transaction's request. It is stored with the answer under an idempotency key, so that a
+ * different request with the same key does not get that answer.
  */
 import { createHash } from "node:crypto";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import type { Statement } from "../service/node-service.ts";
 
-/** Enough that nobody meets two requests with the same by accident. */
+/** Long enough that two requests do not collide by accident. */
 const printBytes = 16;
 
 /** The same for the same statements and parameters, however a client spelt them in JSON. */

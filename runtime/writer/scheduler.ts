@@ -1,11 +1,10 @@
 /**
- * Whose turn it is in the store process: transactions of clients go before what the node asks, but
- * that waits no longer than its bound. One piece of work is done after another, and between two of them
- * whatever has arrived is taken in.
+ * Schedules work in the store process. Client transactions go before the node's own commands, which wait only for a
+ * bounded time. Tasks run one at a time, and new messages are read between them.
  */
 import { machineMs } from "../process/clock.ts";
 
-/** What the node asks waits at most so long behind transactions of clients. */
+/** The longest that the node's commands wait behind client transactions. */
 const maxNodeWaitMs = 20;
 
 export type Asker = "client" | "node";
@@ -25,7 +24,10 @@ export class Scheduler {
   readonly #soon: Schedule;
   #scheduled = false;
 
-  /** @param atOnce calls back when a piece of a connection was read. @param soon after all connections were. */
+  /**
+   * @param atOnce calls back right after the current read from a connection
+   * @param soon calls back after all connections have been read
+   */
   constructor(
     now: () => number = machineMs,
     atOnce: Schedule = queueMicrotask,

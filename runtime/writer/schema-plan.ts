@@ -1,4 +1,4 @@
-/** What a change of the cluster's schema would do, found out on an empty copy of the schema: no row is touched. */
+/** Plans a change of the cluster's schema by trying it on an empty copy of the schema. No row is changed. */
 import { createHash } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
 import { schemaTable } from "../../core/crdt/schema-rows.ts";
@@ -16,7 +16,7 @@ import { type SchemaObject, type SchemaSource, splitSchema } from "../store/sql/
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { asideNameOf } from "../store/tables/table-plan.ts";
 
-/** Equal for equal schemas, in whatever order their parts were made. */
+/** A hash of the schema that does not depend on the order in which its parts were created. */
 export function schemaState(store: SqliteStore): string {
   const statements = storedStatements(store.engine.db);
   const rows = store.cluster.rows().map((row) => JSON.stringify(row));
@@ -33,7 +33,7 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
     const before = storedSchema(db);
     const loses = lossesBy(store, schema);
     const tables = tablesIn(copy);
-    const begun = begunAnew(store, before, schema);
+    const begun = rebuiltTableNames(store, before, schema);
     copy.changeSchema(Date.now(), schema, { mayDrop: () => true });
     const after = storedSchema(copy.engine.db);
     return {
@@ -51,7 +51,7 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
   }
 }
 
-/** By what versions call them. One that was made anew has another number. */
+/** Replicated tables, keyed by the name that versions use. A recreated table has a different `n`. */
 function tablesIn({ engine: { db } }: SqliteStore) {
   const found = db
     .prepare("SELECT n, name, sql FROM patina_object WHERE kind = 'table' AND local = 0")
@@ -60,7 +60,7 @@ function tablesIn({ engine: { db } }: SqliteStore) {
   return new Map(own.map(({ n, name, sql }) => [takeApart(sql).was ?? name, { n, name }]));
 }
 
-/** What goes with the tables and columns that these schema files lack, a line each. @throws SchemaRefusedError */
+/** The data lost with the tables and columns that these schema files lack, one line each. @throws SchemaRefusedError */
 export function lossesBy(
   store: SqliteStore,
   schema: readonly SchemaSource[],
@@ -70,7 +70,7 @@ export function lossesBy(
   if (!split.ok) return [];
   for (const object of split.objects) refuseBroken(object);
   const before = storedSchema(store.engine.db);
-  refuseDead(before, split.objects);
+  refuseDeadReferences(before, split.objects);
   refuseLocalParent(before, split.objects);
   refuseCanaries(store, before, split.objects);
   for (const one of rebuiltBy(before, split.objects)) {
@@ -79,12 +79,12 @@ export function lossesBy(
   }
   return [
     ...losses(store, before, split.objects),
-    ...(isOld ? missedBy(before, split.objects) : []),
+    ...(isOld ? lostByUndo(before, split.objects) : []),
   ];
 }
 
-/** Names of tables that get another key, or have a column that is merged another way from then on. */
-function begunAnew(
+/** Names of the tables whose primary key changes, or in which a column's merge policy changes. */
+function rebuiltTableNames(
   store: SqliteStore,
   before: readonly SchemaObject[],
   schema: readonly SchemaSource[],
@@ -93,8 +93,8 @@ function begunAnew(
   return new Set(split.ok ? rebuiltBy(before, split.objects).map(({ to }) => to.name) : []);
 }
 
-/** What tables and columns that come back as they were do not take over. */
-function missedBy(before: readonly SchemaObject[], after: readonly SchemaObject[]): string[] {
+/** The writes that an undo loses when it restores a table's former key or a column's former merge policy. */
+function lostByUndo(before: readonly SchemaObject[], after: readonly SchemaObject[]): string[] {
   return rebuiltBy(before, after).flatMap(({ to, columns }) => {
     if (columns === null) return [`what was written to table ${to.name} since it got its new key`];
     const named = to.columns.filter((column) => columns.has(idOf(column)));
@@ -105,7 +105,10 @@ function missedBy(before: readonly SchemaObject[], after: readonly SchemaObject[
   });
 }
 
-/** What is no table has lost no column. @throws SchemaRefusedError */
+/**
+ * Refuses a table definition that does not parse, instead of reporting its columns as lost.
+ * @throws SchemaRefusedError
+ */
 function refuseBroken({ kind, local, sql, source, line }: SchemaObject): void {
   const parsed = kind === "table" && !local ? parseSchema([sql]) : null;
   if (parsed === null || parsed.ok) return;
@@ -113,7 +116,10 @@ function refuseBroken({ kind, local, sql, source, line }: SchemaObject): void {
   throw new SchemaRefusedError({ source, line: at, why: parsed.error });
 }
 
-/** Nodes show different rows of a canary table, so none can copy them, or keep them for an undo. @throws SchemaRefusedError */
+/**
+ * Nodes show different rows of a canary table, so none can copy them or keep them for an undo.
+ * @throws SchemaRefusedError
+ */
 function refuseCanaries(
   store: SqliteStore,
   before: readonly SchemaObject[],
@@ -133,15 +139,18 @@ function refuseCanaries(
   }
 }
 
-/** A table that refers to one that goes could take no row any more. @throws SchemaRefusedError */
-function refuseDead(before: readonly SchemaObject[], after: readonly SchemaObject[]): void {
+/** Refuses to drop a table that another references: that one could accept no more rows. @throws SchemaRefusedError */
+function refuseDeadReferences(
+  before: readonly SchemaObject[],
+  after: readonly SchemaObject[],
+): void {
   const known = new Set(deadReferences(before).map(({ why }) => why));
   const [dead] = deadReferences(after).filter(({ why }) => !known.has(why));
   if (dead !== undefined) throw new SchemaRefusedError(dead);
 }
 
 /**
- * Rows that all nodes have cannot refer to rows that each node has for itself: elsewhere they would be in breach for good.
+ * A replicated table cannot reference a local one: on other nodes its rows would violate the foreign key forever.
  * @throws SchemaRefusedError
  */
 function refuseLocalParent(before: readonly SchemaObject[], after: readonly SchemaObject[]): void {
@@ -175,7 +184,7 @@ function losses(
   before: readonly SchemaObject[],
   after: readonly SchemaObject[],
 ): string[] {
-  // One that becomes local is empty then, on every node.
+  // A table that becomes local counts as lost: it starts empty on every node.
   const isTable = ({ kind, local }: SchemaObject): boolean => kind === "table" && !local;
   const left = new Map(
     after.filter(isTable).map(({ sql }) => {

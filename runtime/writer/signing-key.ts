@@ -1,4 +1,4 @@
-/** The key that a node signs its versions with, and the actor that comes of it. */
+/** The key with which a node signs its versions, and the actor derived from it. */
 import { randomBytes } from "node:crypto";
 import type { ActorId } from "../../core/base/ids.ts";
 import { CertificateError, parseCertificate } from "../security/certificate-info.ts";
@@ -22,7 +22,7 @@ export function checkSigningKey({ cert, key }: SigningKey): void {
   privateKeyFor(parseCertificate(cert), key);
 }
 
-/** An actor that nobody has been yet, and that belongs to the name in the certificate. */
+/** A new, unused actor that belongs to the name in the certificate. */
 export class FreshActor {
   readonly actor: ActorId;
   readonly credential: Credential;
@@ -38,7 +38,7 @@ export class FreshActor {
   }
 }
 
-/** Of a node's settings. */
+/** The node's settings that concern signing. */
 interface Signs {
   readonly tls: Pick<SigningKey, "cert" | "key"> | null;
   readonly sign: boolean;

@@ -1,7 +1,7 @@
 /**
- * The parent's side of the store process: starts it, asks of it what the node itself needs, and starts
- * it again when it has ended, or was to be ended. Transactions of clients reach it from the main
- * thread (`transaction-client.ts`); the versions that they make are told here.
+ * The parent's side of the store process: starts it, sends it the node's own commands, and restarts it when it dies or
+ * must be killed. Client transactions reach it from the main thread (`transaction-client.ts`), but the versions that
+ * they create are reported here.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
@@ -13,25 +13,25 @@ import type { FailedAnswer, OpenStore, StoreAnswer, StoreCommand } from "./messa
 import { changes, type Job, JobQueue, type Lane, mayRepeat, tellsOnly } from "./job-queue.ts";
 import { beginProgress, readProgress } from "./progress.ts";
 
-/** What the process cannot go on after: it is told once. */
+/** A fatal failure of the store. Reported once. */
 export interface StoreEnd {
   readonly why: string;
   readonly code: FailedAnswer["code"];
 }
 
 export interface StoreClientOptions {
-  /** Called at each opening: the ids in it are fresh ones. */
+  /** Called each time the database is opened, to supply fresh ids. */
   open(): Omit<OpenStore, "progressPath" | "lockWaitMs">;
   readonly path: string;
-  /** Versions of this node that the protocol has been told of. */
+  /** The highest version of this node that the protocol knows of. */
   ownHead(): number;
-  /** The same of what it has written to regional tables. Left out: there are none. */
+  /** The same for its writes to regional tables. Absent if there are none. */
   regionalHead?(): number;
-  /** Where transactions of clients come from; null: there are none. */
+  /** The socket on which client transactions arrive; null if there are none. */
   readonly clientSocket: SocketKey | null;
-  /** Versions of clients' transactions, told in the order in which the store did the work. */
+  /** Reports the versions of client transactions, in the order in which the store committed them. */
   committed(chunks: readonly Chunk[], summary: StoreSummary): void;
-  /** The cluster's schema has changed, and this node's with it. */
+  /** Called when the cluster's schema has changed and this node has followed. */
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
   ended(end: StoreEnd): void;
@@ -39,14 +39,14 @@ export interface StoreClientOptions {
 
 export type Opened = Extract<StoreAnswer, { type: "opened" }>;
 
-/** The store works at one command while the next is on its way. */
+/** The store runs one command while the next is on its way. */
 const maxInFlight = 2;
-/** So many restarts in this time, none of them asked for, and the node gives up. */
+/** The node gives up after more restarts than this within the window, unless the last one was requested. */
 const maxRestarts = 5;
 const restartWindowMs = 60_000;
-/** Wait so long for another process to let go of the file, when the node starts… */
+/** How long to wait at startup for another process to release the file lock. */
 const lockWaitMs = 10_000;
-/** …and when it runs already: another program may be at a long VACUUM. */
+/** The same for a restart of the store process: another program may be running a long VACUUM. */
 const lockWaitAgainMs = 600_000;
 const uncertain =
   "the store process ended during this change, which was made as a whole or not at all: patina schema plan FILE… tells which";
@@ -57,18 +57,18 @@ export class StoreClient {
   readonly #queue = new JobQueue();
   #child: Child<StoreCommand, StoreAnswer> | null = null;
   #inFlight: Job[] = [];
-  /** The process is being started and brought level; nothing else is sent. */
+  /** Awaits the answer to a startup or catch-up command. Nothing else is sent meanwhile. */
   #starting: ((answer: StoreAnswer) => void) | null = null;
   #ready = false;
-  /** The database could be opened once: a process that ends while it opens it again is started again too. */
+  /** Whether the database has opened once. If so, a process that dies while reopening it is restarted too. */
   #wasReady = false;
-  /** Transactions of clients may come in. */
+  /** Whether client transactions are admitted. */
   #isOpenToClients = false;
   #killed = false;
-  #over = false;
+  #stopped = false;
   #closed: (() => void) | null = null;
   #busySinceMs = 0;
-  /** The order to close, after which the process takes no other. */
+  /** The close command, which is sent last. */
   #lastJob: Job | null = null;
   readonly #restarts: number[] = [];
   restarts = 0;
@@ -91,13 +91,13 @@ export class StoreClient {
       return { type: "failed", why: unusable(options.path, error), code: "open" };
     }
     client.#spawn();
-    const answer = await client.#first({ type: "open", options: client.#openOptions() });
+    const answer = await client.#sendDuringStart({ type: "open", options: client.#openOptions() });
     if (answer.type === "opened") {
       client.#ready = true;
       client.#wasReady = true;
       return { client, opened: answer };
     }
-    client.#over = true;
+    client.#stopped = true;
     client.#child?.kill();
     if (answer.type === "failed") return answer;
     return { type: "failed", why: "the store process gave no answer", code: "bug" };
@@ -107,7 +107,7 @@ export class StoreClient {
     return this.#child?.pid ?? 0;
   }
 
-  /** How long the store has had something of the node's to do without an answer, in ms. */
+  /** How long the store has been working on the node's commands without answering, in ms. */
   get busyMs(): number {
     if (this.#inFlight.length === 0) return 0;
     const { sinceMs } = readProgress(this.#progressPath);
@@ -118,7 +118,7 @@ export class StoreClient {
     return this.#queue.remote;
   }
 
-  /** Something was written since the last `settled`. */
+  /** Whether anything was written since the last call. */
   takeDirty(): boolean {
     const was = this.#dirty;
     this.#dirty = false;
@@ -132,7 +132,7 @@ export class StoreClient {
     });
   }
 
-  /** @param lane `remote`: as soon as what peers sent. */
+  /** @param lane `remote` has the same priority as data from peers */
   call(
     command: Exclude<StoreCommand, { type: "protocol" }>,
     lane: Lane = "remote",
@@ -140,9 +140,11 @@ export class StoreClient {
     return new Promise((resolve) => this.#add(lane, command, resolve));
   }
 
-  /** Ends the process when all that waits is done, or after `graceMs` whatever it is at: SQLite takes back what was not committed. */
+  /**
+   * Stops the process when all queued work is done, or kills it after `graceMs`. SQLite rolls back uncommitted work.
+   */
   async close(graceMs: number): Promise<void> {
-    if (this.#over) return;
+    if (this.#stopped) return;
     const closed = new Promise<void>((resolve) => {
       this.#closed = resolve;
     });
@@ -157,7 +159,7 @@ export class StoreClient {
     const answer = await Promise.race([done, closed]);
     if (answer !== undefined && answer.type !== "done") {
       const why = answer.type === "failed" ? answer.why : answer.type;
-      // Nothing is lost: the next start finds what this one could not put in order.
+      // Nothing is lost: the next start recovers whatever this close left unfinished.
       this.#options.log("warn", "the database is left as it is", { why });
       this.#abandon();
     }
@@ -165,7 +167,7 @@ export class StoreClient {
     clearTimeout(timer);
   }
 
-  /** Ends the process as if it had crashed; it is started again. */
+  /** Kills the process as if it had crashed, and starts it again. */
   restart(why: string): void {
     this.#options.log("warn", "the store process is restarted", { why });
     this.#kill();
@@ -180,13 +182,13 @@ export class StoreClient {
     this.#pump();
   }
 
-  // Work under way
+  // Jobs in flight
 
   #pump(): void {
     while (this.#ready && this.#inFlight.length < maxInFlight) {
       const nowMs = machineMs();
       const idle = this.#inFlight.length === 0;
-      const job = this.#queue.next(nowMs, idle) ?? (idle ? this.#takeLast() : null);
+      const job = this.#queue.next(nowMs, idle) ?? (idle ? this.#takeCloseJob() : null);
       if (job === null) break;
       if (idle) this.#busySinceMs = nowMs;
       this.#inFlight.push(job);
@@ -195,15 +197,15 @@ export class StoreClient {
     }
   }
 
-  /** Nothing waits, and nothing is with the store: it may be closed, if it is to be. */
-  #takeLast(): Job | null {
+  /** The close command, if one is pending. Called when no job is queued or in flight. */
+  #takeCloseJob(): Job | null {
     const job = this.#lastJob;
     this.#lastJob = null;
     return job;
   }
 
   get #isClosing(): boolean {
-    return this.#over || this.#closed !== null;
+    return this.#stopped || this.#closed !== null;
   }
 
   #answer(answer: StoreAnswer): void {
@@ -240,7 +242,7 @@ export class StoreClient {
     }
   }
 
-  // Ends and starts
+  // Process exit and restart
 
   #spawn(): void {
     this.#killed = false;
@@ -251,7 +253,7 @@ export class StoreClient {
     });
   }
 
-  #first(command: StoreCommand): Promise<StoreAnswer> {
+  #sendDuringStart(command: StoreCommand): Promise<StoreAnswer> {
     return new Promise((resolve) => {
       this.#starting = resolve;
       this.#child?.send(command);
@@ -263,11 +265,11 @@ export class StoreClient {
   }
 
   #abandon(): void {
-    this.#over = true;
+    this.#stopped = true;
     this.#ready = false;
     if (this.#child === null) this.#closed?.();
     else this.#child.kill();
-    this.#giveUp();
+    this.#failPendingJobs();
   }
 
   #kill(): void {
@@ -279,8 +281,8 @@ export class StoreClient {
   #gone(code: number | null, signal: string | null, failed: string | null): void {
     this.#ready = false;
     this.#child = null;
-    if (this.#closed !== null && code === 0) this.#over = true;
-    if (this.#over) {
+    if (this.#closed !== null && code === 0) this.#stopped = true;
+    if (this.#stopped) {
       this.#closed?.();
       return;
     }
@@ -312,24 +314,24 @@ export class StoreClient {
     void this.#reopen();
   }
 
-  /** Where this process ends as well, nothing is awaited any more, and all begins again. */
+  /** If the new process dies too, this call never resolves and `#gone` starts another one. */
   async #reopen(): Promise<void> {
     this.restarts++;
     const lost = this.#inFlight;
     this.#inFlight = [];
-    // What the protocol asked is asked again: the store knows what it holds.
+    // Protocol requests are safe to resend: the store knows what it already holds.
     this.#queue.putBack(lost.filter(({ command }) => mayRepeat(command)));
     for (const job of lost)
       if (!mayRepeat(job.command)) job.done({ type: "failed", why: uncertain, code: "schema" });
     this.#spawn();
-    // A reload may have changed the schema since the node began.
+    // Keep the file's schema: a reload may have changed it since the node started.
     const options = { ...this.#openOptions(), schema: null, lockWaitMs: lockWaitAgainMs };
-    const opened = await this.#first({ type: "open", options });
+    const opened = await this.#sendDuringStart({ type: "open", options });
     if (opened.type !== "opened") {
       this.#end(opened.type === "failed" ? opened : { why: opened.type, code: "bug" });
       return;
     }
-    // The process may have ended between a merge and what that did to the schema.
+    // The process may have died between a merge and reporting the schema change that it caused.
     const { schema, summary, quarantined } = opened;
     this.#options.followed({
       type: "followed",
@@ -342,12 +344,12 @@ export class StoreClient {
     if (!(await this.#catchUp())) return;
     const { clientSocket } = this.#options;
     if (this.#isOpenToClients && clientSocket !== null)
-      await this.#first({ type: "admit", clientSocket });
+      await this.#sendDuringStart({ type: "admit", clientSocket });
     this.#ready = true;
     this.#pump();
   }
 
-  /** Lets transactions of clients in, once it is known as which author they are written. */
+  /** Admits client transactions. Call it once the author that they will be written as is settled. */
   admitClients(): void {
     const { clientSocket } = this.#options;
     if (this.#isOpenToClients) return;
@@ -355,7 +357,7 @@ export class StoreClient {
     if (clientSocket !== null) void this.call({ type: "admit", clientSocket });
   }
 
-  /** Writes as another author from now on. @param done is told before the first version of that one. */
+  /** Switches to a fresh author. @param done called before that author's first version is reported */
   renew(sinceMs: number, done: (answer: StoreAnswer) => void): void {
     this.#add("remote", { type: "renew", sinceMs }, (answer) => {
       done(answer);
@@ -364,15 +366,18 @@ export class StoreClient {
     });
   }
 
-  /** As `renew`, in another region; `done`: not now, as it has written more in the present one. */
+  /**
+   * Like `renew`, but also moves to another region. The answer `done` means not yet: the node has written more in its
+   * current region.
+   */
   enterRegion(region: string, upTo: number, done: (answer: StoreAnswer) => void): void {
     this.#add("remote", { type: "enterRegion", region, upTo }, done);
   }
 
-  /** Tells the protocol of versions whose commit it has not heard of. */
+  /** Reports to the protocol the committed versions that it has not heard of. */
   async #catchUp(): Promise<boolean> {
     for (;;) {
-      const own = await this.#first({
+      const own = await this.#sendDuringStart({
         type: "serveOwn",
         after: this.#options.ownHead(),
         regional: this.#options.regionalHead?.() ?? 0,
@@ -388,23 +393,23 @@ export class StoreClient {
     }
   }
 
-  #giveUp(): void {
+  #failPendingJobs(): void {
     const why = "the store process ended before this was done";
     for (const job of [...this.#inFlight.splice(0), ...this.#queue.takeAll()])
       job.done({ type: "failed", why, code: "open" });
   }
 
   #end(end: StoreEnd): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#stopped) return;
+    this.#stopped = true;
     this.#ready = false;
     this.#child?.kill();
-    this.#giveUp();
+    this.#failPendingJobs();
     this.#options.ended({ why: end.why, code: end.code });
   }
 }
 
-/** The file in which the store process of this database says what it is at. */
+/** The file in which this database's store process records what it is running. */
 export function progressPathOf(dbPath: string): string {
   return `${dbPath}-progress`;
 }

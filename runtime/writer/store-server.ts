@@ -1,4 +1,4 @@
-/** Carries out one command after another on the store; whatever goes wrong is an answer too. */
+/** Runs commands on the store, one at a time. Errors are returned as answers. */
 import type { StoreResponse } from "../../core/node/event.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { runStore } from "../../core/node/run-store.ts";
@@ -36,50 +36,50 @@ import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../store/store-options.ts";
 import { ProgressWriter } from "./progress.ts";
 
-/** What came of a group: for the clients, and for the node. */
+/** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
   readonly answer: TransactAnswer;
   readonly committed: readonly CommittedVersion[];
 }
 
-/** Own versions handed over in one answer after a restart. */
+/** Bytes of the node's own versions per answer when catching up after a restart. */
 const ownBytes = 8 * 1024 * 1024;
 const lockPollMs = 20;
 const hourMs = 3_600_000;
-/** The log is first looked through so long after the start, when a node has caught up as a rule. */
+/** The first scrub starts this long after startup, when a node has usually caught up. */
 const scrubFirstMs = 600_000;
 
 export class StoreServer {
   #store: NodeStore | null = null;
   #signing: SigningKey | null = null;
   #progress: ProgressWriter | null = null;
-  /** For messages. */
+  /** For error messages. */
   #path = "";
-  /** It is known as which author this node writes. */
+  /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
 
   carryOut(command: StoreCommand): StoreAnswer {
     try {
       this.#progress?.atJob();
-      return this.#plain(command);
+      return this.#dispatch(command);
     } catch (error) {
       return this.#failed(error);
     }
   }
 
-  /** What the last command brought of the cluster's schema; null: nothing. */
+  /** The change of the cluster's schema that the last command brought; null if none. */
   takeFollowed(): Extract<StoreAnswer, { type: "followed" }> | null {
     const followed = this.#store?.takeFollowed() ?? null;
     return followed === null ? null : { type: "followed", ...followed };
   }
 
-  /** What the last command has made due, as versions of this node's own. */
+  /** Runs `NodeStore.carry` after a command. Returns the versions that this node wrote for it. */
   carry(): readonly CommittedVersion[] {
     if (!this.#isAdmitted) return [];
     try {
       return this.#store?.carry() ?? [];
     } catch (error) {
-      // Damage comes up again with the next command, which has somebody to tell.
+      // The next command will hit the same damage, and has a caller to report it to.
       if (storeError(this.#path, error) === null) throw error;
       return [];
     }
@@ -95,7 +95,7 @@ export class StoreServer {
     }
   }
 
-  /** Whatever SQLite has against the file is told as such, wherever it came up. */
+  /** Reports SQLite's errors about the file as store errors, wherever they were thrown. */
   #failed(error: unknown): FailedAnswer {
     return failed(storeError(this.#path, error) ?? error);
   }
@@ -104,22 +104,22 @@ export class StoreServer {
     this.#opened().groups.withdraw(group, member);
   }
 
-  /** What the last groups came to. */
+  /** The results of the last groups. */
   committedGroups(): CommittedGroup[] {
     return this.#opened().groups.committed();
   }
 
-  /** From now on only what is wanted is told: first null, then the changes, each with the versions that came along. */
+  /** Reports only the ordered tables from now on: first null, then the changes, each with the new versions. */
   listen(order: ListenOrder | null, tell: TellChanges): void {
     listenTo(this.#opened().sqlite, order, { take: tell });
   }
 
-  /** Gives back what is only kept to be quick. */
+  /** Frees caches. */
   shrink(): void {
     this.#store?.maintenance.shrink();
   }
 
-  #plain(command: StoreCommand): StoreAnswer {
+  #dispatch(command: StoreCommand): StoreAnswer {
     if (command.type === "open") return this.#open(command.options);
     const node = this.#opened();
     const { sqlite: store, maintenance } = node;
@@ -158,10 +158,10 @@ export class StoreServer {
       case "orderCanary":
         return { type: "schemaChanged", ...node.orderCanary(command.order) };
       case "enterRegion": {
-        // A process that ended before it could say so may have gone there.
+        // A previous process may have made the move and died before answering.
         const isThere = store.region === command.region;
         if (!isThere && !store.mayLeaveRegion(Date.now(), command.upTo)) return { type: "done" };
-        // First what may fail: nobody is told of another author then.
+        // Do the step that can fail first, so that a failure leaves the author unchanged.
         if (!isThere) store.enterRegion(command.region);
         const credential = takeFreshActor(store, this.#signing);
         return { type: "moved", actor: store.actor, credential, summary: store.summary() };
@@ -206,7 +206,7 @@ export class StoreServer {
     const begins = (group: number, member: number): void => progress.at(group, member);
     let lacking: readonly string[] = [];
     let upgraded: UpgradeCopy | null = null;
-    // It may be opened twice.
+    // A set, because the store may be opened twice.
     const unfit = new Set<string>();
     const { node, why } = openSigning(options, begins, {
       lacking: (what) => {
@@ -249,8 +249,8 @@ export class StoreServer {
 }
 
 /**
- * Opens the store under an actor that it can sign for, where it is to sign.
- * @returns why it had to take a fresh one for that; null: it had not to.
+ * Opens the store. If versions are signed, makes sure that it can sign for its actor.
+ * @returns `why`: the reason it had to take a fresh actor; null if it did not
  */
 function openSigning(
   options: OpenStore,
@@ -258,7 +258,7 @@ function openSigning(
   told: Pick<SqliteStoreOptions, "lacking" | "unfit" | "upgraded">,
 ): { readonly node: NodeStore; readonly why: string | null } {
   const { path, freshActor, freshNode: node, synchronous, schema, signing, lockWaitMs } = options;
-  // Before anything is written: a key that is another's must leave the database as it was.
+  // Check before anything is written: a mismatched key must leave the database unchanged.
   if (signing !== null) checkSigningKey(signing);
   const fresh = signing === null ? null : new FreshActor(signing);
   const actor = fresh?.actor ?? freshActor;
@@ -268,7 +268,7 @@ function openSigning(
   const everyMs = options.scrubHours * hourMs;
   const keptMs = options.idempotencyHours * hourMs;
   const scrub = everyMs === 0 ? null : { firstMs: scrubFirstMs, everyMs };
-  const opened = patiently(() => new NodeStore(plain, begins, scrub, keptMs), lockWaitMs);
+  const opened = retryWhileLocked(() => new NodeStore(plain, begins, scrub, keptMs), lockWaitMs);
   if (signing === null || fresh === null) return { node: opened, why: null };
   let binding: Binding;
   try {
@@ -284,8 +284,8 @@ function openSigning(
   return { node: again, why: binding.why };
 }
 
-/** Another process that is about to end may hold the lock for a moment. */
-function patiently<T>(open: () => T, waitMs: number): T {
+/** Retries while the file is locked: an exiting process may hold the lock for a moment. */
+function retryWhileLocked<T>(open: () => T, waitMs: number): T {
   const untilMs = machineMs() + waitMs;
   for (;;) {
     try {
@@ -298,7 +298,7 @@ function patiently<T>(open: () => T, waitMs: number): T {
   }
 }
 
-/** What the disk refuses, or SQLite has against a row, is a failure that the protocol knows; it tries again later. */
+/** Disk errors and SQLite's errors about a row become a `failed` response. The protocol retries later. */
 function protocol(
   store: SqliteStore,
   request: Extract<StoreCommand, { type: "protocol" }>["request"],

@@ -1,9 +1,8 @@
 /**
- * The main thread's side of the store process: hands it the transactions of clients in groups, on a
- * connection of its own, and takes back what came of each. When one has exceeded its timeout, which
- * SQLite cannot be made to notice, the process is ended and started again by who looks after it
- * (`store-client.ts`). What was under way is then either found committed or is run again; nothing is
- * run twice.
+ * The main thread's side of the store process: sends it client transactions in groups, on a separate connection, and
+ * receives their results. SQLite cannot be interrupted when a transaction exceeds its timeout, so `store-client.ts`
+ * then kills and restarts the process. Each transaction in flight is either found committed or run again. None takes
+ * effect twice.
  */
 import { machineMs } from "../process/clock.ts";
 import { type SocketKey, FramePipe, PrivateSocket } from "../process/private-socket.ts";
@@ -19,34 +18,34 @@ import type { StoreEnd } from "./store-client.ts";
 import { earliestOf, type Group, TransactionQueue, type Waiting } from "./transaction-queue.ts";
 
 export interface TransactionClientOptions {
-  /** Where the store process says what it is at. */
+  /** The file in which the store process records what it is running. */
   readonly progressPath: string;
   /** Called before transactions are answered. */
   answering(): void;
-  /** The store process is to be ended and started again. */
+  /** Asks for the store process to be killed and restarted. */
   restart(why: string): void;
-  /** The store cannot go on. */
+  /** Called on a fatal failure of the store. */
   ended(end: StoreEnd): void;
 }
 
-/** A transaction that was begun a moment ago is not what has taken so much memory. */
+/** A transaction that has run for less than this is not blamed for a memory shortage. */
 const longMs = 50;
 
 export class TransactionClient {
   readonly #options: TransactionClientOptions;
   readonly #queue = new TransactionQueue(Date.now() * 1000);
-  readonly #door: PrivateSocket;
+  readonly #socket: PrivateSocket;
   #pipe: FramePipe<TransactAnswer> | null = null;
-  /** The process that is there now has said what it holds. */
+  /** Whether the current store process has sent its `hello`. */
   #ready = false;
-  /** What the store is at. The next group gathers until that is answered: the more share a commit, the less each costs. */
-  #underWay: Group | null = null;
-  /** When the store last was through with a group. */
+  /** The group in flight. The next group fills up until this one is answered: sharing a commit makes each cheaper. */
+  #inFlight: Group | null = null;
+  /** When the store last answered a group. */
   #answeredMs = machineMs();
   #killed = false;
   #closing = false;
   #idle: (() => void) | null = null;
-  /** Those that are told of the rows that commits and merges change, in their order. */
+  /** The listeners for the rows that commits and merges change, called in commit order. */
   readonly listeners = new ChangeListeners((order) => {
     if (this.#ready) this.#pipe?.send({ type: "listen", order } satisfies TransactCommand);
   });
@@ -55,12 +54,12 @@ export class TransactionClient {
 
   constructor(options: TransactionClientOptions) {
     this.#options = options;
-    this.#door = new PrivateSocket(
+    this.#socket = new PrivateSocket(
       (socket) => {
         const pipe = new FramePipe<TransactAnswer>(
           socket,
           (answer) => {
-            // What a process that is gone still says was found in the database, or is run again.
+            // Ignore late answers from a dead process: its transactions were found in the database, or are run again.
             if (this.#pipe === pipe) this.#answer(answer);
           },
           () => this.#gone(pipe),
@@ -71,28 +70,28 @@ export class TransactionClient {
     );
   }
 
-  /** For the store process. */
+  /** What the store process needs to connect. */
   get key(): SocketKey {
-    return this.#door.key;
+    return this.#socket.key;
   }
 
   get waiting(): number {
     return this.#queue.size;
   }
 
-  /** Something is under way, or waits for that. */
+  /** Whether a transaction is in flight or queued. */
   get isAsked(): boolean {
-    return this.#underWay !== null || this.#queue.size > 0;
+    return this.#inFlight !== null || this.#queue.size > 0;
   }
 
   /**
-   * How long the store has been at one thing, in ms; 0 for a transaction that has a deadline.
-   * @param ofNode what can be told of what the node itself asked, which may wait behind a transaction.
+   * How long the store has been running one piece of work, in ms; 0 for a transaction that has a deadline.
+   * @param ofNode the same figure for the node's own commands, which may include waiting behind a transaction
    */
   busyMs(ofNode: number): number {
     const nowMs = machineMs();
-    if (this.#underWay !== null) {
-      const { group, members } = this.#underWay;
+    if (this.#inFlight !== null) {
+      const { group, members } = this.#inFlight;
       const at = readProgress(this.#options.progressPath);
       if (group === at.group && !at.job) {
         return earliestOf(members) < Infinity ? 0 : nowMs - at.sinceMs;
@@ -101,7 +100,7 @@ export class TransactionClient {
     return Math.min(ofNode, nowMs - this.#answeredMs);
   }
 
-  /** Those that wait together share a commit. */
+  /** Transactions that are queued together share a commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange } = request;
     const { withdrawal = null } = request;
@@ -121,17 +120,20 @@ export class TransactionClient {
       else if (isWithdrawn(waiting)) this.#refuse(waiting, refusals.withdrawn);
       else if (!this.#queue.add(waiting)) this.#refuse(waiting, refusals.overloaded);
       else {
-        this.#dueAt(deadlineMs ?? Infinity);
+        this.#armTimer(deadlineMs ?? Infinity);
         this.#pump();
       }
     });
   }
 
-  /** Ends the transaction that the store is at, for the memory that it takes. @returns false: it is at none, or only a moment */
+  /**
+   * Aborts the running transaction because it uses too much memory.
+   * @returns false if none is running, or it has only just started
+   */
   endTooLarge(): boolean {
     const at = readProgress(this.#options.progressPath);
     const member =
-      this.#underWay?.group === at.group ? this.#underWay.members[at.member] : undefined;
+      this.#inFlight?.group === at.group ? this.#inFlight.members[at.member] : undefined;
     if (!this.#ready || at.job || member === undefined || machineMs() - at.sinceMs < longMs) {
       return false;
     }
@@ -140,10 +142,10 @@ export class TransactionClient {
     return true;
   }
 
-  /** Takes nothing more. Ends when all is answered, or after `graceMs`. */
+  /** Refuses new transactions. Resolves when all are answered, or after `graceMs`. */
   async drain(graceMs: number): Promise<void> {
     this.#closing = true;
-    if (this.#queue.size === 0 && this.#underWay === null) return;
+    if (this.#queue.size === 0 && this.#inFlight === null) return;
     let timer: NodeJS.Timeout | null = null;
     await new Promise<void>((resolve) => {
       this.#idle = resolve;
@@ -152,57 +154,57 @@ export class TransactionClient {
     if (timer !== null) clearTimeout(timer);
   }
 
-  /** What is not answered is refused. */
+  /** Refuses all unanswered transactions. */
   close(why: Refusal = refusals.shuttingDown): void {
     this.#closing = true;
     this.#ready = false;
-    this.#door.close();
-    const lost = this.#underWay?.members ?? [];
-    this.#underWay = null;
+    this.#socket.close();
+    const lost = this.#inFlight?.members ?? [];
+    this.#inFlight = null;
     for (const waiting of [...lost, ...this.#queue.takeAll()]) this.#refuse(waiting, why);
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#idle?.();
   }
 
-  // Work under way
+  // Groups in flight
 
   #pump(): void {
-    if (!this.#ready || this.#underWay !== null) return;
-    this.#underWay = this.#queue.next();
-    if (this.#underWay === null) {
+    if (!this.#ready || this.#inFlight !== null) return;
+    this.#inFlight = this.#queue.next();
+    if (this.#inFlight === null) {
       this.#idle?.();
       return;
     }
-    const { group } = this.#underWay;
-    const members = this.#underWay.members.map(({ transaction }) => transaction);
+    const { group } = this.#inFlight;
+    const members = this.#inFlight.members.map(({ transaction }) => transaction);
     this.#pipe?.send({ type: "group", group, members } satisfies TransactCommand);
   }
 
-  /** What was sent is taken back where the store has not begun it. */
+  /** A transaction that was already sent is cancelled only if the store has not started it. */
   #withdraw(waiting: Waiting): void {
     if (waiting.answered) return;
     if (this.#queue.take(waiting)) {
       this.#refuse(waiting, refusals.withdrawn);
       return;
     }
-    if (this.#underWay === null) return;
-    const { group, members } = this.#underWay;
+    if (this.#inFlight === null) return;
+    const { group, members } = this.#inFlight;
     const member = members.indexOf(waiting);
     this.#pipe?.send({ type: "withdraw", group, member } satisfies TransactCommand);
   }
 
   #answer(answer: TransactAnswer): void {
     if (answer.type === "hello") {
-      this.#welcome(answer.groups);
+      this.#onHello(answer.groups);
       return;
     }
     if (answer.type === "changed") {
       this.listeners.take(answer.changes, answer.versions, answer.commit);
       return;
     }
-    if (this.#underWay === null) return;
-    const { members } = this.#underWay;
-    this.#underWay = null;
+    if (this.#inFlight === null) return;
+    const { members } = this.#inFlight;
+    this.#inFlight = null;
     this.#answeredMs = machineMs();
     this.#options.answering();
     if (answer.type === "group") {
@@ -222,7 +224,7 @@ export class TransactionClient {
     this.#pump();
   }
 
-  /** Another program has locked the file for as long as SQLite waits for it: nothing was done. */
+  /** Retries if another program held the file lock past SQLite's busy timeout: nothing was done then. */
   #mayTryAgain({ answered, transaction }: Waiting, result: PlainResult): boolean {
     if (result.type !== "failed" || classOfCode(result.error.sqlite) !== "locked") return false;
     return !answered && !this.#closing && machineMs() < (transaction.deadlineMs ?? Infinity);
@@ -238,7 +240,7 @@ export class TransactionClient {
     this.#reply(member, failedResult(0, error, 0));
   }
 
-  // Ends and starts of the process
+  // Process exit and restart
 
   #gone(pipe: FramePipe<TransactAnswer>): void {
     if (this.#pipe !== pipe) return;
@@ -247,9 +249,9 @@ export class TransactionClient {
   }
 
   /** @param committed the last groups, as the database has them. */
-  #welcome(committed: readonly CommittedGroup[]): void {
-    const lost = this.#underWay;
-    this.#underWay = null;
+  #onHello(committed: readonly CommittedGroup[]): void {
+    const lost = this.#inFlight;
+    this.#inFlight = null;
     const found = recover(lost, committed, this.#killed, machineMs());
     this.#killed = false;
     for (const { group } of committed) this.#queue.numberAfter(group);
@@ -260,44 +262,47 @@ export class TransactionClient {
     this.#ready = true;
     this.listeners.renew();
     this.#pump();
-    this.#dueAt(this.#earliestMs());
+    this.#armTimer(this.#earliestMs());
   }
 
   // Deadlines
 
-  /** One timer, for the earliest deadline that there was when it was set. */
-  #dueAt(atMs: number): void {
+  /** Keeps a single timer, set for the earliest deadline. */
+  #armTimer(atMs: number): void {
     if (atMs >= this.#timerMs) return;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timerMs = atMs;
     const delayMs = Math.min(Math.max(1, Math.ceil(atMs - machineMs())), 2 ** 31 - 1);
-    // The event loop runs timers before it reads: what the store has answered by then is in time.
-    this.#timer = setTimeout(() => setImmediate(() => this.#due()), delayMs);
+    // The event loop runs timers before I/O. Read first, so that an answer that has already arrived counts as in time.
+    this.#timer = setTimeout(() => setImmediate(() => this.#onDeadline()), delayMs);
   }
 
   #earliestMs(): number {
     const earliest = this.#queue.earliestMs();
-    // A process that has ended, or is being ended for one of them, answers no more.
+    // The group in flight gets no answer from a process that is dead or being killed for a timeout.
     if (this.#killed || !this.#ready) return earliest;
-    return Math.min(earliest, earliestOf(this.#underWay?.members ?? []));
+    return Math.min(earliest, earliestOf(this.#inFlight?.members ?? []));
   }
 
-  #due(): void {
+  #onDeadline(): void {
     this.#timer = null;
     this.#timerMs = Infinity;
     const nowMs = machineMs();
     for (const late of this.#queue.takeOverdue(nowMs)) this.#refuse(late, refusals.timedOut);
-    if (!this.#killed && this.#ready && this.#overdueUnderWay(nowMs)) {
+    if (!this.#killed && this.#ready && this.#expireInFlight(nowMs)) {
       this.#killed = true;
       this.#options.restart("a transaction exceeded its timeout");
     }
-    this.#dueAt(this.#earliestMs());
+    this.#armTimer(this.#earliestMs());
   }
 
-  /** Answers what was not begun, which the process will not begin any more. @returns whether one was. */
-  #overdueUnderWay(nowMs: number): boolean {
-    if (this.#underWay === null) return false;
-    const { group, members } = this.#underWay;
+  /**
+   * Refuses overdue members that have not started: the store will skip them.
+   * @returns whether an overdue member has started
+   */
+  #expireInFlight(nowMs: number): boolean {
+    if (this.#inFlight === null) return false;
+    const { group, members } = this.#inFlight;
     const at = readProgress(this.#options.progressPath);
     const last = group === at.group ? at.member : -1;
     let begun = false;

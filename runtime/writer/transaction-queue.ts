@@ -1,4 +1,4 @@
-/** Transactions of clients that wait for the store, and how they share commits. */
+/** The queue of client transactions that wait for the store. Groups them so that they share commits. */
 import type { Withdrawal } from "../service/node-service.ts";
 import type { PlainResult } from "../service/result.ts";
 import type { Member } from "./messages.ts";
@@ -6,16 +6,16 @@ import { maxGroupMembers } from "./outcome-table.ts";
 
 /** A client's transaction. */
 export interface Waiting {
-  /** As the store process is told of it. */
+  /** The form that is sent to the store process. */
   readonly transaction: Member;
-  /** About what the statements take. */
+  /** The approximate size of the statements. */
   readonly bytes: number;
   readonly withdrawal: Withdrawal | null;
-  /** Told once. */
+  /** Called once. */
   readonly done: (result: PlainResult) => void;
-  /** The process ended while this was under way: it runs by itself from now on. */
+  /** How often the process died while this was in flight. After the first time it runs in a group of its own. */
   crashes: number;
-  /** It was the reason for the end of the process, and is not run again. */
+  /** Whether the process was killed because this used too much memory. It is then not retried. */
   isTooLarge?: boolean;
   answered: boolean;
 }
@@ -26,7 +26,7 @@ export interface Group {
   readonly members: readonly Waiting[];
 }
 
-/** Transactions that wait, and their bytes; more are refused. */
+/** Limits on the number and total size of queued transactions. More are refused. */
 export const maxWaiting = 10_000;
 export const maxWaitingBytes = 256 * 1024 * 1024;
 /** Statements of one group, in bytes: a large transaction is committed by itself. */
@@ -37,12 +37,12 @@ export class TransactionQueue {
   #bytes = 0;
   #nextGroup: number;
 
-  /** @param firstGroup above every number given before on this database, if the clock was right. */
+  /** @param firstGroup higher than any group number used on this database before, if the clock was right */
   constructor(firstGroup: number) {
     this.#nextGroup = firstGroup;
   }
 
-  /** The database knows a group with this number. */
+  /** Keeps future group numbers above one that the database already has. */
   numberAfter(group: number): void {
     this.#nextGroup = Math.max(this.#nextGroup, group + 1);
   }
@@ -51,7 +51,7 @@ export class TransactionQueue {
     return this.#waiting.length;
   }
 
-  /** False when too much waits already. */
+  /** False if the queue is full. */
   add(waiting: Waiting): boolean {
     const full =
       this.#waiting.length >= maxWaiting || this.#bytes + waiting.bytes > maxWaitingBytes;
@@ -61,7 +61,7 @@ export class TransactionQueue {
     return true;
   }
 
-  /** Puts back what was not done, in front and in its order. */
+  /** Requeues transactions that were not run, at the front and in order. */
   putBack(list: readonly Waiting[]): void {
     if (list.length === 0) return;
     this.#waiting = [...list, ...this.#waiting];
@@ -85,7 +85,7 @@ export class TransactionQueue {
     return { group: this.#nextGroup++, members };
   }
 
-  /** Takes out the transactions whose time is over. */
+  /** Removes the transactions that are past their deadline. */
   takeOverdue(nowMs: number): Waiting[] {
     const late = ({ transaction: { deadlineMs } }: Waiting): boolean =>
       deadlineMs !== null && deadlineMs <= nowMs;
@@ -96,7 +96,7 @@ export class TransactionQueue {
     return overdue;
   }
 
-  /** @returns false when it does not wait here. */
+  /** @returns false if it is not in the queue */
   take(waiting: Waiting): boolean {
     const at = this.#waiting.indexOf(waiting);
     if (at < 0) return false;
@@ -105,7 +105,7 @@ export class TransactionQueue {
     return true;
   }
 
-  /** Takes out all of them, for a store that is gone. */
+  /** Removes all transactions, for a store that is gone. */
   takeAll(): Waiting[] {
     const all = this.#waiting;
     this.#waiting = [];
@@ -113,13 +113,13 @@ export class TransactionQueue {
     return all;
   }
 
-  /** The earliest deadline of one that waits. */
+  /** The earliest deadline in the queue. */
   earliestMs(): number {
     return earliestOf(this.#waiting);
   }
 }
 
-/** `machineMs`; Infinity where none has a deadline. */
+/** The earliest deadline of the unanswered transactions, by `machineMs`; Infinity if none has one. */
 export function earliestOf(list: readonly Waiting[]): number {
   let earliest = Infinity;
   for (const { transaction, answered } of list) {

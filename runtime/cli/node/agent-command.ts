@@ -1,6 +1,6 @@
 /**
- * `patina agent`: one node in this process, from its configuration to its exit code. The first
- * SIGTERM or SIGINT stops it in order, a second one at once; SIGHUP reloads.
+ * `patina agent`: runs one node in this process. The first SIGTERM or SIGINT stops it gracefully, and a second one
+ * stops it at once. SIGHUP reloads.
  */
 import { Socket } from "node:net";
 import { type Agent, AgentError, startAgent } from "../../node/agent.ts";
@@ -27,7 +27,7 @@ export interface AgentFlags extends ConfigFlags {
   readonly json?: true;
 }
 
-/** A graceful stop that takes longer is ended: the spec's bound. */
+/** A graceful stop that takes longer is cut short. The limit comes from the spec. */
 const stopBoundMs = 9500;
 
 const failureCodes: Readonly<Record<NetFailure, ExitCode>> = {
@@ -40,7 +40,7 @@ const failureCodes: Readonly<Record<NetFailure, ExitCode>> = {
   bug: exitCodes.invariant,
 };
 
-/** @throws CliError: a configuration that is not right (3), a schema refused (7), a port in use (1). */
+/** @throws CliError for an invalid configuration (exit 3), a refused schema (7) or a port in use (1). */
 export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promise<ExitCode> {
   limitMemory();
   const loaded = configOf(flags);
@@ -87,7 +87,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
     terminal.print(JSON.stringify({ name, actor_id: actorId, gossip: address, api }));
   }
   const status = `gossip ${address}, API ${api.join(", ")}`;
-  tellWhenReady(agent, manager, status);
+  notifyWhenReady(agent, manager, status);
   process.on("SIGHUP", () => {
     manager.reloading();
     void agent.reload().then(
@@ -113,8 +113,8 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
   return await end(exitCodes.ok);
 }
 
-/** The service manager has a node for started when programs may be sent to it. */
-function tellWhenReady(agent: Agent, manager: ServiceManager, status: string): void {
+/** Reports readiness to the service manager only once the node can serve clients. */
+function notifyWhenReady(agent: Agent, manager: ServiceManager, status: string): void {
   const waits = (): void => manager.starting(`not ready: ${agent.node.unready ?? "in a moment"}`);
   const again = setInterval(waits, startingEveryMs);
   again.unref();
@@ -157,12 +157,12 @@ function urlOf(addr: string, { config }: LoadedConfig): string {
   return `${config.api.tls === null ? "http" : "https"}://${addr}`;
 }
 
-/** Threads, children and sockets may still be there; none of them keeps the process. */
+/** Exits explicitly, so that leftover threads, child processes and sockets cannot keep the process alive. */
 function end(code: ExitCode): Promise<never> {
   process.exit(code);
 }
 
-/** What ends the node: a signal, or something that it cannot go on after. */
+/** Waits for the reason to stop the node: a signal or a fatal error. */
 class Ending {
   readonly wanted: Promise<ExitCode>;
   signal: NodeJS.Signals | null = null;
@@ -178,17 +178,17 @@ class Ending {
     this.#resolve(code);
   }
 
-  /** Whoever started the node holds the other end, and is gone when it is closed. */
+  /** Stops the node when standard input closes, which means that the process that started it is gone. */
   withStdin(): void {
     const gone = (): void => this.#resolve(exitCodes.ok);
     process.stdin.on("end", gone);
     process.stdin.on("error", gone);
     process.stdin.resume();
-    // A node that could not start ends, though nobody has closed the other end.
+    // An open standard input must not keep alive a node that failed to start.
     if (process.stdin instanceof Socket) process.stdin.unref();
   }
 
-  /** Nothing here keeps the process from ending. */
+  /** Closes standard input, so that the process can exit. */
   releaseStdin(): void {
     process.stdin.destroy();
   }

@@ -1,4 +1,4 @@
-/** `patina backup list`: what nodes keep in a place. */
+/** `patina backup list`: lists the backups in a folder or bucket. */
 import { clusterAndReseedText, type FoundBackup, listBackups } from "../../backup/find-backup.ts";
 import { openTarget } from "../../backup/open-target.ts";
 import type { ConfigFlags } from "../commands/shared.ts";

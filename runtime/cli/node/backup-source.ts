@@ -1,4 +1,4 @@
-/** What a command line names as a backup: a file, or a place that holds many. */
+/** Fetches the backup that a command line names: a single file, or one from a backup folder or bucket. */
 import { rmSync, statSync } from "node:fs";
 import { download, isWebAddress, shownAddress } from "../../backup/download.ts";
 import { fetchBackup } from "../../backup/fetch-backup.ts";
@@ -28,7 +28,7 @@ export interface SourceFlags {
 }
 
 export interface Source extends SourceFlags {
-  /** A file that `patina backup` wrote, or a place as `backup.target` names it. */
+  /** A file that `patina backup` wrote, or a folder or bucket as in `backup.target`. */
   readonly from: string;
   readonly credentialsFile: string | null;
   /** Check every row even if the checksums match. */
@@ -43,7 +43,8 @@ export interface Brought extends Copied {
 }
 
 /**
- * Puts the database that the source holds at `to`, where none is. @param accept throws where it must not be there.
+ * Restores the source's database to `to`, which must not hold a database.
+ * @param accept throws to refuse the backup.
  * @throws CliError
  */
 export async function bringBackup(
@@ -53,11 +54,11 @@ export async function bringBackup(
   terminal: Terminal,
 ): Promise<Brought> {
   const { from, at, name, credentialsFile } = source;
-  const atMs = at === undefined ? null : momentOf(at);
+  const atMs = at === undefined ? null : parseTime(at);
   let contents: BackupContents = { origin: null, tables: [] };
   const look = (found: BackupContents): void => {
     contents = found;
-    tellContents(found, terminal);
+    printContents(found, terminal);
   };
   return withCliErrors(async () => {
     const shown = isWebAddress(from) ? shownAddress(from) : from;
@@ -67,7 +68,7 @@ export async function bringBackup(
       accept(found.origin ?? found.path);
       if (source.deep === true || !found.hasChecksum) checkRows(found.path, shown);
     };
-    if (name !== undefined && !isPlace(from)) {
+    if (name !== undefined && !isBackupTarget(from)) {
       throw usageError(`--name: ${shown} is a single backup, not a backup folder or bucket`);
     }
     if (isWebAddress(from)) {
@@ -78,7 +79,7 @@ export async function bringBackup(
       const { bytes } = placeBackup(file, to, shown, lookAtOne);
       return { bytes, contents };
     }
-    if (!isPlace(from)) {
+    if (!isBackupTarget(from)) {
       const { bytes } = restoreBackup(from, to, lookAtOne);
       return { bytes, contents };
     }
@@ -87,11 +88,11 @@ export async function bringBackup(
     const found = await findBackup(target, { byMs: atMs, name: name ?? null });
     const manifest = await readManifest(target, found.name, found.bytes);
     const { head } = manifest;
-    // Before anybody waits for it.
+    // Refuse before the download, so that nobody waits for it in vain.
     accept(head);
     terminal.talk(`${target.place}: ${found.name}, ${formatBytes(head.bytes)}`);
     const partial = partialOf(to);
-    // What is left of a check that was cut off belongs to another state of the file.
+    // Journal files from an interrupted check belong to an earlier state of the file.
     for (const suffix of ["-wal", "-shm", "-journal"]) rmSync(partial + suffix, { force: true });
     const progress = (done: number, all: number): void =>
       terminal.progress(`${formatBytes(done)} of ${formatBytes(all)}`);
@@ -105,7 +106,7 @@ export async function bringBackup(
   });
 }
 
-function isPlace(from: string): boolean {
+function isBackupTarget(from: string): boolean {
   return isS3(from) || statSync(from, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
@@ -120,8 +121,8 @@ function refuseLater(file: string, origin: BackupOrigin | null, atMs: number | n
 const timeForm =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?))?\s?(Z|[+-]\d\d:\d\d)?$/i;
 
-/** Without a zone it is UTC, as in all that this program prints. @throws CliError */
-function momentOf(text: string): number {
+/** Parses `--at`. A time without a zone is UTC, like all times that this program prints. @throws CliError */
+function parseTime(text: string): number {
   const [, day, time = "00:00", zone = "Z"] = timeForm.exec(text.trim()) ?? [];
   const ms = Date.parse(`${day}T${time}${zone.toUpperCase()}`);
   // Date.parse turns 30 February into a day in March.
@@ -131,8 +132,8 @@ function momentOf(text: string): number {
   );
 }
 
-/** Says what will be there. */
-function tellContents({ origin, tables }: BackupContents, terminal: Terminal): void {
+/** Prints the backup's origin and its row counts. */
+function printContents({ origin, tables }: BackupContents, terminal: Terminal): void {
   if (origin !== null) {
     const { made, node, cluster } = origin;
     const where = node.region === "" ? "" : ` in ${node.region}`;
@@ -150,7 +151,7 @@ const codes: Readonly<Record<BackupError["kind"], ExitCode>> = {
   failed: exitCodes.failure,
 };
 
-/** @throws CliError for what is the matter with a backup or its place */
+/** @throws CliError for problems with a backup, or with its folder or bucket */
 export async function withCliErrors<T>(act: () => Promise<T>): Promise<T> {
   try {
     return await act();

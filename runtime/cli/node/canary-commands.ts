@@ -1,4 +1,4 @@
-/** `patina canary`: what is written to some tables is applied by a few nodes first. */
+/** `patina canary`: manages canary tables, whose writes a few nodes apply first. */
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
 import { formatCount, formatDuration, formatTable } from "../format.ts";
 import type { Terminal } from "../terminal.ts";

@@ -15,7 +15,10 @@ export interface ConfigShowFlags extends ConfigCheckFlags {
   readonly origin?: true;
 }
 
-/** Tells everything that a start would refuse, a line each. @returns exit code 3, 7 for the schema alone, or 1 */
+/**
+ * Reports everything that would stop a node from starting, one line each.
+ * @throws CliError with exit code 3, 7 if only the schema is at fault, or 1
+ */
 export function configCheck(flags: ConfigCheckFlags, terminal: Terminal): ExitCode {
   const { loaded, tables, refusals, warnings, code } = checkConfig(flags);
   if (flags.json === true) {
@@ -51,7 +54,7 @@ export function configShow(flags: ConfigShowFlags, terminal: Terminal): ExitCode
     const shown = settings.map(({ key, value, origin }) => {
       return [
         key,
-        flags.origin === true ? { value: hidden(key, value), origin } : hidden(key, value),
+        flags.origin === true ? { value: redacted(key, value), origin } : redacted(key, value),
       ];
     });
     const all = { ...filesOf(loaded), settings: Object.fromEntries(shown) as object };
@@ -59,14 +62,14 @@ export function configShow(flags: ConfigShowFlags, terminal: Terminal): ExitCode
     return exitCodes.ok;
   }
   const rows = settings.map(({ key, value, origin }) => {
-    const shown = [key, "=", JSON.stringify(hidden(key, value))];
+    const shown = [key, "=", JSON.stringify(redacted(key, value))];
     return flags.origin === true ? [...shown, origin] : shown;
   });
   for (const line of formatTable(rows, ["left", "left", "left", "left"])) terminal.print(line);
   return exitCodes.ok;
 }
 
-/** `file`: the one that goes before the others. */
+/** `file` is the file with the highest precedence. */
 function filesOf({ files }: LoadedConfig): {
   readonly file: string | null;
   readonly files: readonly string[];
@@ -74,8 +77,8 @@ function filesOf({ files }: LoadedConfig): {
   return { file: files[0] ?? null, files };
 }
 
-/** Hashes of tokens are no secrets that open anything, but nobody needs them in a listing. */
-function hidden(key: string, value: unknown): unknown {
+/** Shows tokens by name only. Their hashes grant no access, but nobody needs them in a listing. */
+function redacted(key: string, value: unknown): unknown {
   if (key !== "api.tokens") return value;
   return (value as readonly { readonly name: string }[]).map(({ name }) => name);
 }

@@ -1,4 +1,4 @@
-/** Everything for which a node would refuse to start with a configuration: settings, schema, certificates. */
+/** Finds every reason why a node would refuse to start with a configuration: settings, schema, certificates. */
 import { readFileSync, statSync } from "node:fs";
 import type { ActorId } from "../../../core/base/ids.ts";
 import { randomHexId } from "../../process/random.ts";
@@ -23,13 +23,13 @@ import { storedSchema } from "./stored-schema.ts";
 
 export interface Checked {
   readonly loaded: LoadedConfig | null;
-  /** Of the schema; 0 where it is refused. */
+  /** The number of tables in the schema; 0 if the schema is refused. */
   readonly tables: number;
-  /** A line each, what stands in the configuration itself first. */
+  /** One line each, with errors in the configuration itself first. */
   readonly refusals: readonly string[];
-  /** What a node starts with all the same: a line each. */
+  /** Problems that do not stop a node from starting, one line each. */
   readonly warnings: readonly string[];
-  /** What a node would end with. */
+  /** The exit code that a node would fail with. */
   readonly code: ExitCode;
 }
 
@@ -43,7 +43,7 @@ export function checkConfig(flags: ConfigFlags): Checked {
   if (exposed !== null && !complaints.doubts("api.tokens") && !complaints.doubts("api.addr")) {
     complaints.tell(exposed);
   }
-  // A node starts with them, as it always has, and complains.
+  // A node still starts with duplicate token names, and only warns. This check rejects them.
   const twice = complaints.doubts("api.tokens") ? null : sameNames(loaded.config.api.tokens);
   if (twice !== null) complaints.tell(twice);
   checkCertificates(loaded, complaints);
@@ -61,14 +61,14 @@ type CheckedSchema = Omit<Checked, "loaded">;
 const noSchema: CheckedSchema = { tables: 0, refusals: [], warnings: [], code: exitCodes.ok };
 
 /**
- * As a node does it, in a database of its own: first alone, then as a change of what the node's database
- * has. What only its rows forbid, as a UNIQUE index of a local table, shows when the node does it.
+ * Applies the schema as a node would, but in a scratch database: first on its own, then as a migration from the node's
+ * stored schema. Failures that depend on rows, such as a UNIQUE index on a local table, show up only on the node.
  */
 function checkSchema({ config }: LoadedConfig, sources: readonly SchemaSource[]): CheckedSchema {
   const { path } = config.db;
   let tables = 0;
   const alone = schemaRefusals(sources, [], (schema) => {
-    const store = new SqliteStore({ path: ":memory:", actor: anybody(), schema });
+    const store = new SqliteStore({ path: ":memory:", actor: randomActor(), schema });
     tables = store.tables.length;
     store.close();
   });
@@ -82,7 +82,7 @@ function checkSchema({ config }: LoadedConfig, sources: readonly SchemaSource[])
   if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) return good;
   try {
     const stored = storedSchema(path);
-    const refusals = schemaRefusals(sources, stored, (schema) => change(stored, schema));
+    const refusals = schemaRefusals(sources, stored, (schema) => tryMigration(stored, schema));
     if (refusals.length === 0) return good;
     return { ...noSchema, refusals, code: exitCodes.schemaRefused };
   } catch (error) {
@@ -91,10 +91,14 @@ function checkSchema({ config }: LoadedConfig, sources: readonly SchemaSource[])
   }
 }
 
-/** Views and triggers are made anew anyway, and those of an older program may be broken. @throws SchemaRefusedError */
-function change(stored: readonly string[], schema: readonly SchemaSource[]): void {
+/**
+ * Tries the migration. Skips stored views and triggers: they are recreated anyway, and those from an older release may
+ * be broken.
+ * @throws SchemaRefusedError
+ */
+function tryMigration(stored: readonly string[], schema: readonly SchemaSource[]): void {
   const before = stored.filter((sql) => !/^CREATE\s+(?:VIEW|TRIGGER)\b/i.test(sql));
-  const store = new SqliteStore({ path: ":memory:", actor: anybody(), schema: before });
+  const store = new SqliteStore({ path: ":memory:", actor: randomActor(), schema: before });
   try {
     store.migrate(Date.now(), schema);
   } finally {
@@ -102,14 +106,14 @@ function change(stored: readonly string[], schema: readonly SchemaSource[]): voi
   }
 }
 
-function anybody(): ActorId {
+function randomActor(): ActorId {
   return randomHexId() as ActorId;
 }
 
 function checkCertificates({ config }: LoadedConfig, complaints: Complaints): void {
   const { tls, addr, externalAddr, sign, clusterId } = config.gossip;
   if (tls !== null && !complaints.doubts("gossip.tls.cert_file")) {
-    told(complaints, () => {
+    collectErrors(complaints, () => {
       const certificate = parseCertificate(checkedTls(tls).cert);
       const why = complaints.doubts("gossip.addr")
         ? null
@@ -120,11 +124,11 @@ function checkCertificates({ config }: LoadedConfig, complaints: Complaints): vo
   }
   const api = config.api.tls;
   if (api !== null && !complaints.doubts("api.tls.cert_file")) {
-    told(complaints, () => checkApiTls(api));
+    collectErrors(complaints, () => checkApiTls(api));
   }
 }
 
-function told(complaints: Complaints, check: () => void): void {
+function collectErrors(complaints: Complaints, check: () => void): void {
   try {
     complaints.catching(check, undefined);
   } catch (error) {

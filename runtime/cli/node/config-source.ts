@@ -1,4 +1,4 @@
-/** The configuration that a command line names, with its errors as this program tells them. */
+/** Loads the configuration that a command line names, and converts its errors to CliError. */
 import { ConfigError } from "../../config/config-error.ts";
 import { type ConfigSources, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
@@ -14,7 +14,11 @@ export function configOf(flags: ConfigFlags): LoadedConfig {
   }
 }
 
-/** Of the node that runs with this file, with all that it has been told; else as `configOf`. @throws CliError (exit 3) */
+/**
+ * The full configuration of the node running with this file, including its environment and flags. Falls back to that of
+ * `configOf`.
+ * @throws CliError (exit 3)
+ */
 export function runningConfigOf(flags: ConfigFlags): LoadedConfig {
   try {
     return loadConfig(orOfRunningNode(sourcesOf(flags)));
@@ -32,7 +36,7 @@ export function sourcesOf({ config, set }: ConfigFlags): ConfigSources {
   return { file: config ?? null, set: set ?? [], env: process.env, cwd: process.cwd() };
 }
 
-/** A bad configuration ends a command with its own code, and the first thing that is wrong with it. */
+/** Converts a ConfigError to a CliError with exit code 3 and the first problem. Other errors pass through. */
 export function asCliError(error: unknown): unknown {
   if (!(error instanceof ConfigError)) return error;
   const more = error.all.length - 1;

@@ -1,4 +1,4 @@
-/** Whether the place for backups answers, and holds one of this cluster that is young enough. */
+/** Checks that the backup target is reachable and holds a recent backup of this node. */
 import { listBackups } from "../../backup/find-backup.ts";
 import { openTarget } from "../../backup/open-target.ts";
 import { BackupError } from "../../backup/target.ts";
@@ -6,10 +6,10 @@ import type { NodeConfig } from "../../config/node-config.ts";
 import { formatDuration } from "../format.ts";
 import type { Finding } from "./doctor-command.ts";
 
-/** One may be late by as much as it takes, and fail once. */
+/** Intervals after which a backup is overdue. This allows for the time that a backup takes, and for one failure. */
 const latePast = 3;
 
-/** Nothing where no backups are kept. */
+/** Returns no findings if backups are not configured. */
 export async function checkBackups({ backup, gossip, name }: NodeConfig): Promise<Finding[]> {
   const { target: place, credentialsFile, intervalMinutes } = backup;
   if (place === null) return [];

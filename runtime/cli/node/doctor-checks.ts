@@ -1,4 +1,4 @@
-/** What `patina doctor` looks at. Each check says what it found and, where that is wrong, what to do. */
+/** The checks of `patina doctor`. Each reports what it found and, for a problem, what to do. */
 import { createSocket } from "node:dgram";
 import { accessSync, constants, readFileSync, statfsSync, statSync } from "node:fs";
 import { createServer } from "node:net";
@@ -34,7 +34,7 @@ import { formatBytes } from "../format.ts";
 import { storedSchema } from "./stored-schema.ts";
 
 const dayMs = 86_400_000;
-/** Less room than this and the next large transaction may not fit. */
+/** With less free space than this, the next large transaction may not fit. */
 const lowDiskBytes = 1_000_000_000;
 const clockWaitMs = 3000;
 
@@ -53,7 +53,9 @@ export function* checkRuntime(): Generator<Finding> {
   );
 }
 
-/** Else somebody in the wrong folder takes the defaults for their own node. */
+/**
+ * Says where the settings come from, so that a user in the wrong folder does not mistake the defaults for their node's.
+ */
 export function checkSources({ files, settings }: LoadedConfig): Finding {
   if (files.length > 0) return finding("settings", "ok", `read from ${files.join(", ")}`);
   const isGiven = settings.some(({ origin }) => origin !== "default");
@@ -96,7 +98,7 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
   const pid = runningPid(path);
   try {
     if (deep && pid === null) {
-      yield* prove(path);
+      yield* checkEveryRow(path);
       return;
     }
     const db = openReader(path);
@@ -116,8 +118,8 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
   }
 }
 
-/** Row by row: clocks, digests and books. */
-function* prove(path: string): Generator<Finding> {
+/** Checks every row: clocks, digests and bookkeeping. */
+function* checkEveryRow(path: string): Generator<Finding> {
   const schema = storedSchema(path);
   const store = new SqliteStore({ path, actor: randomHexId() as ActorId, schema });
   try {
@@ -134,7 +136,7 @@ function* prove(path: string): Generator<Finding> {
   }
 }
 
-/** Those of a node that runs are its own. */
+/** Checks that the ports are free, unless the node is running and holds them itself. */
 export async function checkPorts({ gossip, api, db }: NodeConfig): Promise<Finding[]> {
   const pid = runningPid(db.path);
   if (pid !== null) return [finding("ports", "ok", `the node runs (process ${pid}) and has them`)];
@@ -192,7 +194,7 @@ export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Findi
   if (api.tls !== null) yield expiry("api.tls", api.tls.certFile, null);
 }
 
-/** What keeps the node from starting, such as the key of another certificate; null: nothing. */
+/** A problem that would stop the node from starting, such as the key of another certificate; null if there is none. */
 function keyFinding(files: TlsFiles): Finding | null {
   try {
     checkedTls(files);
@@ -224,7 +226,7 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
   }
 }
 
-/** What a running node finds when it holds the stamps of its peers against the clock. */
+/** Checks the clock. A running node compares it with its peers' stamps. */
 export async function checkClock({ api }: NodeConfig): Promise<Finding[]> {
   const year = new Date().getUTCFullYear();
   if (year < 2024) return [finding("clock", "problem", `it is ${year} here: set the clock`)];
@@ -234,7 +236,7 @@ export async function checkClock({ api }: NodeConfig): Promise<Finding[]> {
 }
 
 /** Nothing where no node runs, or all have the same. */
-/** Whether the schema files say what the cluster does, where that has a schema of its own. */
+/** Checks that the schema files match the cluster's schema, if the cluster has one of its own. */
 export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Generator<Finding> {
   if (schemaPaths.length === 0 || statSync(path, { throwIfNoEntry: false })?.size === undefined)
     return;
@@ -245,7 +247,7 @@ export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Ge
     unlike = files.ok ? unlikeCluster(db, files.objects) : [];
     db.close();
   } catch (error) {
-    // Others say so.
+    // Other checks report these errors.
     if (error instanceof ConfigError || error instanceof StoreOpenError) return;
     throw error;
   }
@@ -287,7 +289,7 @@ export async function askNode<T>(api: NodeConfig["api"], path: string): Promise<
     });
     return (await answer.json()) as Partial<T>;
   } catch {
-    // No node runs that could tell.
+    // No node is running, or it cannot be reached.
     return {};
   }
 }

@@ -1,4 +1,4 @@
-/** `patina doctor`: one line a check as soon as it is done; exit 1 when something is wrong. */
+/** `patina doctor`: prints one line per check as it completes, and exits with 1 if any finds a problem. */
 import type { LoadedConfig } from "../../config/load-config.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { runningConfigOf } from "./config-source.ts";

@@ -1,4 +1,4 @@
-/** What `patina doctor` finds out of the way to the nodes to join through. */
+/** The `patina doctor` check of the network path to the bootstrap nodes. */
 import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
@@ -10,17 +10,17 @@ import { decodeAnswer, encodeProbe } from "../../transport/quic/path-probe.ts";
 import { finding } from "./doctor-checks.ts";
 import type { Finding } from "./doctor-command.ts";
 
-/** A packet may get lost: it is sent again. */
+/** The probe is sent several times, because a packet may be lost. */
 const probesAtMs = [0, 150, 400] as const;
 const probeBytes = 64;
 const waitMs = 1000;
 const nobody = "nobody listens there";
 const silence = "no answer";
 
-/** Null: it passes. */
+/** Why a peer is unreachable; null if it is reachable. */
 type WhyNot = string | null;
 
-/** That names are known, and a node answers where it is asked as this one would talk to it. */
+/** Checks that each bootstrap name resolves, and that its node answers on the transport that this node would use. */
 export async function checkPeers({ gossip }: NodeConfig): Promise<Finding[]> {
   if (gossip.bootstrap.length === 0) {
     return [
@@ -42,14 +42,14 @@ async function peerFinding(
 ): Promise<Finding> {
   const place = parseHostPort(seed);
   if (place === null) return finding("peers", "warning", `${seed}: it is no address`);
-  const tcp = (): Promise<WhyNot> => tcpPasses(place.host, place.port);
+  const tcp = (): Promise<WhyNot> => probeTcp(place.host, place.port);
   if (tls === null || transport === "tcp") {
     const why = await tcp();
     return why === null
       ? finding("peers", "ok", `${seed}: TCP passes`)
       : finding("peers", "warning", `${seed}: ${why}`);
   }
-  const why = await udpPasses(place.host, place.port);
+  const why = await probeUdp(place.host, place.port);
   if (why === null) return finding("peers", "ok", `${seed}: UDP passes, there and back`);
   const whyNoTcp = transport === "quic" ? why : await tcp();
   if (whyNoTcp === null) {
@@ -61,8 +61,8 @@ async function peerFinding(
   return finding("peers", "warning", `${seed}: ${both}${mend}`);
 }
 
-/** A node answers packets that ask how long packets may be (`path-probe.ts`), whoever asks. */
-function udpPasses(host: string, port: number): Promise<WhyNot> {
+/** Uses a path probe (`path-probe.ts`), because a node answers those from any sender. */
+function probeUdp(host: string, port: number): Promise<WhyNot> {
   return new Promise((resolve) => {
     const nonce = randomBytes(8);
     const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
@@ -78,7 +78,7 @@ function udpPasses(host: string, port: number): Promise<WhyNot> {
     socket.on("message", (packet) => {
       if (decodeAnswer(packet)?.nonce === nonce.toString("hex")) end(null);
     });
-    // A connected socket hears when the other machine says that nobody listens there.
+    // Only a connected UDP socket receives the "port unreachable" error.
     socket.connect(port, host, () => {
       for (const ms of probesAtMs) {
         timers.push(setTimeout(() => socket.send(encodeProbe(nonce, probeBytes)), ms));
@@ -88,7 +88,7 @@ function udpPasses(host: string, port: number): Promise<WhyNot> {
   });
 }
 
-function tcpPasses(host: string, port: number): Promise<WhyNot> {
+function probeTcp(host: string, port: number): Promise<WhyNot> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: waitMs });
     const end = (why: WhyNot): void => {

@@ -4,7 +4,7 @@ import { runningPid } from "../../node/pid-file.ts";
 import { askNode, finding } from "./doctor-checks.ts";
 import type { Finding } from "./doctor-command.ts";
 
-/** States that pass without an operator. */
+/** States that resolve without an operator. */
 const transient = /^the node (has not joined yet|catches up|is being stopped)/;
 
 export async function checkReady({ api, db }: NodeConfig): Promise<Finding[]> {

@@ -42,7 +42,7 @@ function givenAddress({ apiAddr }: NodeFlags): string | undefined {
   return apiAddr ?? fromEnvironment("PATINA_API_ADDR");
 }
 
-/** The node is not found by its configuration: it may be anywhere. */
+/** Whether a flag or the environment gives the node's address. If so, the node may be on another machine. */
 export function isAddressGiven(flags: NodeFlags): boolean {
   return givenAddress(flags) !== undefined;
 }
@@ -59,11 +59,11 @@ function configuredNode(file: string | undefined): {
 } {
   const { api, gossip } = configurationOf(file);
   const [first = "127.0.0.1:8080"] = api.addrs;
-  // A node that listens on every address is reached on its own machine.
+  // Reach a node that listens on all addresses through loopback.
   const address = first.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
   if (api.tls === null) return { address: `http://${address}` };
   const own = gossip.tls === null ? [] : [readOption("ca_file", gossip.tls.caFile)];
-  // The API's certificate may be the cluster's own or anybody's.
+  // The API's certificate may come from the cluster's authority or from a public one.
   return { address: `https://${address}`, ca: [...rootCertificates, ...own] };
 }
 
@@ -92,7 +92,7 @@ function readOption(option: string, path: string): string {
   }
 }
 
-/** Runs a client's work; what the node answers instead becomes one line and an exit code. @throws CliError */
+/** Runs `work` with a client, and converts a PatinaError to a one-line message and an exit code. @throws CliError */
 export async function withNode<T>(
   flags: NodeFlags,
   work: (client: PatinaClient) => Promise<T>,
@@ -110,7 +110,7 @@ export async function withNode<T>(
   }
 }
 
-/** The node's hints are for programs that speak HTTP; here there are options and commands. */
+/** Replaces the node's hints, written for HTTP clients, with ones that name options and commands. */
 export function hintOf({ code, hint }: PatinaError): string | null {
   if (code === "unauthorized") return "give one with --token, --token-file or PATINA_TOKEN";
   return code === "not_readonly" ? "what writes goes through patina exec" : hint;

@@ -1,4 +1,4 @@
-/** `patina backup PLACE`: one more of the backups that a node keeps there, now. It is made from the node's files. */
+/** `patina backup PLACE`: adds a backup to a backup folder or bucket now. It reads the node's files directly. */
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { resolve } from "node:path";

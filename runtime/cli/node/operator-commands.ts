@@ -7,7 +7,10 @@ export interface ReloadFlags extends NodeFlags {
   readonly json?: true;
 }
 
-/** Exit 7 when the schema was refused, 1 when certificates were; all else was taken over even then. @throws CliError */
+/**
+ * Exits with 7 if the schema was refused, or 1 if certificates were. All other changes apply even then.
+ * @throws CliError
+ */
 export async function reloadCommand(flags: ReloadFlags, terminal: Terminal): Promise<ExitCode> {
   const changes = await withNode(flags, (client) => client.reload(), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ changes }));

@@ -1,11 +1,11 @@
-/** Parameters of SQL, as people type them. */
+/** Parses SQL parameters given on the command line. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { JsonSyntaxError, JsonText } from "../../http/json-text.ts";
 import type { Parameter } from "../../client/client.ts";
 
 /**
- * null, true, false and numbers are what they are in JSON, x'00ff' is a BLOB, "…" in quotes is a
- * JSON string; everything else is TEXT as it stands.
+ * null, true, false and numbers are parsed as in JSON, x'00ff' is a BLOB, and "…" in quotes is a JSON string.
+ * Everything else is literal TEXT.
  */
 export function parameterOf(text: string): Parameter {
   switch (text) {
@@ -18,13 +18,13 @@ export function parameterOf(text: string): Parameter {
   }
   const blob = /^[xX]'((?:[0-9a-fA-F]{2})*)'$/.exec(text);
   if (blob !== null) return new Uint8Array(Buffer.from(blob[1] as string, "hex"));
-  if (/^-?\d/.test(text)) return whole(text, (json) => json.number()) ?? text;
-  if (text.startsWith('"')) return whole(text, (json) => json.string()) ?? text;
+  if (/^-?\d/.test(text)) return parseWhole(text, (json) => json.number()) ?? text;
+  if (text.startsWith('"')) return parseWhole(text, (json) => json.string()) ?? text;
   return text;
 }
 
-/** Null when the text is not wholly that. */
-function whole(text: string, read: (json: JsonText) => Value): Value {
+/** Returns null unless `read` consumes the whole text. */
+function parseWhole(text: string, read: (json: JsonText) => Value): Value {
   const json = new JsonText(text);
   try {
     const value = read(json);

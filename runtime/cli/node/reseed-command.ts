@@ -1,6 +1,6 @@
 /**
- * `patina reseed`: a whole cluster goes back to a snapshot. One node begins anew from a backup under an id that was
- * never used, and each of the others joins it empty. What is there is moved aside and never removed.
+ * `patina reseed`: resets a whole cluster to a snapshot. One node restarts from a backup under a new reseed id, and the
+ * others join it with empty databases. Existing files are moved aside, never deleted.
  */
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
@@ -20,12 +20,12 @@ import { giveToNode, placeFor, stoppedConfigOf, told } from "./restore-command.t
 import { leastReseedId, mostReseedId } from "../../config/reseed-ids.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
-  /** What the first node printed. */
+  /** The reseed id that the first node printed. */
   readonly join?: number;
   readonly json?: true;
 }
 
-/** @param from null: with `--join`. @throws CliError */
+/** @param from the backup; null with `--join`. @throws CliError */
 export async function reseedCommand(
   from: string | null,
   flags: ReseedFlags,
@@ -63,7 +63,7 @@ export async function reseedCommand(
     const id = randomInt(leastReseedId, mostReseedId);
     const fresh = `${path}-reseed`;
     const source = { ...flags, from, credentialsFile: loaded.config.backup.credentialsFile };
-    // Left by one that was cut off before it came to its place.
+    // Left over from a reseed that was interrupted before the final rename.
     if (existsSync(fresh)) renameSync(fresh, partialOf(fresh));
     const accept = acceptOwnCluster(loaded, flags, terminal);
     const { bytes, contents } = await bringBackup(source, fresh, accept, terminal);
@@ -88,11 +88,11 @@ The cluster's reseed id is ${id}. Now, in this order:
 A node that skips step 2 cannot connect. On new or emptied nodes, set gossip.reseed_id = ${id}.`;
 }
 
-/** Everything of the database, into a folder beside it. @returns the folder; null: there was nothing. */
+/** Moves all of the database's files to a folder next to it. @returns the folder, or null if there were no files. */
 function moveAside(path: string): string | null {
   const [folder, name] = [dirname(path), basename(path)];
-  emptyLog(path);
-  // Its lock stays: it tells that a node's database belongs here.
+  checkpointWal(path);
+  // The lock file stays, because it marks this path as a node's database location.
   const parts = ["", "-wal", "-shm", "-journal", "-progress", "-peers", "-live"];
   const wanted = new Set([...parts.map((part) => name + part), `${name}.pid`]);
   const there = readdirSync(folder).filter(
@@ -108,14 +108,14 @@ function moveAside(path: string): string | null {
   return aside;
 }
 
-/** So that one file alone matters, and a move that is cut off parts nothing. */
-function emptyLog(path: string): void {
+/** Checkpoints the WAL, so that all data is in one file and an interrupted move cannot split it. */
+function checkpointWal(path: string): void {
   if (!holdsDatabase(path)) return;
   try {
     const db = new Database(path, { fileMustExist: true });
     db.pragma("wal_checkpoint(TRUNCATE)");
     db.close();
   } catch {
-    // Damaged, or there is no room: it is moved as it is.
+    // The database is damaged or the disk is full. Move it as it is.
   }
 }

@@ -1,4 +1,4 @@
-/** `patina restore FILE|PLACE`: the database of a new node, which goes on under fresh ids. */
+/** `patina restore FILE|PLACE`: creates a new node's database from a backup. The node takes fresh ids. */
 import { chownSync, existsSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { runningPid } from "../../node/pid-file.ts";
@@ -17,7 +17,7 @@ export interface RestoreFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   readonly json?: true;
 }
 
-/** @param from a file, or a place of many backups. @throws CliError */
+/** @param from a backup file, folder or bucket. @throws CliError */
 export async function restoreCommand(
   from: string,
   flags: RestoreFlags,
@@ -37,13 +37,13 @@ export async function restoreCommand(
   return exitCodes.ok;
 }
 
-/** For programs. */
+/** The backup's origin and row counts, for `--json`. */
 export function told({ origin, tables }: BackupContents): Record<string, unknown> {
   const rows = Object.fromEntries(tables.map((table) => [table.name, table.rows]));
   return { made: origin?.made, node: origin?.node.name, cluster_id: origin?.cluster.id, rows };
 }
 
-/** Where the database of a node belongs that does not run. @throws CliError */
+/** The database path to restore to. @throws CliError if the node is running, or the path is uncertain */
 export function placeFor(loaded: LoadedConfig): string {
   const { path } = loaded.config.db;
   const pid = runningPid(path);
@@ -51,7 +51,7 @@ export function placeFor(loaded: LoadedConfig): string {
     const why = `the node of ${path} is running (process ${pid}); stop it first, or name another database with --set db.path=FILE`;
     throw new CliError(exitCodes.failure, why);
   }
-  const file = unsaidPlace(loaded);
+  const file = fileLackingDbPath(loaded);
   if (file === null) return path;
   const why = `${file} does not say where the database is; name it with --set db.path=FILE, as the node's service has it (in packaging/patina.service: /var/lib/patina/state.db)`;
   throw new CliError(exitCodes.configuration, why);
@@ -64,7 +64,7 @@ export function placeFor(loaded: LoadedConfig): string {
 export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
   try {
     const own = configOf(flags);
-    if (unsaidPlace(own) === null) return own;
+    if (fileLackingDbPath(own) === null) return own;
   } catch (error) {
     // The file may be incomplete without the environment of its service.
     if (!(error instanceof CliError)) throw error;
@@ -73,10 +73,10 @@ export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
 }
 
 /**
- * The configuration, where it is in another folder, leaves the database to where the node is started, and no node was
- * started here: it would look elsewhere for it. Null: the place is known.
+ * Returns the configuration file if the database path is uncertain, otherwise null. It is uncertain if `db.path` is not
+ * set, the file is in another folder, and no node has run in this one: the node would look for it elsewhere.
  */
-function unsaidPlace({ config, settings, files }: LoadedConfig): string | null {
+function fileLackingDbPath({ config, settings, files }: LoadedConfig): string | null {
   const { path } = config.db;
   const said = settings.some(({ key, origin }) => key === "db.path" && origin !== "default");
   const [first] = files;
@@ -85,7 +85,7 @@ function unsaidPlace({ config, settings, files }: LoadedConfig): string | null {
   return existsSync(`${path}-lock`) ? null : first;
 }
 
-/** Root restores for a node that runs as whoever has the folder. */
+/** When run as root, gives the file to the folder's owner, which is the user that the node runs as. */
 export function giveToNode(path: string): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(dirname(path));

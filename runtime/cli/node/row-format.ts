@@ -1,4 +1,4 @@
-/** Rows of a query in the form that was asked for, written as they come. */
+/** Streams the rows of a query in the requested output format. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { valueText } from "../../service/value-text.ts";
 import { shownLine } from "../../observe/shown-text.ts";
@@ -12,7 +12,7 @@ export interface RowWriter {
   end(): void;
 }
 
-/** @param header names the columns first; JSON names them in each row anyway. */
+/** @param header whether to print the column names first. JSON names them in each row anyway. */
 export function rowWriter(
   format: RowFormat,
   columns: readonly string[],
@@ -59,7 +59,7 @@ function jsonWriter(columns: readonly string[], terminal: Terminal): RowWriter {
   };
 }
 
-/** Column widths are those of the first rows; a later, wider cell moves its own line only. */
+/** Column widths come from this many first rows. A later, wider cell shifts only its own line. */
 const rowsMeasured = 500;
 const gap = "  ";
 
@@ -118,7 +118,7 @@ export function tableCell(value: Value): string {
   return valueText(value);
 }
 
-/** As RFC 4180 has it; NULL is nothing at all, an empty text is "". */
+/** Follows RFC 4180. NULL is an empty field, and an empty string is "". */
 function csvCell(value: Value): string {
   if (value === null) return "";
   if (value instanceof Uint8Array) return blobText(value);
@@ -130,8 +130,8 @@ function csvText(text: string): string {
 }
 
 /**
- * A spreadsheet takes what begins so for a formula, in quotes too, and runs it on the machine of whoever
- * opens the file. With an apostrophe before it it is text.
+ * Spreadsheets treat text that starts like this as a formula, even in quotes, and run it on the machine that opens the
+ * file. A leading apostrophe makes it text.
  */
 const formula = /^[\s\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/;
 

@@ -1,6 +1,6 @@
 /**
- * The settings of a node that runs: its configuration file may say less than its environment, its command line and its
- * working directory, as a service manager gives them. Whoever asks about it from a shell names the same file.
+ * Finds the settings of a running node. Its configuration file may be incomplete without the environment, command line
+ * and working directory from its service manager, while a user in a shell names only the file.
  */
 import {
   existsSync,
@@ -14,9 +14,9 @@ import { resolve } from "node:path";
 import { type ConfigSources, usualFiles } from "../../config/load-config.ts";
 
 /**
- * `own`, or what the node has been told that runs with the same configuration file. Only Linux says so, and only to root
- * and to the node's own user. Who gives settings of his own means those; where several nodes share the file nobody can
- * say which is meant.
+ * Returns the sources of the node running with the same configuration file, or else `own`. This works only on Linux,
+ * and only for root and the node's own user. Returns `own` if the user gave settings of their own, or if several nodes
+ * share the file, which makes it ambiguous.
  */
 export function orOfRunningNode(own: ConfigSources): ConfigSources {
   const wanted = firstFile(own.file, own.cwd);
@@ -33,20 +33,20 @@ export function orOfRunningNode(own: ConfigSources): ConfigSources {
   return { ...own, ...(JSON.parse(first) as ConfigSources) };
 }
 
-/** As it stands in the list of processes: installed, by its file, in a clone, built. */
+/** Matches this program in the process list: installed, run by its file name, in a clone, or built. */
 const ourProgram = /(?:^|\/)(?:patina(?:\.mjs)?|runtime\/cli\/main\.[jt]s)$/;
 
-/** What an agent was started with; null: it is none, has ended, or is somebody else's. */
+/** The sources that an agent was started with. Null if the process is no agent, has exited, or is another user's. */
 function runningNode(pid: string): ConfigSources | null {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
     const at = words.indexOf("agent");
     if (!ourProgram.test(words[at - 1] ?? "")) return null;
     const environment = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
-    const env = Object.fromEntries(environment.map((line) => halves(line)));
+    const env = Object.fromEntries(environment.map((line) => splitAssignment(line)));
     return {
-      file: givenTo(words.slice(at), "-c", "--config").at(-1) ?? null,
-      set: givenTo(words.slice(at), "--set"),
+      file: optionValues(words.slice(at), "-c", "--config").at(-1) ?? null,
+      set: optionValues(words.slice(at), "--set"),
       env: Object.fromEntries(settingsIn(env)),
       cwd: readlinkSync(`/proc/${pid}/cwd`),
     };
@@ -55,7 +55,7 @@ function runningNode(pid: string): ConfigSources | null {
   }
 }
 
-/** A process in a container has other files under the same names. */
+/** Compares inodes, because a process in a container sees other files under the same paths. */
 function isSameFile(own: string, its: string | null, pid: string): boolean {
   if (its !== own) return false;
   try {
@@ -71,13 +71,13 @@ function settingsIn(env: NodeJS.ProcessEnv): [string, string | undefined][] {
   return settings.sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-function halves(line: string): readonly [name: string, value: string] {
+function splitAssignment(line: string): readonly [name: string, value: string] {
   const end = line.indexOf("=");
   return [line.slice(0, end), line.slice(end + 1)];
 }
 
 /** Values of an option, as `--option VALUE`, `--option=VALUE` or `-oVALUE`. */
-function givenTo(words: readonly string[], ...names: readonly string[]): string[] {
+function optionValues(words: readonly string[], ...names: readonly string[]): string[] {
   return words.flatMap((word, i) => {
     if (names.includes(words[i - 1] ?? "")) return [word];
     const name = names.find((one) => word.startsWith(one.startsWith("--") ? `${one}=` : one));
@@ -86,7 +86,7 @@ function givenTo(words: readonly string[], ...names: readonly string[]): string[
   });
 }
 
-/** The file that goes before all others, whatever it is called; null: there is none. */
+/** The real path of the highest-precedence configuration file; null if there is none. */
 function firstFile(file: string | null, folder: string): string | null {
   const paths = (file === null ? usualFiles : [file]).map((path) => resolve(folder, path));
   const found = paths.find((path) => existsSync(path));

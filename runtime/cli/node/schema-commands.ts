@@ -1,4 +1,4 @@
-/** `patina schema`: the schema of the whole cluster, changed once. */
+/** `patina schema`: changes the schema of the whole cluster with one command. */
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";

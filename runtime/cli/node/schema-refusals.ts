@@ -1,6 +1,6 @@
 /**
- * Everything in schema files that is refused. The store tells the first refusal and stops; here what was
- * refused is taken out and the rest is tried, until nothing is.
+ * Finds every refused statement in schema files. The store stops at the first refusal, so this removes that statement
+ * and retries until the rest is accepted.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { SchemaRefusedError } from "../../store/schema/apply-schema.ts";
@@ -12,14 +12,14 @@ import {
   statementAt,
 } from "../../store/sql/schema-source.ts";
 
-/** More would only repeat themselves. */
+/** Further refusals would only be repetitive. */
 const mostTold = 50;
 
 /**
- * @param stored the `CREATE` statements that a database has: where the change of one is refused, it
- * stays as it was for the others.
+ * @param stored the database's current `CREATE` statements. If a change to an object is refused, its stored form is
+ *   used to check the rest.
  * @param apply throws SchemaRefusedError for the first refusal
- * @returns a line each
+ * @returns the refusals, one line each
  */
 export function schemaRefusals(
   sources: readonly SchemaSource[],
@@ -36,7 +36,7 @@ export function schemaRefusals(
       if (!(error instanceof SchemaRefusedError)) throw error;
       const { refusal } = error;
       const line = formatRefusal(refusal);
-      // Where several statements stand in one line, another may have been taken out.
+      // If several statements share a line, the wrong one may have been removed, so a refusal can repeat.
       if (!without.explains(refusal) && !told.includes(line)) told.push(line);
       if (!without.take(refusal)) break;
     }
@@ -44,11 +44,11 @@ export function schemaRefusals(
   return told;
 }
 
-/** Schema files, less what was refused. */
+/** Schema files without the statements that were refused. */
 class Without {
   sources: readonly SchemaSource[];
   readonly #stored = new Map<string, string>();
-  readonly #taken = new Set<string>();
+  readonly #removed = new Set<string>();
 
   constructor(sources: readonly SchemaSource[], stored: readonly string[]) {
     this.sources = sources;
@@ -57,18 +57,18 @@ class Without {
     for (const { name, sql } of split.objects) this.#stored.set(foldCase(name), sql);
   }
 
-  /** Whether it is only that something is missing which was taken out. */
+  /** Whether the refusal only says that an object removed earlier is missing. */
   explains({ why }: SchemaRefusal): boolean {
     const missing =
       /no such (?:table|column|view): (?:main\.)?(.+)$/.exec(why)?.[1] ??
       /its content (.+) is no table of the schema/.exec(why)?.[1];
-    return missing !== undefined && this.#taken.has(foldCase(missing));
+    return missing !== undefined && this.#removed.has(foldCase(missing));
   }
 
-  /** @returns false where the statement is not found. */
+  /** Removes the refused statement, or restores its stored form. @returns false if the statement is not found. */
   take({ source: name, line, why }: SchemaRefusal): boolean {
     const gone = /^table (.+) is gone from the schema/.exec(why)?.[1];
-    if (gone !== undefined) return this.#add(gone);
+    if (gone !== undefined) return this.#restoreStored(gone);
     const at = this.sources.findIndex((source) => source.name === name);
     const source = this.sources[at];
     if (source === undefined) return false;
@@ -79,16 +79,16 @@ class Without {
     const before = object === null ? undefined : this.#stored.get(object);
     const text = source.text.slice(from, to);
     if (before === text) return false;
-    if (object !== null && before === undefined) this.#taken.add(object);
-    // As many lines as before, so that the next refusal names the right one.
+    if (object !== null && before === undefined) this.#removed.add(object);
+    // Keep the line count, so that the next refusal has the right line number.
     const lines = "\n".repeat(text.split("\n").length - 1);
     const rest = source.text.slice(0, from) + lines + source.text.slice(to);
     this.sources = this.sources.with(at, { name, text: rest });
-    if (before !== undefined && object !== null) this.#add(object);
+    if (before !== undefined && object !== null) this.#restoreStored(object);
     return true;
   }
 
-  #add(name: string): boolean {
+  #restoreStored(name: string): boolean {
     const sql = this.#stored.get(foldCase(name));
     if (sql === undefined) return false;
     this.sources = [...this.sources, { name: "the database", text: sql }];

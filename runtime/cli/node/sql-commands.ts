@@ -90,7 +90,7 @@ export async function execCommand(
       const seen =
         peers === undefined ? "" : `, on ${peers.applied} of ${peers.wanted} peers${undecided}`;
       const summary = `${rows} ${rows === 1 ? "row" : "rows"} affected, ${of}${seen}`;
-      // Rows are data, and the only data then.
+      // If there are rows, standard output carries only them.
       if (results.some(({ columns }) => columns !== undefined)) terminal.talk(summary);
       else terminal.print(summary);
     }
@@ -98,7 +98,7 @@ export async function execCommand(
   });
 }
 
-/** As the node wrote it: values exactly. */
+/** Re-encodes the node's response as JSON, with exact values. */
 function answerText({ results, ...more }: Transacted): string {
   const texts = results.map(({ rows, time, ...result }) => {
     if (rows === undefined) return JSON.stringify({ ...result, time });

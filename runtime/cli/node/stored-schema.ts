@@ -1,7 +1,7 @@
-/** The schema that a node's database has, as its `CREATE` statements in the order in which they were made. */
+/** Reads the schema stored in a node's database, as `CREATE` statements in creation order. */
 import { openReader } from "../../store/local/reader.ts";
 
-/** Reads only. @throws StoreOpenError */
+/** Does not write. @throws StoreOpenError */
 export function storedSchema(path: string): string[] {
   const db = openReader(path);
   try {

@@ -1,4 +1,4 @@
-/** `patina subscribe`: a query's rows for as long as somebody looks at them. */
+/** `patina subscribe`: shows a query's rows live until interrupted. */
 import type {
   LiveConnection,
   LiveResult,
@@ -22,7 +22,7 @@ export interface SubscribeFlags extends NodeFlags {
 
 type Row = readonly Value[];
 
-/** Nobody reads faster. */
+/** Redrawing faster than this would be unreadable. */
 const leastMsBetweenPictures = 50;
 
 /** @throws CliError */
@@ -84,7 +84,7 @@ async function showTable(client: PatinaClient, statement: Sql, terminal: Termina
   let trouble: string | null = null;
   const paint = (): void => {
     if (last === null) return;
-    terminal.repaint(pictureOf(last, { trouble, height: terminal.rows() ?? 24, terminal }));
+    terminal.repaint(renderTable(last, { trouble, height: terminal.rows() ?? 24, terminal }));
   };
   const onConnection = ({ error }: LiveConnection): void => {
     trouble = error?.message ?? null;
@@ -103,19 +103,19 @@ async function showTable(client: PatinaClient, statement: Sql, terminal: Termina
 }
 
 export interface PictureOptions {
-  /** Why the rows may be old. */
+  /** Why the rows may be stale. */
   readonly trouble: string | null;
-  /** Lines that there are. */
+  /** The terminal's height in lines. */
   readonly height: number;
   readonly terminal: Pick<Terminal, "paint">;
 }
 
-/** The table with what has just changed in colour, and a line that says how much more there is. */
-function pictureOf(
+/** Renders the table with changed rows in colour, and a footer with the row count. */
+function renderTable(
   { columns, rows, changes }: LiveResult<Row>,
   { trouble, height, terminal: { paint } }: PictureOptions,
 ): string[] {
-  // One line is for the names, one for the sum, and one for the cursor.
+  // Reserve one line each for the header, the footer and the cursor.
   const shown = rows.slice(0, Math.max(1, height - 3));
   const cells = [columns, ...shown.map((row) => row.map(tableCell))];
   const [head = "", ...lines] = formatTable(
@@ -124,7 +124,7 @@ function pictureOf(
       shown.length > 0 && shown.every((row) => isNumber(row[i])) ? "right" : "left",
     ),
   );
-  // At first all is new.
+  // Highlight nothing if every row is new, as in the first result.
   const isNews = changes.length > 0 && changes.length < rows.length;
   const changed = new Set(isNews ? changes.map(({ row }) => row) : []);
   const sum = `${plural(rows.length, "row")}${rows.length > shown.length ? `, the first ${shown.length} shown` : ""}`;

@@ -1,4 +1,4 @@
-/** TypeScript for the rows of tables, as `patina/client` reads them. */
+/** Generates TypeScript types for table rows, as `patina/client` returns them. */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import type { Value } from "../../client/client.ts";
 
@@ -10,7 +10,7 @@ export interface TableColumns {
 
 interface Column {
   readonly name: string;
-  /** As it was declared; "" where it was not. */
+  /** The declared type; "" if there is none. */
   readonly type: string;
   readonly nullable: boolean;
 }
@@ -19,7 +19,7 @@ interface Column {
 export function tablesOf(rows: readonly (readonly Value[])[]): TableColumns[] {
   const tables = new Map<string, TableColumns & { readonly columns: Column[] }>();
   for (const [table, kind, name, type, isNeverNull, hidden] of rows) {
-    // Of virtual tables; generated columns have other numbers.
+    // Skip the hidden columns of virtual tables. Generated columns have other values of `hidden`.
     if (hidden === 1) continue;
     const key = table as string;
     let found = tables.get(key);
@@ -31,7 +31,7 @@ export function tablesOf(rows: readonly (readonly Value[])[]): TableColumns[] {
   return [...tables.values()];
 }
 
-/** @param bigint each INTEGER is one. */
+/** @param bigint whether every INTEGER is typed as a bigint. */
 export function typesOf(tables: readonly TableColumns[], bigint: boolean): string {
   const names = new Set<string>();
   const parts = tables.map(({ name, type, columns }) => {
@@ -67,7 +67,7 @@ function typeOf({ type, nullable }: Column, bigint: boolean): string {
 
   function found(): string {
     if (type === "" || /^any$/i.test(type)) return any;
-    // SQLite has none: 1 and 0 stand for them.
+    // SQLite has no booleans: it stores 1 and 0.
     if (/^bool/i.test(type)) return integer;
     switch (affinityOf(type)) {
       case "integer":

@@ -1,4 +1,4 @@
-/** The lines of one `[[api.tokens]]` in a configuration that people wrote and commented. */
+/** Removes an `[[api.tokens]]` block from a configuration file, and keeps the rest of its layout and comments. */
 import { parse } from "smol-toml";
 
 interface Tokens {
@@ -6,8 +6,8 @@ interface Tokens {
 }
 
 /**
- * `text` without the blocks of the tokens of this name; null when that cannot be done by whole lines (tokens
- * written as one inline list, say). Comments right above a block are taken for its own.
+ * Returns `text` without the blocks of the tokens with this name. Returns null if removing whole lines cannot do that,
+ * as with an inline list. Comments directly above a block are removed with it.
  */
 export function withoutToken(text: string, name: string): string | null {
   let rest = text;
@@ -48,7 +48,7 @@ function nameIn(block: string): unknown {
   }
 }
 
-/** Both are read as TOML, and nothing but the tokens of that name is gone. */
+/** Whether both texts parse as TOML and differ only by the tokens with that name. */
 function isWithout(before: string, after: string, name: string): boolean {
   try {
     const was = parse(before) as Tokens & Record<string, unknown>;

@@ -86,7 +86,7 @@ export function tokenListCommand(flags: TokenFlags, terminal: Terminal): ExitCod
   return exitCodes.ok;
 }
 
-/** Takes the token's lines out of the file, everything else stays as it is. @throws CliError */
+/** Removes the token's lines from the file, and leaves everything else unchanged. @throws CliError */
 export function tokenRevokeCommand(name: string, flags: TokenFlags, terminal: Terminal): ExitCode {
   const { tokens, file } = configured(flags);
   if (!tokens.some((token) => token.name === name)) {
@@ -134,7 +134,7 @@ function configured(flags: TokenFlags): {
   }
 }
 
-/** Whole or not at all, and readable to the same people as before. */
+/** Replaces the file atomically and keeps its permissions. */
 function replaceFile(path: string, text: string): void {
   const beside = `${path}.new`;
   try {

@@ -1,4 +1,4 @@
-/** A statement with its parameters as people type them: what goes into a column of texts stays as it is. */
+/** Builds a statement from command-line parameters. A parameter for a TEXT column is passed exactly as typed. */
 import { type Parameter, type PatinaClient, PatinaError, type Sql } from "../../client/client.ts";
 import { parameterOf } from "./parameters.ts";
 
@@ -20,7 +20,7 @@ export async function typedStatement(
   return [sql, values];
 }
 
-/** A number, true, false or null: as text it would be another value. */
+/** Whether the value is a number, boolean or null, which could differ from the typed text in a TEXT column. */
 function isOtherAsText(value: Parameter): boolean {
   return typeof value !== "string" && !(value instanceof Uint8Array);
 }
@@ -29,7 +29,7 @@ async function textParameters(client: PatinaClient, sql: string): Promise<readon
   try {
     return await client.textParameters(sql);
   } catch (error) {
-    // Older nodes cannot tell.
+    // Older nodes do not have this endpoint.
     if (error instanceof PatinaError && error.status === 404) return [];
     throw error;
   }

@@ -1,4 +1,4 @@
-/** `patina types`: the tables of schema files, or of a node, as types. */
+/** `patina types`: generates TypeScript types from schema files, or from a node's tables. */
 import { actorId } from "../../../core/base/ids.ts";
 import type { Value } from "../../client/client.ts";
 import { ConfigError } from "../../config/config-error.ts";
@@ -18,7 +18,7 @@ export interface TypesFlags extends NodeFlags {
 
 type Rows = readonly (readonly Value[])[];
 
-/** Tables and views but those of the node itself, with their columns. */
+/** Lists tables and views with their columns, except SQLite's and Patina's own. */
 const columnsSql = `
   SELECT l.name, l.type, c.name, c.type, c."notnull" OR c.pk, c.hidden
   FROM pragma_table_list AS l JOIN pragma_table_xinfo(l.name) AS c
@@ -61,7 +61,7 @@ function schemaOf(paths: readonly string[]): SchemaSource[] {
   }
 }
 
-/** As a node reads it, so that what it would refuse is refused here. */
+/** Loads the schema as a node would, so that the same errors are raised here. */
 function openInMemory(schema: readonly SchemaSource[]): SqliteStore {
   try {
     return new SqliteStore({ path: ":memory:", actor: actorId("0".repeat(32)), schema });

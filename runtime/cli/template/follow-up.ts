@@ -1,20 +1,20 @@
-/** Commands that run after files were written. Templates that name the same one share a run. */
+/** Runs commands after files are written. Templates that name the same command share one run. */
 import { spawn } from "node:child_process";
 
-/** Files that are written together are written within this time. */
+/** Files written within this time share one run of the command. */
 const gatherMs = 50;
-/** A command that takes longer is ended. */
+/** A command that runs longer is killed. */
 const longestMs = 300_000;
 
-/** Null: it went well; else what became of it. */
+/** Null on success; otherwise how the command failed. */
 export type Outcome = string | null;
 
 export class FollowUps {
   readonly #waiting = new Map<string, Promise<Outcome>>();
-  /** One after the other: two reloads of one program would meet. */
+  /** Commands run one at a time, so that two reloads of one program cannot overlap. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** Runs the command after all that was written until now. */
+  /** Schedules a run of the command that starts after all writes so far. */
   run(command: string): Promise<Outcome> {
     const known = this.#waiting.get(command);
     if (known !== undefined) return known;
@@ -29,7 +29,7 @@ export class FollowUps {
   }
 }
 
-/** What it prints goes to standard error, as standard output has our own answers. */
+/** The command's output goes to standard error, because standard output is for our own results. */
 function runShell(command: string): Promise<Outcome> {
   return new Promise((resolve) => {
     const child = spawn(command, { shell: true, stdio: ["ignore", 2, 2], timeout: longestMs });

@@ -1,9 +1,9 @@
-/** Of the package `liquidjs`, what is used here. */
+/** Types for the parts of the `liquidjs` package that are used here. */
 import { createRequire } from "node:module";
 
 export interface Token {
   readonly kind: number;
-  /** The whole text that it is of. */
+  /** The whole source text that the token comes from. */
   readonly input: string;
   readonly file?: string;
   getText(): string;
@@ -14,18 +14,18 @@ export interface TagToken extends Token {
   readonly name: string;
 }
 
-/** Reads on behind the name of a tag. */
+/** Reads the text after a tag's name. */
 interface Tokenizer {
   readIdentifier(): { readonly content: string };
 }
 
-/** What stands in a tag as `name: value`. */
+/** A tag's `name: value` arguments. */
 export interface TagValues {
   render(context: Context): unknown;
 }
 
 export interface Context {
-  /** What `assign` writes to. */
+  /** The scope that `assign` writes to. */
   bottom(): Record<string, unknown>;
 }
 
@@ -35,7 +35,7 @@ export interface Tag {
 
 type TagClass<Made extends Tag> = new (token: TagToken, remaining: Token[], liquid: Engine) => Made;
 
-/** Promises that `render` yields are waited for. */
+/** The engine awaits the promises that `render` yields. */
 export type RenderedTag = TagClass<Tag & { render(context: Context): Generator }>;
 
 export interface LiquidError extends Error {

@@ -1,4 +1,4 @@
-/** The queries of one template: each is asked once and then followed, for as long as the template asks it. */
+/** The live queries of one template. Each is subscribed to once, and kept for as long as the template uses it. */
 import type { Parameters, PatinaClient, RowObject, Value } from "../../client/client.ts";
 import { statementText } from "../../client/statement-text.ts";
 import type { ShownRow } from "./template-file.ts";
@@ -6,7 +6,7 @@ import type { ShownRow } from "./template-file.ts";
 interface Answer {
   readonly rows: Promise<readonly ShownRow[]>;
   readonly leaving: AbortController;
-  /** In which rendering it was asked for last. */
+  /** The number of the last rendering that used the query. */
   asked: number;
 }
 
@@ -16,7 +16,7 @@ export class LiveAnswers {
   readonly #answers = new Map<string, Answer>();
   #rendering = 0;
 
-  /** @param changed is called when rows are others than those that were given, or have to be asked for anew. */
+  /** @param changed called when a query's rows change, or when a query has to be run again. */
   constructor(client: PatinaClient, changed: () => void) {
     this.#client = client;
     this.#changed = changed;
@@ -26,7 +26,7 @@ export class LiveAnswers {
     this.#rendering++;
   }
 
-  /** What was not asked for since `begin` is followed no more. */
+  /** Unsubscribes from the queries not used since `begin`. */
   end(): void {
     for (const [text, { asked, leaving }] of this.#answers) {
       if (asked === this.#rendering) continue;
@@ -76,12 +76,12 @@ export class LiveAnswers {
       this.#answers.get(text)?.leaving === leaving && this.#answers.delete(text);
     first.rows.then(
       () => {
-        // Who asks again is told why.
+        // The next rendering runs the query again, and gets the error then.
         follow().catch(() => {
           if (forget()) this.#changed();
         });
       },
-      // Who has asked is told.
+      // The caller of `rows` gets this error.
       () => forget(),
     );
     return first;

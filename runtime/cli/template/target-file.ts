@@ -1,11 +1,11 @@
-/** A file that programs read at any time: it is replaced as a whole, by one that is on the disk. */
+/** Replaces a file that other programs may read at any time: syncs a new file to disk, then renames it into place. */
 import { randomBytes } from "node:crypto";
 import { chown, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-/** @returns false where the file had the text already, and was left alone. */
+/** @returns false if the file already had this text and was left alone. */
 export async function replaceFile(path: string, text: string): Promise<boolean> {
-  // What a link leads to is replaced, not the link.
+  // Replace a symlink's target, not the link.
   const target = await realpath(path).catch(() => path);
   const before = await stat(target).catch(() => null);
   if (before !== null && (await readFile(target, "utf8")) === text) return false;
@@ -17,7 +17,7 @@ export async function replaceFile(path: string, text: string): Promise<boolean> 
       await file.writeFile(text);
       if (before !== null) {
         await file.chmod(before.mode & 0o7777);
-        // Only root may give files away.
+        // Only root may change a file's owner, so this may fail.
         await chown(fresh, before.uid, before.gid).catch(() => {});
       }
       await file.sync();

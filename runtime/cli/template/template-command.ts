@@ -1,4 +1,4 @@
-/** `patina template`: files made of templates and rows, and made anew whenever one of these changes. */
+/** `patina template`: renders files from templates and rows, and re-renders them when either changes. */
 import { realpathSync, statSync, unwatchFile, watchFile } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -33,7 +33,7 @@ interface Shared {
   readonly flags: TemplateFlags;
 }
 
-/** What the node refuses may be right another time, as when its schema has changed. */
+/** A query that the node rejects may succeed later, for example after a schema change. */
 const firstRetryMs = 1000;
 const longestRetryMs = 30_000;
 const lookEveryMs = 500;
@@ -116,7 +116,7 @@ async function renderOnce(jobs: readonly Job[], shared: Shared): Promise<ExitCod
   return codes.find((code) => code !== exitCodes.ok) ?? exitCodes.ok;
 }
 
-/** Until it is told to stop. */
+/** Keeps the files up to date until SIGINT or SIGTERM. */
 async function follow(jobs: readonly Job[], shared: Shared): Promise<void> {
   const stopped = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
@@ -131,11 +131,11 @@ class LiveTemplate {
   readonly #signal: AbortSignal;
   readonly #answers: LiveAnswers;
   readonly #template: TemplateFile;
-  readonly #look = (): void => this.#change();
+  readonly #onFileChange = (): void => this.#markDue();
   #watched: ReadonlySet<string> = new Set();
   #isDue = true;
   #wake = (): void => {};
-  #complaint: string | null = null;
+  #lastError: string | null = null;
   #retryMs = firstRetryMs;
   #isFirst = true;
 
@@ -143,7 +143,7 @@ class LiveTemplate {
     this.#job = job;
     this.#shared = shared;
     this.#signal = signal;
-    this.#answers = new LiveAnswers(shared.client, () => this.#change());
+    this.#answers = new LiveAnswers(shared.client, () => this.#markDue());
     this.#template = new TemplateFile(job.source, (sql, given) => this.#answers.rows(sql, given));
   }
 
@@ -159,13 +159,13 @@ class LiveTemplate {
     this.#watch(new Set());
   }
 
-  #change(): void {
+  #markDue(): void {
     this.#isDue = true;
     this.#wake();
   }
 
   async #render(): Promise<void> {
-    // At the start nothing has changed that others would follow.
+    // Wait for further changes, except before the first rendering.
     if (!this.#isFirst)
       await sleep(this.#shared.flags.gather * 1000, null, { signal: this.#signal }).catch(() => {});
     this.#isDue = false;
@@ -176,7 +176,7 @@ class LiveTemplate {
       if (this.#signal.aborted) return;
       await write(this.#job, text, this.#isFirst, this.#shared);
       this.#isFirst = false;
-      this.#complaint = null;
+      this.#lastError = null;
       this.#retryMs = firstRetryMs;
     } catch (error) {
       if (!this.#signal.aborted) this.#failed(error);
@@ -187,25 +187,25 @@ class LiveTemplate {
 
   #failed(error: unknown): void {
     const { cause, message } = error as Error;
-    // Told once, however often it is tried.
-    if (message !== this.#complaint) complain(this.#job, error, this.#shared);
-    this.#complaint = message;
+    // Report an error once, however often the rendering is retried.
+    if (message !== this.#lastError) complain(this.#job, error, this.#shared);
+    this.#lastError = message;
     if (error instanceof TemplateError && !(cause instanceof PatinaError)) return;
-    setTimeout(() => this.#change(), this.#retryMs).unref();
+    setTimeout(() => this.#markDue(), this.#retryMs).unref();
     this.#retryMs = Math.min(2 * this.#retryMs, longestRetryMs);
   }
 
-  /** By looking again and again, so that a file may also be replaced, be behind links or come from elsewhere. */
+  /** Polls, so that it also works for files that are replaced, symlinked or mounted from elsewhere. */
   #watch(files: ReadonlySet<string>): void {
-    for (const file of this.#watched) if (!files.has(file)) unwatchFile(file, this.#look);
+    for (const file of this.#watched) if (!files.has(file)) unwatchFile(file, this.#onFileChange);
     for (const file of files) {
-      if (!this.#watched.has(file)) watchFile(file, { interval: lookEveryMs }, this.#look);
+      if (!this.#watched.has(file)) watchFile(file, { interval: lookEveryMs }, this.#onFileChange);
     }
     this.#watched = new Set(files);
   }
 }
 
-/** @param always the command runs though the file is as it was. */
+/** @param always runs the command even if the file is unchanged. */
 async function write(
   { target, command }: Job,
   text: string,

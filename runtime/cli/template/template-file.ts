@@ -1,6 +1,6 @@
 /**
- * A template in Liquid (shopify.github.io/liquid), with one tag more: `{% sql NAME %}…{% endsql %}` gives
- * NAME the rows of a query. What goes into the query stands in the tag and is bound, never written into its text.
+ * A Liquid template (shopify.github.io/liquid) with one extra tag: `{% sql NAME %}…{% endsql %}` assigns the rows of a
+ * query to NAME. Values are given as arguments of the tag and bound as parameters, never spliced into the SQL.
  */
 import { existsSync, realpathSync } from "node:fs";
 import { hostname } from "node:os";
@@ -25,10 +25,10 @@ const { Hash, Liquid, LiquidError, ParseError, Tag, TokenKind } = liquidPackage;
 export type Shown = string | number | bigint | null;
 export type ShownRow = Readonly<Record<string, Shown>>;
 
-/** Answers a query of a template. */
+/** Runs a query for a template. */
 export type Ask = (sql: string, parameters: Parameters) => Promise<readonly ShownRow[]>;
 
-/** Where a template is broken, and how; `cause`: what the node has refused. */
+/** Says where and how a template failed. If the node rejected a query, `cause` is that error. */
 export class TemplateError extends Error {
   override name = "TemplateError";
 }
@@ -36,18 +36,18 @@ export class TemplateError extends Error {
 export class TemplateFile {
   readonly path: string;
   readonly #liquid: Engine;
-  /** Those that were read for the last rendering, with their texts. */
+  /** The files read for the last rendering, with their contents. */
   #texts = new Map<string, string>();
 
   constructor(path: string, ask: Ask) {
     this.path = resolve(path);
     this.#liquid = new Liquid({
       root: dirname(this.path),
-      // A name that is mistyped shall not empty a line.
+      // A mistyped name must fail, not render as empty text.
       strictVariables: true,
       strictFilters: true,
       lenientIf: true,
-      // SQL has no truth values but 0 and 1.
+      // SQL's booleans are 0 and 1, so 0 must count as false.
       jsTruthy: true,
       ownPropertyOnly: true,
       outputEscape: textOf,
@@ -67,7 +67,7 @@ export class TemplateFile {
     this.#liquid.registerTag("sql", sqlTag(ask));
   }
 
-  /** Those that were read for the last rendering, its own among them. */
+  /** The files read for the last rendering, including the template itself. */
   get files(): ReadonlySet<string> {
     return new Set(this.#texts.keys());
   }
@@ -79,26 +79,26 @@ export class TemplateFile {
       const template = this.#liquid.parse(this.#read(this.path), this.path);
       return String(await this.#liquid.render(template));
     } catch (error) {
-      throw new TemplateError(this.#told(error), { cause: causeOf(error) });
+      throw new TemplateError(this.#describeError(error), { cause: causeOf(error) });
     }
   }
 
   #read(file: string): string {
-    // It is watched also where it cannot be read.
+    // Record the file first, so that it is watched even if it cannot be read.
     this.#texts.set(file, "");
     const text = readText(file);
     this.#texts.set(file, text);
     return text;
   }
 
-  #told(error: unknown): string {
+  #describeError(error: unknown): string {
     const inner = causeOf(error);
     const hint = inner instanceof PatinaError ? hintOf(inner) : null;
     const said = inner instanceof Error && "code" in inner ? inner.message : systemReason(inner);
     const why = hint === null ? said : `${said} (${hint})`;
     if (!LiquidError.is(error)) return `${shownPath(this.path)}: ${why}`;
     const { token } = error;
-    // Some know their text alone.
+    // Some tokens have no file name, so find the file by its text.
     const [file] = [...this.#texts].find(([, text]) => text === token.input) ?? [this.path];
     return `${shownPath(token.file ?? file)}:${token.getPosition()[0]}: ${why}`;
   }
@@ -117,7 +117,7 @@ export function shownPath(path: string): string {
   return short.startsWith("..") || short === "" ? path : short;
 }
 
-/** Links may lead to files elsewhere, but templates name only what is in their folder. */
+/** Templates may include only files in their own folder. Symlinks are resolved first, as they may point outside. */
 function isIn(folder: string, file: string): boolean {
   return !existsSync(file) || realpathSync(file).startsWith(realpathSync(folder) + sep);
 }
@@ -156,7 +156,7 @@ function sqlTag(ask: Ask): RenderedTag {
   };
 }
 
-/** The text up to a tag, which holds nothing but text. */
+/** Returns the text up to the tag `end`. Only plain text may come before that tag. */
 function textUntil(end: string, from: TagToken, remaining: Token[]): string {
   let text = "";
   for (;;) {

@@ -1,4 +1,4 @@
-/** What a database says of signatures that the authorities in this node's configuration do not stand behind. */
+/** Detects signatures in a database that the authorities in this node's configuration do not vouch for. */
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { readTls } from "../../config/tls-files.ts";
@@ -6,7 +6,10 @@ import { Authors } from "../../security/authors.ts";
 import { CertificateError, readCertificate } from "../../security/certificate-info.ts";
 import { openReader } from "../../store/local/reader.ts";
 
-/** In one line; null: there is nothing to say, or no certificate yet. Reads only. @throws StoreOpenError */
+/**
+ * Returns a one-line warning, or null if there is nothing to report or no certificate yet. Does not write.
+ * @throws StoreOpenError
+ */
 export function formerSignatures(path: string, { gossip }: NodeConfig): string | null {
   const { tls, sign, clusterId } = gossip;
   if (tls === null || !sign) return null;
@@ -39,7 +42,7 @@ export function signaturesIn(path: string): {
 } {
   const db = openReader(path);
   try {
-    // The first layout had none.
+    // The first storage layout has no such table.
     const signs = db.pragma("table_info(patina_credential)") as unknown[];
     if (signs.length === 0) return { credentials: [], written: true };
     const credentials = db.prepare("SELECT credential FROM patina_credential").pluck();

@@ -21,7 +21,7 @@ import type { ExitCode } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 import { readTextFile, writeFiles } from "./tls-files.ts";
 
-/** A reload waits for the store, which may be at a long command. */
+/** A reload waits for the store, which may be running a long command. */
 const reloadWaitMs = 30_000;
 const reloadLookMs = 50;
 
@@ -58,12 +58,12 @@ export interface RotateFlags extends OutputFlags {
 }
 
 export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<ExitCode> {
-  const made = await usable(() =>
+  const made = await withUsageErrors(() =>
     makeAuthority({ cluster: flags.cluster, nowMs: Date.now(), ...daysOf(flags) }),
   );
   const cert = join(flags.dir, "ca.pem");
   const key = join(flags.dir, "ca.key");
-  // The key first: nobody may take a certificate whose key was not kept.
+  // Write the key first: a certificate must never exist without its key.
   write(
     key,
     cert,
@@ -100,7 +100,7 @@ export async function tlsNode(flags: NodeFlags, terminal: Terminal): Promise<Exi
 
 export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise<ExitCode> {
   const { cert, key } = pathsOf(flags);
-  const old = await usable(async () =>
+  const old = await withUsageErrors(async () =>
     readCertificate(readTextFile(cert, 'make it with "patina tls node"')),
   );
   const node = flags.config === undefined ? null : configuredNode(flags, flags.config);
@@ -110,7 +110,7 @@ export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise
   if (node !== null) {
     const refusal = addressRefusal(parseCertificate(made.cert), node.advertised);
     if (refusal !== null) throw usageError(`peers would turn the node away: ${refusal}`);
-    await usable(async () => checkAuthority(made.cert, node.ca));
+    await withUsageErrors(async () => checkAuthority(made.cert, node.ca));
     const own = node.copied ? originalsOf(node, flags.config ?? "") : node;
     if (own !== null && (resolve(cert) !== own.cert || resolve(key) !== own.key)) places.push(own);
   }
@@ -124,14 +124,17 @@ export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise
     { cert, key, info: readCertificate(made.cert) },
     node === null ? {} : { pid, changes: taken?.changes ?? [] },
   );
-  if (node?.copied === true && pid !== null) throw goesOn(pid, copiesHint);
+  if (node?.copied === true && pid !== null) throw oldFilesInUse(pid, copiesHint);
   if (pid !== null) terminal.talk(`The running node (process ${pid}) has taken them over.`);
   else if (node !== null) terminal.talk("The node does not run; it will begin with them.");
   else terminal.talk("A running node takes them over when it reloads (patina reload, SIGHUP).");
   return exitCodes.ok;
 }
 
-/** Has a running node reload, and waits for what it says of it. @throws CliError when it does not take the new files. */
+/**
+ * Makes a running node reload, and waits for the result.
+ * @throws CliError if the node does not accept the new files.
+ */
 async function askToReload(db: string, pid: number): Promise<NotedReload> {
   if (process.platform === "win32") {
     throw new CliError(
@@ -148,7 +151,7 @@ async function askToReload(db: string, pid: number): Promise<NotedReload> {
       const refused = noted.changes.find((change) => change.startsWith("certificates: refused"));
       const why = noted.error ?? refused?.replace("certificates: refused: ", "") ?? null;
       if (why === null) return noted;
-      throw goesOn(pid, why);
+      throw oldFilesInUse(pid, why);
     }
     if (runningPid(db) !== pid) {
       throw new CliError(
@@ -167,14 +170,14 @@ async function askToReload(db: string, pid: number): Promise<NotedReload> {
   }
 }
 
-function goesOn(pid: number, why: string): CliError {
+function oldFilesInUse(pid: number, why: string): CliError {
   return new CliError(
     exitCodes.failure,
     `the new files are in place, but the node (process ${pid}) goes on with the old ones: ${why}`,
   );
 }
 
-/** The node whose configuration is named, if its certificate is the one to be replaced. @throws CliError */
+/** Reads the node's paths from the given configuration. @throws CliError if it has no TLS or is another node's */
 function configuredNode(
   flags: RotateFlags,
   config: string,
@@ -184,7 +187,7 @@ function configuredNode(
   readonly key: string;
   readonly db: string;
   readonly advertised: string;
-  /** systemd has made the files for the node (LoadCredential=), and nobody writes to them. */
+  /** Whether the files are read-only copies that systemd made for the node (LoadCredential=). */
   readonly copied: boolean;
 } {
   const { gossip, db } = runningConfigOf({ config }).config;
@@ -196,7 +199,7 @@ function configuredNode(
   try {
     there = readCertificate(readFileSync(cert)).name;
   } catch {
-    // There is none yet, or it is broken: all the more reason to put one there.
+    // The certificate is missing or broken, so it should be replaced anyway.
   }
   if (there !== null && there !== flags.name) {
     throw usageError(`${config} is the configuration of the node ${there}, not of ${flags.name}`);
@@ -205,7 +208,7 @@ function configuredNode(
   return { ca, cert, key, db: db.path, advertised, copied: credentialsFolder.test(cert) };
 }
 
-/** Beside the configuration, where `packaging/patina.service` has them from; null: they are not there. */
+/** The originals next to the configuration, where `packaging/patina.service` loads them from; null if missing. */
 function originalsOf(
   copies: { readonly cert: string; readonly key: string },
   config: string,
@@ -215,7 +218,7 @@ function originalsOf(
   return existsSync(originals.cert) && existsSync(originals.key) ? originals : null;
 }
 
-/** @throws CertificateError when the node's own authority does not stand behind the new certificate. */
+/** @throws CertificateError if the node's configured authority does not vouch for the new certificate. */
 function checkAuthority(cert: string, caFile: string): void {
   const text = readTextFile(caFile, "it is the ca_file of the node");
   const why = refusalOf(parseCertificate(cert), parseCertificates(text), Date.now());
@@ -241,7 +244,7 @@ function makeNode(
     cert: readTextFile(join(flags.dir, "ca.pem"), hint),
     key: readTextFile(join(flags.dir, "ca.key"), hint),
   };
-  return usable(() =>
+  return withUsageErrors(() =>
     makeNodeCertificate({
       authority,
       name: flags.name,
@@ -314,8 +317,8 @@ function report(
   );
 }
 
-/** Errors about certificates are the user's to mend. */
-async function usable<T>(make: () => Promise<T>): Promise<T> {
+/** Reports certificate errors as usage errors, because the user has to fix them. */
+async function withUsageErrors<T>(make: () => Promise<T>): Promise<T> {
   try {
     return await make();
   } catch (error) {

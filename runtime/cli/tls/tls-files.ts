@@ -1,4 +1,4 @@
-/** Certificates and keys on the disk. Keys are for their owner's eyes; nothing is overwritten unasked. */
+/** Reads and writes certificates and keys. Only the owner can read a key, and files are replaced only on request. */
 import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { makeFolder, syncFile, syncFolder } from "../../store/file/sync.ts";
@@ -14,8 +14,8 @@ export interface FileToWrite {
 }
 
 /**
- * Each file is written beside its place first, and moved there when all are on the disk.
- * @throws CliError (exit 2) when one cannot be written, or is there already and `replace` is not set.
+ * Writes each file under a temporary name, and renames them once all are synced to disk.
+ * @throws CliError (exit 2) if a file cannot be written, or exists and `replace` is not set.
  */
 export function writeFiles(files: readonly FileToWrite[], replace: boolean, hint: string): void {
   const there = files.find(({ path }) => existsSync(path));
@@ -26,18 +26,18 @@ export function writeFiles(files: readonly FileToWrite[], replace: boolean, hint
     for (const file of files) {
       path = file.path;
       makeFolder(dirname(path));
-      const beside = besideOf(path);
+      const beside = tempPathOf(path);
       rmSync(beside, { force: true });
       const mode = file.secret ? keyMode : certificateMode;
       writeFileSync(beside, file.text, { flag: "wx", mode });
       written.push(beside);
-      // Whatever the process's own mask allows to others.
+      // Set the exact mode, whatever the umask is.
       chmodSync(beside, mode);
       syncFile(beside);
     }
     for (const file of files) {
       path = file.path;
-      renameSync(besideOf(path), path);
+      renameSync(tempPathOf(path), path);
     }
     for (const folder of new Set(files.map((file) => dirname(file.path)))) syncFolder(folder);
   } catch (error) {
@@ -56,6 +56,6 @@ export function readTextFile(path: string, hint: string): string {
   }
 }
 
-function besideOf(path: string): string {
+function tempPathOf(path: string): string {
   return `${path}.${process.pid}.new`;
 }

@@ -13,11 +13,14 @@ export class SnapshotExchange {
   readonly #rtts: ReadonlyMap<Address, number>;
   readonly #giver: SnapshotGiver;
   readonly #taker: SnapshotTaker;
-  /** Settled by path, when the main thread has made them. */
+  /** Callbacks for the copies that the main thread is making, by path. */
   readonly #copies = new Map<string, (why: string | null) => void>();
   #need: SnapshotNeed | null = null;
 
-  /** @param parts of the node; its replica and transport may come later. @param rtts to peers, kept up to date */
+  /**
+   * @param parts the node's components; its replica and transport may be set later
+   * @param rtts round-trip times to peers, kept current by the caller
+   */
   constructor(dbPath: string, parts: NodeParts, rtts: ReadonlyMap<Address, number>) {
     this.#parts = parts;
     this.#rtts = rtts;
@@ -50,18 +53,18 @@ export class SnapshotExchange {
     return true;
   }
 
-  /** This node is to be rebuilt from a snapshot of a peer's database. */
+  /** Starts fetching a peer's snapshot, from which this node must be rebuilt. */
   needs(need: SnapshotNeed): void {
     this.#need = need;
     this.tick();
   }
 
-  /** The snapshot that was taken is no good. */
+  /** Rejects the received snapshot. */
   refuse(why: string): void {
     this.#taker.refuse(why);
   }
 
-  /** The copy that was asked for is made; or why it is not. */
+  /** Call when the requested copy is ready, or with `why` if it failed. */
   made(path: string, why: string | null): void {
     this.#copies.get(path)?.(why);
     this.#copies.delete(path);

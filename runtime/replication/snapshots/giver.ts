@@ -1,4 +1,4 @@
-/** Gives snapshots of this node's database to peers: has it copied to a file beside it, and sends what is asked for. */
+/** Serves snapshots of this node's database to peers: copies it to a file beside it, and sends the requested ranges. */
 import { randomInt } from "node:crypto";
 import { open, rm, stat } from "node:fs/promises";
 import type { Address } from "../../../core/base/ids.ts";
@@ -12,14 +12,14 @@ import {
   windowBytes,
 } from "./transfer.ts";
 
-/** A taker that was cut off can go on where it was for so long. */
+/** How long a taker that was cut off can still resume. */
 const keptMs = 600_000;
-/** Overflow policy: one that nobody has asked for during `idleMs` makes room; else the taker is refused. */
+/** Overflow policy: snapshots unused for `idleMs` are deleted; if there is none, the taker is refused. */
 const maxSnapshots = 4;
 const idleMs = 30_000;
 
 export interface GiverHost extends TransferHost {
-  /** Whether this node has one to give; it takes no part in a round of collection that is under way then. */
+  /** Whether this node can give a snapshot. It then takes no part in a round of collection that is in progress. */
   readonly mayGive: () => boolean;
   /** Copies the database to a new file. @throws why it cannot */
   readonly copy: (to: string) => Promise<void>;
@@ -30,7 +30,7 @@ interface Snapshot {
   readonly path: string;
   readonly total: number;
   readonly digest: Uint8Array;
-  /** Those that do not have all of it yet. */
+  /** The peers that have not received all of it yet. */
   readonly takers: Set<Address>;
   usedMs: number;
 }
@@ -38,7 +38,7 @@ interface Snapshot {
 export class SnapshotGiver {
   readonly #host: GiverHost;
   readonly #snapshots = new Map<number, Snapshot>();
-  /** For the snapshot that is being made: all of them get the same. */
+  /** The peers waiting for the snapshot that is being made. They all get the same one. */
   readonly #waiting = new Set<Address>();
 
   constructor(host: GiverHost) {
@@ -78,7 +78,8 @@ export class SnapshotGiver {
     });
     const takers = [...this.#waiting];
     this.#waiting.clear();
-    // Asked again: whoever begins with the snapshot has no part in a round that began meanwhile.
+    // Call `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began
+    // meanwhile.
     if (snapshot === null || !mayGive()) {
       for (const taker of takers) send(taker, noSnapshot);
       return;
@@ -96,7 +97,7 @@ export class SnapshotGiver {
     if (this.#snapshots.size >= maxSnapshots)
       throw new Error(`${maxSnapshots} are being sent already`);
     needRoom(dbPath, (await stat(dbPath)).size);
-    // Random, so that nobody goes on with the bytes of another snapshot after a restart of this node.
+    // Random, so that after a restart of this node no taker resumes with the bytes of a different snapshot.
     const id = randomInt(1, 2 ** 31);
     const path = `${dbPath}.snapshot-${id}`;
     await copy(path);
@@ -141,7 +142,7 @@ export class SnapshotGiver {
 
   async #remove({ id, path }: Snapshot): Promise<void> {
     this.#snapshots.delete(id);
-    // What cannot be removed now goes at the next start.
+    // A file that cannot be removed now is removed at the next start.
     await rm(path, { force: true }).catch(() => {});
   }
 }

@@ -1,25 +1,25 @@
 /**
- * Takes a snapshot of a peer's database into a file beside this node's own. After a cut it goes on where it was. What has
- * come is given up only when another snapshot begins to arrive.
+ * Downloads a snapshot of a peer's database into a file beside this node's own, and resumes after an interruption. A
+ * partial download is discarded only when another snapshot begins to arrive.
  */
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../core/base/ids.ts";
 import { needRoom } from "../../store/file/free-room.ts";
 import { type SnapshotPart, type TransferHost, windowBytes } from "./transfer.ts";
 
-/** A question is repeated when nothing was heard for so long… */
+/** A request is repeated after this long without an answer. */
 const askAgainMs = 3000;
-/** …and after this long the next peer is asked too. */
+/** After this long without an answer the next peer is asked too. */
 const askNextMs = 10_000;
-/** After a failure of the disk. Each try makes a peer copy its database. */
+/** The pause after a disk error. It is long because each try makes a peer copy its database. */
 const pauseMs = 30_000;
-/** A peer whose snapshot was no good is not asked for so long. */
+/** How long to avoid a peer whose snapshot was rejected. */
 const refusedForMs = 60_000;
 
 export interface TakerHost extends TransferHost {
-  /** What is going on, for people. */
+  /** Reports progress in readable form. */
   readonly progress: (what: string) => void;
-  /** The snapshot is whole, in this file. @param digest as its giver told it, in hex digits */
+  /** Called when the snapshot is complete in this file. @param digest in hex, according to the sender */
   readonly taken: (from: Address, path: string, digest: string) => void;
 }
 
@@ -28,7 +28,7 @@ interface Download {
   readonly id: number;
   /** Bytes in the file. */
   at: number;
-  /** Bytes up to here were asked for. */
+  /** The end of the range requested so far. */
   askedTo: number;
 }
 
@@ -36,15 +36,15 @@ export class SnapshotTaker {
   readonly #host: TakerHost;
   readonly #partial: string;
   #download: Download | null = null;
-  /** Who was asked for a new snapshot. */
+  /** The peer that was asked for a new snapshot. */
   #asked: Address | null = null;
   #askedMs = -Infinity;
   #heardMs = -Infinity;
-  /** Peers that were asked since the list was last gone through. */
+  /** The peers asked in the current pass through the list. */
   readonly #tried = new Set<Address>();
   readonly #refusedUntilMs = new Map<Address, number>();
   #pausedUntilMs = -Infinity;
-  /** Who gave the snapshot that is here. */
+  /** The peer that sent the completed snapshot. */
   #takenFrom: Address | null = null;
   /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
   #writing = Promise.resolve();
@@ -59,7 +59,7 @@ export class SnapshotTaker {
     const nowMs = this.#host.nowMs();
     if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
     const download = this.#download;
-    if (download !== null && nowMs - this.#askedMs >= askAgainMs) this.#askOn(download);
+    if (download !== null && nowMs - this.#askedMs >= askAgainMs) this.#requestWindow(download);
     if (nowMs - this.#heardMs < askNextMs) return;
     const fit = givers.filter(
       (peer) => peer !== download?.from && (this.#refusedUntilMs.get(peer) ?? -Infinity) <= nowMs,
@@ -82,7 +82,7 @@ export class SnapshotTaker {
     return this.#writing;
   }
 
-  /** The snapshot that is here is no good: another peer is to give one. */
+  /** Rejects the completed snapshot, so that another peer is asked. */
   refuse(why: string): void {
     const from = this.#takenFrom;
     if (from === null) return;
@@ -117,7 +117,7 @@ export class SnapshotTaker {
     else if (end >= download.askedTo) {
       const percent = Math.floor((100 * end) / part.total);
       progress(`it takes a snapshot of the database of ${from}, ${percent} % of it so far`);
-      this.#askOn(download);
+      this.#requestWindow(download);
     }
   }
 
@@ -127,7 +127,7 @@ export class SnapshotTaker {
     this.#download = { from, id, at: 0, askedTo: windowBytes };
   }
 
-  #askOn(download: Download): void {
+  #requestWindow(download: Download): void {
     download.askedTo = download.at + windowBytes;
     this.#askedMs = this.#host.nowMs();
     this.#host.send(download.from, { kind: "askSnapshot", id: download.id, from: download.at });

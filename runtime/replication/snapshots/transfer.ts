@@ -1,12 +1,13 @@
 /**
- * What both ends of the transfer of a snapshot agree on. The taker asks for the bytes from an offset on, and gets a window of
- * parts. With an id that the giver does not know it gets a new snapshot from its beginning. Asking for the end says: done.
+ * The snapshot transfer protocol. The taker asks for the bytes from an offset, and gets a window of parts. An id that
+ * the giver does not know starts a new snapshot from the beginning. Asking for the end offset means that the taker is
+ * done.
  */
 import type { Address } from "../../../core/base/ids.ts";
 import type { HostMessage } from "../host-messages.ts";
 
 export const partBytes = 256 * 1024;
-/** What one question brings. */
+/** The bytes sent per request. */
 export const windowBytes = 8 * partBytes;
 
 export type SnapshotPart = Extract<HostMessage, { kind: "snapshotPart" }>;

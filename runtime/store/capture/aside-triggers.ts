@@ -1,6 +1,6 @@
 /**
- * The user's triggers where rows stand aside. Those of a table fire for such rows too, and what a trigger
- * updates or deletes in a table it updates and deletes among them: by TEMP triggers, which are there only
+ * Extends the user's triggers to rows that stand aside. A table's triggers also fire for its aside rows, and a
+ * trigger's UPDATE or DELETE also applies to the target's aside rows. This is done by TEMP triggers, which exist only
  * while rows stand aside.
  */
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
@@ -16,7 +16,7 @@ import { stirringTables } from "../tables/entangled.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
-/** @param plans tables of which rows stand aside. @returns the names of the triggers that were made. */
+/** @param plans the tables that have rows standing aside. @returns the names of the triggers created. */
 export function makeAsideTriggers(db: Db, plans: Iterable<TablePlan>): string[] {
   const objects = storedSchema(db);
   const triggers = objects.filter(({ kind }) => kind === "trigger");
@@ -29,7 +29,7 @@ export function makeAsideTriggers(db: Db, plans: Iterable<TablePlan>): string[] 
 class Making {
   readonly names: string[] = [];
   readonly #db: Db;
-  /** By folded name. */
+  /** Aside table names, by case-folded table name. */
   readonly #asides: ReadonlyMap<string, string>;
   readonly #virtual: ReadonlySet<string>;
   readonly #stirring: ReadonlySet<string>;
@@ -53,16 +53,19 @@ class Making {
     if (text === null) return;
     // Virtual tables know nothing of rows that stand aside.
     const own = text.statements.filter(({ writes }) => !this.#virtual.has(writes ?? ""));
-    const reaching = own.flatMap((statement) => this.#reaching(statement) ?? []);
+    const reaching = own.flatMap((statement) => this.#rewriteForAside(statement) ?? []);
     if (reaching.length > 0) this.#create(object, text.head, reaching);
     const aside = this.#asides.get(text.table);
     if (text.insteadOf || text.onInsert || aside === undefined || own.length === 0) return;
-    const all = own.flatMap((statement) => [statement.sql, ...(this.#reaching(statement) ?? [])]);
+    const all = own.flatMap((statement) => [
+      statement.sql,
+      ...(this.#rewriteForAside(statement) ?? []),
+    ]);
     this.#create(object, headOn(text, aside), all);
   }
 
-  /** What the statement does, done to rows that stand aside; null: it does nothing to any. */
-  #reaching({ sql, writes }: TriggerStatement): readonly string[] | null {
+  /** The statement rewritten for the aside table; null if it cannot affect aside rows. */
+  #rewriteForAside({ sql, writes }: TriggerStatement): readonly string[] | null {
     const aside = this.#asides.get(writes ?? "");
     const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
     if (aside === undefined || isWord(tokens[0], "INSERT") || isWord(tokens[0], "REPLACE")) {
@@ -78,7 +81,7 @@ class Making {
         edits.push({ at: token.at, end: token.end, text: quoteName(aside) });
       } else isRead = true;
     });
-    // Whose column is meant where the table is read as well cannot be told from the words.
+    // If the statement also reads the table, the tokens do not show which use a qualified column means.
     return isRead && edits.length > 1 ? null : [edited(sql, edits)];
   }
 
@@ -91,12 +94,12 @@ class Making {
     const rest = askInTrigger(guarded, this.#find).slice(tokens[2]?.end);
     this.#db.exec(`CREATE TEMP TRIGGER ${name}${rest}`);
     const table = readTrigger({ ...object, sql, tokens });
-    if (table !== null && this.#works(table)) this.names.push(name);
+    if (table !== null && this.#compiles(table)) this.names.push(name);
     else this.#db.exec(`DROP TRIGGER temp.${name}`);
   }
 
-  /** False where it asks for a column that rows that stand aside do not have. */
-  #works({ table, onInsert, onDelete }: TriggerText): boolean {
+  /** Whether the trigger compiles. It does not if it uses a column that the aside table lacks. */
+  #compiles({ table, onInsert, onDelete }: TriggerText): boolean {
     const names = this.#db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
     const set = (names as string[]).map((name) => `${quoteName(name)} = ${quoteName(name)}`);
     const target = `main.${quoteName(table)}`;
@@ -111,7 +114,7 @@ class Making {
   }
 }
 
-/** The trigger's head, on another table. */
+/** The trigger's head, rewritten to be on another table. */
 function headOn({ head }: TriggerText, table: string): string {
   const tokens = tokenize(head).filter(({ kind }) => kind !== "directive");
   const on = tokens.findIndex((token) => isWord(token, "ON"));

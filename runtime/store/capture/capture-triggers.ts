@@ -1,4 +1,7 @@
-/** The SQL of the triggers that tell changed rows to `capture.ts`, and of those that refuse writes from outside. */
+/**
+ * Builds the SQL of the triggers that report changed rows to `capture.ts`, and of those that refuse writes from other
+ * connections.
+ */
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { CapturedKind } from "./capture.ts";
@@ -10,7 +13,7 @@ export function functionName(plan: TablePlan, kind: CapturedKind, how = "capture
   return `patina_${how}_${plan.n}_${kind}`;
 }
 
-/** A key may come that is text, of which not only the characters but the bytes are to be known. */
+/** Whether the change may bring a new text key, whose raw bytes may need checking. */
 export function bringsTextKey({ schema }: TablePlan, kind: CapturedKind): boolean {
   return !schema.rowidKey && (kind === "insert" || kind === "rekey");
 }
@@ -29,7 +32,7 @@ interface Told {
   readonly affinity: Affinity;
 }
 
-function toldOf({ keyNames, dataNames, keyAffinities, dataAffinities }: TablePlan) {
+function columnArgOf({ keyNames, dataNames, keyAffinities, dataAffinities }: TablePlan) {
   const names = [...keyNames, ...dataNames];
   const affinities = [...keyAffinities, ...dataAffinities];
   return (side: string, i: number): Told => {
@@ -37,22 +40,22 @@ function toldOf({ keyNames, dataNames, keyAffinities, dataAffinities }: TablePla
   };
 }
 
-/** Its affinity is never asked for. */
-function toldRowid(plan: TablePlan, side: string): Told[] {
+/** The rowid argument, if the table stores clocks by rowid. Its affinity is a placeholder. */
+function rowidArg(plan: TablePlan, side: string): Told[] {
   return plan.rowids === null ? [] : [{ sql: `${side}.${rowidName}`, affinity: "text" }];
 }
 
-function toldRow(plan: TablePlan, side: string): Told[] {
-  const told = toldOf(plan);
+function rowArgs(plan: TablePlan, side: string): Told[] {
+  const told = columnArgOf(plan);
   return [...plan.keyNames, ...plan.dataNames].map((_, i) => told(side, i));
 }
 
 export function triggersOf(plan: TablePlan): string[] {
   const { keyNames, dataNames } = plan;
-  const told = toldOf(plan);
-  const row = (side: string) => toldRow(plan, side);
-  const rowid = (side: string) => toldRowid(plan, side);
-  // An INTEGER PRIMARY KEY goes by other names too, as rowid, of which UPDATE OF knows nothing.
+  const told = columnArgOf(plan);
+  const row = (side: string) => rowArgs(plan, side);
+  const rowid = (side: string) => rowidArg(plan, side);
+  // An INTEGER PRIMARY KEY has aliases, such as rowid, which UPDATE OF does not match.
   const rekey = plan.schema.rowidKey ? "UPDATE" : `UPDATE OF ${keyNames.join(", ")}`;
   const keyChanged = keyNames
     .map((name, i) => differs(name, plan.keyAffinities[i] as Affinity))
@@ -82,12 +85,12 @@ export function triggersOf(plan: TablePlan): string[] {
   return sqls;
 }
 
-/** Rows that stand aside are told as they were; what has become of them is read in the end. */
+/** Triggers that report aside rows as they were before a change. Their new state is read at commit. */
 export function asideTriggersOf(plan: TablePlan): string[] {
   const { schema, keyNames } = plan;
   const table = quoteName(asideNameOf(schema.name));
   const keyOf = (side: string) => keyNames.map((name) => `${side}.${name}`);
-  const row = toldRow(plan, "OLD").map(({ sql }) => sql);
+  const row = rowArgs(plan, "OLD").map(({ sql }) => sql);
   const moved = keyNames
     .map((name, i) => differs(name, plan.keyAffinities[i] as Affinity))
     .join(" OR ");
@@ -106,8 +109,8 @@ export function asideTriggersOf(plan: TablePlan): string[] {
 }
 
 /**
- * True for every difference in value or storage class, whatever collation the column has. SQLite holds
- * an INTEGER and a REAL for equal; a column of numbers keeps the least INTEGER there is as either.
+ * SQL that is true for any change of value or storage class, whatever the column's collation. SQLite compares an
+ * INTEGER and a REAL as equal, and a numeric column can store the smallest INTEGER as either.
  */
 function differs(name: string, affinity: Affinity): string {
   const values = `OLD.${name} IS NOT NEW.${name} COLLATE BINARY`;
@@ -126,11 +129,11 @@ function trigger(
   const condition = when === null ? "" : `WHEN ${when} `;
   return (
     `CREATE TEMP TRIGGER patina_capture_${plan.n}_${suffix} AFTER ${event} ON main.${plan.table} ${condition}BEGIN ` +
-    `SELECT ${collects(plan, kind, args) ? collectSql(plan, kind, args) : callSql(plan, kind, args)}; END`
+    `SELECT ${usesAggregate(plan, kind, args) ? collectSql(plan, kind, args) : callSql(plan, kind, args)}; END`
   );
 }
 
-/** Clocks stand under rowids, which therefore stay as they are. */
+/** Refuses changes of the rowid, since clocks are stored under it. */
 function rowidTrigger(plan: TablePlan): string {
   const why = quoteText(
     `the rowid of a row of ${plan.schema.name} cannot be changed; leave it out`,
@@ -142,12 +145,11 @@ function rowidTrigger(plan: TablePlan): string {
 }
 
 /**
- * Whether an aggregate takes the change. Inserts keep a journal in any case, as a key may be there
- * already. Statements on STRICT tables need one: a value of the wrong type ends them halfway, as text
- * that is not UTF-8 does in a key. And only a function tells which of the values without affinity are
- * INTEGERs.
+ * Whether an aggregate captures the change, which avoids a statement journal. Inserts keep a journal anyway, since the
+ * key may exist. Statements on STRICT tables need one, since a value of the wrong type aborts them halfway, as does a
+ * key that is not UTF-8. And only a scalar function can find out which values without affinity are INTEGERs.
  */
-function collects(plan: TablePlan, kind: CapturedKind, args: readonly Told[]): boolean {
+function usesAggregate(plan: TablePlan, kind: CapturedKind, args: readonly Told[]): boolean {
   if (kind === "insert" || plan.schema.strict || bringsTextKey(plan, kind)) return false;
   return args.every(({ affinity }) => affinity !== "blob");
 }
@@ -162,7 +164,7 @@ function callSql(plan: TablePlan, kind: CapturedKind, args: readonly Told[]): st
   return `CASE ${functionName(plan, kind, "asks")}(${rowid}) WHEN 1 THEN ${told} END`;
 }
 
-/** Looks at the bytes of the key that comes first. */
+/** SQL that checks that the new key is valid UTF-8, then evaluates `then`. */
 function keySql(plan: TablePlan, then: string): string {
   const bytes = plan.keyNames.map((name) => {
     return `CASE typeof(NEW.${name}) WHEN 'text' THEN CAST(NEW.${name} AS BLOB) END`;
@@ -183,11 +185,11 @@ function collectSql(plan: TablePlan, kind: CapturedKind, args: readonly Told[]):
   return `CASE WHEN ${doubts.join(" OR ")} THEN (SELECT ${exact}) ELSE (SELECT ${usual}) END`;
 }
 
-/** What makes every other connection fail when it writes to the table: it has no such function. */
+/** Triggers that make writes to the table fail on any other connection, which lacks the function that they name. */
 export function guardsOf(table: string): string[] {
   return ["INSERT", "UPDATE", "DELETE"].map((event) => {
     const name = quoteName(`patina_guard_${event.toLowerCase()}_${table}`);
-    // Never called, and left out of the program: the name alone must be known for a statement to be prepared.
+    // The function is never called and is optimised away, but its name must be known to prepare the statement.
     return (
       `CREATE TRIGGER ${name} AFTER ${event} ON ${quoteName(table)} BEGIN ` +
       `SELECT EXISTS (SELECT patina_writes_only_through_a_node()) WHERE 0; END`

@@ -1,13 +1,12 @@
 /**
- * Records what local transactions do to replicated tables, whoever does it: statements, upserts,
- * REPLACE, foreign-key actions, the user's own triggers. TEMP triggers hand each changed row to a
- * function of this connection; other connections to the file do not have them. The order is that
- * of the changes, so that what a failed statement or a ROLLBACK TO took back can be cut off.
+ * Records every change that a local transaction makes to replicated tables, whether by a statement, an upsert, REPLACE,
+ * a foreign-key action or a user trigger. TEMP triggers pass each changed row to a function of this connection; other
+ * connections have neither. Changes are recorded in order, so those undone by a failed statement or ROLLBACK TO can be
+ * truncated.
  *
- * A statement that may call a function keeps a journal of every page that it changes, to undo what
- * it did when the function fails. One that calls an aggregate does not, which costs a delete or an
- * update of one row less than the call costs more. So aggregates take deletes and updates; they
- * never fail.
+ * A statement that may call a function journals every page that it changes, in case the function fails. One that calls
+ * an aggregate does not, and for a one-row delete or update that saves more than the slower call costs. So deletes and
+ * updates are captured by aggregates, which never fail.
  */
 import { isUtf8 } from "node:buffer";
 import { assert } from "../../../core/base/assert.ts";
@@ -26,7 +25,9 @@ import { isAmbiguous, notUtf8 } from "../file/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { TriggerFrames } from "./trigger-frames.ts";
 
-/** Changes of one transaction kept in memory until it commits; more must be cut into several. */
+/**
+ * The most changes in one transaction, since they stay in memory until it commits. Larger transactions must be split.
+ */
 const maxChanges = 4_000_000;
 
 export type CapturedKind = "insert" | "delete" | "update" | "rekey" | "was" | "aside" | "moved";
@@ -35,18 +36,22 @@ export type CapturedKind = "insert" | "delete" | "update" | "rekey" | "was" | "a
 export interface CapturedStream {
   readonly plan: TablePlan;
   readonly kind: CapturedKind;
-  /** INTEGERs are bigints; else they are numbers, and none is ambiguous. */
+  /** True if INTEGERs are bigints. Otherwise they are numbers, and none is ambiguous. */
   readonly exact: boolean;
-  /** Rows as their statements told them, in text that is UTF-8 and with no −0. */
+  /** Whether the rows come from their statements' parameters, with valid UTF-8 text and no −0. */
   readonly told: boolean;
 }
 
 /**
- * Changes in the order in which they were made, side by side; large transactions have many. `args`
- * as SQLite told them: of an insert or delete the key, then the data columns; of an update the data
- * column's position, the key, the value before and after; of a rekey the whole row before, then
- * the whole row after. `was`: a whole row that is about to change, told in entangled tables. `aside`: one that stands aside and is about
- * to change or go; `moved`: the key that such a row has now, then the one that it had. In a table with clocks under rowids the rowid comes last.
+ * Changes in the order they were made, as parallel arrays since large transactions have many. `args` by kind:
+ * - insert, delete: the key, then the data columns;
+ * - update: the data column's position, the key, the old value and the new value;
+ * - rekey: the whole old row, then the whole new row;
+ * - `was`: a whole row that is about to change, in entangled tables;
+ * - `aside`: an aside row that is about to be updated or deleted;
+ * - `moved`: an aside row's new key, then its old key.
+ *
+ * If the table stores clocks by rowid, the rowid comes last.
  */
 export interface CapturedChanges {
   readonly streams: readonly CapturedStream[];
@@ -57,24 +62,24 @@ const none: never[] = [];
 
 export class Capture {
   readonly #db: Db;
-  /** Changes are recorded; off while the store itself writes rows, as merges do. */
+  /** Whether changes are recorded. Off while the store itself writes rows, as in merges. */
   on = false;
   #streams: CapturedStream[] = none;
   #args: unknown[][] = none;
-  /** There were more changes than are kept. */
+  /** Whether there were more than `maxChanges` changes. */
   #overflowed = false;
-  /** The row that the statement at hand inserts next, and its table. */
+  /** The row that the current statement inserts next, and its table. */
   #expectedPlan: TablePlan | null = null;
   #expected: unknown[] = none;
-  /** All that it inserts where they are several, and how many of them it has. */
+  /** For a multi-row insert: all its rows, and how many have been inserted. */
   #expectedRows: readonly unknown[][] = none;
   #inserted = 0;
-  readonly #told = new Map<TablePlan, CapturedStream>();
-  /** Tables of which rows are told that stand aside. */
-  readonly #reached = new Set<TablePlan>();
-  /** Names of the user's triggers as they are for such rows. */
+  readonly #expectedStreams = new Map<TablePlan, CapturedStream>();
+  /** Tables whose aside tables have capture triggers. */
+  readonly #withAsideCapture = new Set<TablePlan>();
+  /** Names of the TEMP copies of user triggers for aside rows. */
   #asideTriggers: string[] = [];
-  /** Tables whose triggers are away until the transaction ends. */
+  /** Tables whose capture triggers are dropped until the transaction ends. */
   readonly #silent = new Set<TablePlan>();
   readonly frames: TriggerFrames;
   readonly keysAside: KeysAside;
@@ -87,7 +92,7 @@ export class Capture {
     this.keysAside = new KeysAside(db, this.frames);
   }
 
-  /** How many changes were recorded: a mark to cut off at. */
+  /** The number of recorded changes, usable as a mark for `cut`. */
   get length(): number {
     return this.#args.length;
   }
@@ -100,18 +105,18 @@ export class Capture {
     this.#inserted = 0;
   }
 
-  /** As `expectRow`, of a statement that inserts these rows in this order. */
+  /** Like `expectRow`, for a statement that inserts these rows in this order. */
   expectRows(plan: TablePlan, rows: readonly unknown[][]): void {
     this.expectRow(plan, rows[0] as unknown[]);
     this.#expectedRows = rows;
   }
 
-  /** Change `at` of those recorded. */
+  /** The recorded change at index `at`. */
   at(at: number): { readonly stream: CapturedStream; readonly args: readonly unknown[] } {
     return { stream: this.#streams[at] as CapturedStream, args: this.#args[at] as unknown[] };
   }
 
-  /** What was recorded since `mark` was taken back. */
+  /** Discards the changes recorded since `mark`, which were rolled back. */
   cut(mark: number): void {
     this.#expectedPlan = null;
     if (mark === this.length) return;
@@ -119,7 +124,7 @@ export class Capture {
     this.#args.length = mark;
   }
 
-  /** All that was recorded; begins anew. @throws OpError when that was too much. */
+  /** Returns the recorded changes and resets. @throws OpError if there were too many. */
   take(): CapturedChanges {
     const changes = { streams: this.#streams, args: this.#args };
     const overflowed = this.#overflowed;
@@ -131,7 +136,7 @@ export class Capture {
     return changes;
   }
 
-  /** Begins anew. */
+  /** Discards all recorded changes. */
   forget(): void {
     this.#streams = none;
     this.#args = none;
@@ -139,32 +144,32 @@ export class Capture {
     this.#expectedPlan = null;
   }
 
-  /** What was recorded is taken back with all else that the transaction did. */
+  /** Discards the changes of a transaction that is rolled back. */
   fail(): void {
     this.forget();
   }
 
-  /** These tables there are now. What was made for one that has not changed stays. */
+  /** Installs and removes triggers to match this set of tables. Unchanged tables keep theirs. */
   follow(plans: readonly TablePlan[]): void {
     const now = new Set(plans);
-    // The schema's triggers may be others than they were.
+    // The user's triggers may have changed.
     this.#dropAsideTriggers();
     this.keysAside.follow([]);
-    this.#reached.clear();
-    for (const plan of this.#told.keys()) {
+    this.#withAsideCapture.clear();
+    for (const plan of this.#expectedStreams.keys()) {
       if (now.has(plan)) continue;
       this.#uninstall(plan);
-      this.#told.delete(plan);
+      this.#expectedStreams.delete(plan);
     }
-    for (const plan of plans) if (!this.#told.has(plan)) this.#install(plan);
+    for (const plan of plans) if (!this.#expectedStreams.has(plan)) this.#install(plan);
   }
 
-  /** Between two transactions: rows of these tables stand aside, which is rare, and what becomes of them is to be told. */
+  /** Also captures changes to the aside rows of these tables, which is rarely needed. Call between transactions. */
   reachAside(plans: readonly TablePlan[]): void {
     this.keysAside.follow(plans);
-    if (plans.every((plan) => this.#reached.has(plan))) return;
+    if (plans.every((plan) => this.#withAsideCapture.has(plan))) return;
     for (const plan of plans) {
-      if (this.#reached.has(plan)) continue;
+      if (this.#withAsideCapture.has(plan)) continue;
       for (const kind of ["aside", "moved"] as const) {
         const stream = { plan, kind, exact: true, told: false };
         const options = { varargs: true, deterministic: false, safeIntegers: true };
@@ -174,10 +179,10 @@ export class Capture {
         });
       }
       for (const sql of asideTriggersOf(plan)) this.#db.exec(sql);
-      this.#reached.add(plan);
+      this.#withAsideCapture.add(plan);
     }
     this.#dropAsideTriggers();
-    this.#asideTriggers = makeAsideTriggers(this.#db, this.#reached);
+    this.#asideTriggers = makeAsideTriggers(this.#db, this.#withAsideCapture);
   }
 
   #dropAsideTriggers(): void {
@@ -185,21 +190,23 @@ export class Capture {
     this.#asideTriggers = [];
   }
 
-  /** Many rows of the table are about to be merged, of which nobody needs to be told: so SQLite has none to tell. */
+  /**
+   * Drops the table's capture triggers before a large merge, which needs no capture, so that SQLite need not run them.
+   */
   silence(plan: TablePlan): void {
-    if (this.#silent.has(plan) || !this.#told.has(plan)) return;
+    if (this.#silent.has(plan) || !this.#expectedStreams.has(plan)) return;
     this.#uninstall(plan);
     this.#silent.add(plan);
   }
 
-  /** Before the transaction ends in which tables were silenced. */
+  /** Recreates the dropped triggers. Call before the transaction ends. */
   endSilence(): void {
     if (this.#silent.size === 0) return;
     for (const plan of this.#silent) for (const sql of triggersOf(plan)) this.#db.exec(sql);
     this.#silent.clear();
   }
 
-  /** The transaction was rolled back, and the triggers are back with it. */
+  /** Call after a rollback, which has restored the dropped triggers. */
   forgetSilence(): void {
     this.#silent.clear();
   }
@@ -209,8 +216,8 @@ export class Capture {
     if (plan.entangled) kinds.push("was");
     const varargs = { varargs: true, deterministic: false };
     for (const kind of kinds) {
-      const isDoubtful = doubtOf(plan, kind);
-      const mayHaveBytes = keyMayHaveBytes(plan, kind);
+      const isDoubtful = ambiguityTest(plan, kind);
+      const mayHaveBytes = invalidUtf8Test(plan, kind);
       const stream = { plan, kind, exact: false, told: false };
       this.#db.function(functionName(plan, kind), varargs, (...args: unknown[]) => {
         if (!this.on) return 0;
@@ -219,7 +226,7 @@ export class Capture {
         this.#push(stream, args);
         return 0;
       });
-      if (kind === "insert") this.#installQuestion(plan);
+      if (kind === "insert") this.#installInsertCheck(plan);
       const exact = { ...varargs, safeIntegers: true };
       const exactStream = { plan, kind, exact: true, told: false };
       this.#db.function(functionName(plan, kind, "exact"), exact, (...args: unknown[]) => {
@@ -248,10 +255,13 @@ export class Capture {
     for (const sql of triggersOf(plan)) this.#db.exec(sql);
   }
 
-  /** Whether a row that was inserted is to be told; its rowid, where clocks stand under rowids, is told here. */
-  #installQuestion(plan: TablePlan): void {
+  /**
+   * Installs the function that the insert trigger calls to ask whether it must report the row. An expected row is
+   * recorded here instead, with its rowid if clocks are stored by rowid.
+   */
+  #installInsertCheck(plan: TablePlan): void {
     const stream: CapturedStream = { plan, kind: "insert", exact: false, told: true };
-    this.#told.set(plan, stream);
+    this.#expectedStreams.set(plan, stream);
     const taken = (): unknown[] | null => {
       if (this.#expectedPlan === null) return null;
       assert(this.#expectedPlan === plan, "a row is inserted where it was expected");
@@ -277,7 +287,7 @@ export class Capture {
   }
 
   #uninstall(plan: TablePlan): void {
-    this.#reached.delete(plan);
+    this.#withAsideCapture.delete(plan);
     for (const name of triggerNames(plan)) this.#db.exec(`DROP TRIGGER IF EXISTS temp.${name}`);
   }
 
@@ -287,7 +297,7 @@ export class Capture {
       return;
     }
     if (this.#args.length === 0) {
-      // Mostly one alone: as literals they take a third of the room that `push` would make.
+      // Usually there is only one: an array literal takes a third of the memory that `push` allocates.
       this.#streams = [stream];
       this.#args = [args];
       return;
@@ -297,11 +307,11 @@ export class Capture {
   }
 }
 
-/** Tells whether some argument, with INTEGERs as numbers, may be one of two values. */
-function doubtOf(plan: TablePlan, kind: CapturedKind): (args: readonly unknown[]) => boolean {
+/** Returns a test for whether any argument is ambiguous when INTEGERs are read as numbers. */
+function ambiguityTest(plan: TablePlan, kind: CapturedKind): (args: readonly unknown[]) => boolean {
   const row = [...plan.keyAffinities, ...plan.dataAffinities];
   if (!row.includes("blob")) return hasUnsafe;
-  // A rowid is a number that needs no such care.
+  // A trailing rowid needs no check.
   const last = plan.rowids === null ? 0 : 1;
   const keys = plan.keyAffinities;
   const affinityOf =
@@ -314,7 +324,7 @@ function doubtOf(plan: TablePlan, kind: CapturedKind): (args: readonly unknown[]
     args.some((arg, i) => i < args.length - last && isAmbiguous(arg, affinityOf(i, args)));
 }
 
-/** Only integers too large for a number are in doubt where every column has an affinity of its own. */
+/** If every column has an affinity, only numbers outside the safe integer range are ambiguous. */
 function hasUnsafe(args: readonly unknown[]): boolean {
   for (let i = 0; i < args.length; i++) {
     const arg = args[i];
@@ -325,10 +335,10 @@ function hasUnsafe(args: readonly unknown[]): boolean {
 }
 
 /**
- * Tells whether the key that comes has U+FFFD, which also stands for bytes that are no UTF-8: as text
- * alone it could not be told from that of another row.
+ * Returns a test for whether the new key contains U+FFFD. That may stand for invalid UTF-8, so the text alone could
+ * equal another row's key.
  */
-function keyMayHaveBytes(
+function invalidUtf8Test(
   plan: TablePlan,
   kind: CapturedKind,
 ): (args: readonly unknown[]) => boolean {

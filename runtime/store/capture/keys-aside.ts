@@ -1,7 +1,7 @@
 /**
- * INSERTs into tables of which rows stand aside. SQLite does not see that such a row has the key of a new one:
- * TEMP triggers do, which are there only while rows of the table stand aside, and do what the conflict clause
- * says. An upsert is run on the rows aside first (`aside-statement.ts`); in the table it then passes over them.
+ * Handles INSERTs into tables that have rows standing aside. SQLite cannot see that an aside row has a new row's key,
+ * so TEMP triggers check for it and apply the conflict clause. They exist only while the table has aside rows. An
+ * upsert runs on the aside rows first (`aside-statement.ts`), then skips those keys in the table itself.
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
@@ -19,7 +19,7 @@ import { readKey } from "./row-changes.ts";
 import type { TriggerFrames } from "./trigger-frames.ts";
 
 const aborts: InsertConflict = { or: "abort", upserts: false, ignores: false, ignoresFor: [] };
-/** No table has this name. */
+/** A wildcard for the table name: no real table has this one. */
 export const anyTable = "";
 const kinds = ["key", "value", "upsert"] as const;
 
@@ -28,12 +28,12 @@ export class KeysAside {
   readonly #frames: TriggerFrames;
   /** Tables that have the triggers, by their numbers. */
   readonly #plans = new Map<number, TablePlan>();
-  /** What INSERTs of the user's triggers do, by folded table. */
+  /** The conflict clauses of INSERTs in user triggers, by case-folded target table. */
   #inTriggers: ReadonlyMap<string, InsertConflict> = new Map();
-  /** Of the statement at hand: the table that it writes to itself, folded. */
+  /** The table that the current statement writes directly, case-folded. */
   #table: string | null = null;
   #conflict = aborts;
-  /** Rows aside that the upsert at hand has found. */
+  /** The aside rows that the current upsert has matched. */
   readonly #found = new Set<string>();
 
   constructor(db: Db, frames: TriggerFrames) {
@@ -46,31 +46,31 @@ export class KeysAside {
       });
     };
     define("patina_finds_aside", (plan, key) => this.#found.add(nameOf(plan, key)) !== undefined);
-    define("patina_passes_key", (plan, key) => this.#passesKey(plan, key));
-    // An upsert may have given it another key by now.
+    define("patina_passes_key", (plan, key) => this.#skipsKey(plan, key));
+    // An upsert may have changed the aside row's key by now.
     define("patina_found_aside", (plan, key) => {
       return this.#found.size > 0 && this.#found.has(nameOf(plan, key));
     });
     define("patina_passes_value", (plan, [i]) => {
       const { ignores, ignoresFor } = this.#conflictOf(plan);
-      return ignores || isSame(plainOf(plan)[Number(i)]?.columns ?? [], ignoresFor);
+      return ignores || isSameColumns(plainUniquesOf(plan)[Number(i)]?.columns ?? [], ignoresFor);
     });
   }
 
-  /** A statement is about to be run. @param table the one that it writes to, folded */
+  /** Call before each statement. @param table the table that it writes, case-folded */
   begin(table: string | null, conflict: InsertConflict = aborts): void {
     this.#table = table;
     this.#conflict = conflict;
     this.#found.clear();
   }
 
-  /** Between two transactions: rows of these tables stand aside, and of no others. */
+  /** Keeps the triggers on exactly these tables, the ones with aside rows. Call between transactions. */
   follow(plans: readonly TablePlan[]): void {
     if (plans.length === this.#plans.size && plans.every((plan) => this.#has(plan))) return;
     for (const plan of this.#plans.values()) if (!plans.includes(plan)) this.#drop(plan);
     for (const plan of plans) {
       if (this.#has(plan)) continue;
-      // A change of the schema that was rolled back has brought them back.
+      // A rolled-back schema change may have restored the old triggers.
       this.#drop(plan);
       for (const sql of triggersOf(plan)) this.#db.exec(sql);
       this.#plans.set(plan.n, plan);
@@ -88,17 +88,20 @@ export class KeysAside {
     this.#plans.delete(plan.n);
   }
 
-  /** @returns whether the row is left out. @throws where its key is taken */
-  #passesKey(plan: TablePlan, key: readonly unknown[]): boolean {
+  /** @returns whether to skip the new row. @throws if its key is taken */
+  #skipsKey(plan: TablePlan, key: readonly unknown[]): boolean {
     const { or, upserts, ignores, ignoresFor } = this.#conflictOf(plan);
-    if (ignores || (this.#isOwn(plan) && this.#found.has(nameOf(plan, key)))) return true;
+    if (ignores || (this.#isDirectInsert(plan) && this.#found.has(nameOf(plan, key)))) return true;
     if (or === "replace" && !upserts) return false;
     const names = plan.rules.keyColumns.map(({ name }) => name);
-    if (isSame(names, ignoresFor)) return true;
+    if (isSameColumns(names, ignoresFor)) return true;
     throw takenAside(plan, names, "PRIMARYKEY");
   }
 
-  /** What the statement that was run does with new rows of a table. @param own what OR says of it */
+  /**
+   * The conflict action that the last statement applies to new rows of a table.
+   * @param own the statement's own OR clause
+   */
   orOf({ schema }: TablePlan, own: OnConflict): OnConflict {
     const name = foldCase(schema.name);
     if (own !== "abort" || name === this.#table || this.#table === anyTable) return own;
@@ -106,22 +109,22 @@ export class KeysAside {
     return ignores ? "ignore" : or;
   }
 
-  /** The statement itself inserts, and no trigger. */
-  #isOwn({ schema }: TablePlan): boolean {
+  /** Whether the statement itself is inserting, rather than a trigger. */
+  #isDirectInsert({ schema }: TablePlan): boolean {
     if (this.#frames.inTrigger) return false;
     return this.#table === anyTable || foldCase(schema.name) === this.#table;
   }
 
   #conflictOf(plan: TablePlan): InsertConflict {
-    if (this.#isOwn(plan)) return this.#conflict;
-    // What OR says of a statement holds for the triggers that it fires.
+    if (this.#isDirectInsert(plan)) return this.#conflict;
+    // A statement's OR clause also applies to the triggers that it fires.
     const { or } = this.#conflict;
     if (or !== "abort") return { ...aborts, or, ignores: or === "ignore" };
     return this.#inTriggers.get(foldCase(plan.schema.name)) ?? aborts;
   }
 }
 
-/** @param columns those in which the row has what one that stands aside has too. */
+/** The error for a conflict with an aside row. @param columns the columns in which the two rows are equal. */
 export function takenAside(
   { schema }: TablePlan,
   columns: readonly string[],
@@ -140,11 +143,11 @@ function nameOf(plan: TablePlan, key: readonly unknown[]): string {
 }
 
 /** @param folded in any order */
-function isSame(names: readonly string[], folded: readonly string[]): boolean {
+function isSameColumns(names: readonly string[], folded: readonly string[]): boolean {
   return names.length === folded.length && names.every((name) => folded.includes(foldCase(name)));
 }
 
-function plainOf({ uniques }: TablePlan): readonly UniqueIndex[] {
+function plainUniquesOf({ uniques }: TablePlan): readonly UniqueIndex[] {
   return uniques.filter(({ workedOut }) => !workedOut);
 }
 
@@ -176,7 +179,7 @@ function triggersOf(plan: TablePlan): string[] {
       `WHEN NOT ${hasKey} THEN RAISE(IGNORE) WHEN NOT patina_finds_aside(${n}, ${key})`,
     ),
   ];
-  const plain = plainOf(plan);
+  const plain = plainUniquesOf(plan);
   if (plain.length === 0) return made;
   const isRefused = isRefusedSql(
     plan,
@@ -195,7 +198,7 @@ function triggersOf(plan: TablePlan): string[] {
   return [...made, make("value", `main.${plan.table}`, "", `WHEN ${passes.join(" OR ")}`)];
 }
 
-/** Where statements differ in what they do, the row is refused. */
+/** If trigger statements on one table have different conflict clauses, a conflict aborts. */
 function conflictsInTriggers(db: Db): ReadonlyMap<string, InsertConflict> {
   const found = new Map<string, InsertConflict>();
   for (const object of storedSchema(db)) {

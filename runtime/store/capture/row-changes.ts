@@ -1,7 +1,6 @@
 /**
- * What a local transaction leaves of each row that it touched: before and after, from the captured
- * changes. Rows come out one by one in the order of their keys, so that a large transaction does
- * not stand in memory once more.
+ * Reduces the captured changes of a local transaction to a before and after for each row. Rows are produced
+ * incrementally, in key order, so that a large transaction is not held in memory twice.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -15,10 +14,10 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 const noValues: Value[] = [];
 
-/** A row's key and its data columns, as `PlainInsert` tells them. */
+/** A row's key and data columns, as `PlainInsert` reports them. */
 export type ReportedRow = readonly [key: number, ...data: readonly SqlValue[]];
 
-/** One row. A value is undefined where the transaction did not tell: then it did not change. */
+/** The net change of one row. An undefined value was not captured, which means that it did not change. */
 export class RowChange {
   readonly key: readonly Value[];
   readonly keyText: string;
@@ -27,31 +26,31 @@ export class RowChange {
   /** Data columns before the transaction; complete when the row was deleted in it. */
   before: Value[] = noValues;
   alive: boolean;
-  /** Its life began in the transaction. */
+  /** Whether the transaction inserted the row. */
   born = false;
-  /** Data columns after it; complete when `born`. */
+  /** Data columns after the transaction; complete when `born`. */
   values: Value[] = noValues;
-  /** Before the transaction its clock stands under this rowid, as far as is known; 0: under its key. */
+  /** The rowid under which its clock was stored before the transaction, as far as known; 0 if stored by key. */
   rowidBefore = 0;
-  /** The rowid that it has at the end; 0: none that a clock can stand under. */
+  /** Its final rowid; 0 if it has none that a clock can be stored under. */
   rowid = 0;
-  /** In an entangled table: data columns when the row of this key was first about to change; null: none was. */
+  /** In an entangled table: the data columns just before the first change to this key; null if there was none. */
   was: readonly Value[] | null = null;
-  /** A row has left this key. */
+  /** Whether a row with this key was deleted or given another key. */
   left = false;
-  /** Data columns of the row that stood aside under this key, when it was first about to change; null: none was. */
+  /** The data columns of the aside row with this key, just before its first change; null if there was none. */
   asideWas: readonly Value[] | null = null;
-  /** A row that stands aside came to have this key. */
+  /** Whether an aside row was changed to this key. */
   movedHere = false;
-  /** Before the transaction it stood aside. */
+  /** Whether it stood aside before the transaction. */
   stoodAside = false;
-  /** After it, it does. */
+  /** Whether it stands aside after the transaction. */
   standsAside = false;
-  /** Changes that it is made of. */
+  /** How many captured changes it combines. */
   touches = 0;
-  /** Something was told of the table itself. */
+  /** Whether any change was captured in the table itself, rather than its aside table. */
   told = false;
-  /** It stands in the table as it did; a row that stood aside has come to its key and gone again. */
+  /** Whether the row in the table is unchanged: an aside row only took its key temporarily. */
   untouched = false;
   /** The last data column that was updated; the only one if `touches` is 1. */
   updated = -1;
@@ -65,24 +64,26 @@ export class RowChange {
   }
 
   /**
-   * What SQLite told of a row in an entangled table may be in a wrong order; this is not.
-   * @param isThere the table had the row before the transaction. @param now what it has; null: no such row.
+   * Corrects the change from the actual row, since SQLite may report changes to an entangled table out of order.
+   * @param isThere whether the table had the row before the transaction.
+   * @param now the current row; null if there is none.
    */
   correct(isThere: boolean, now: Value[] | null): void {
     this.aliveBefore = isThere;
     this.told = true;
-    // What was never about to change is as it was.
+    // A row with no `was` change is unchanged.
     this.before = isThere ? ((this.was ?? now ?? noValues) as Value[]) : noValues;
     this.alive = now !== null;
     this.born = this.alive && (!isThere || this.left);
     this.values = now ?? noValues;
-    // It takes no shortcut.
+    // Rules out the fast paths.
     this.touches = 2;
   }
 
   /**
-   * What the capture tells of places aside is not all. @param wasAlive by its clock. @param beside the row
-   * that stands aside under this key by now; null: none does.
+   * Completes the change for a row that stood or stands aside, which the capture covers only in part.
+   * @param wasAlive according to its clock.
+   * @param beside the aside row that has this key now, or null.
    */
   place(wasAlive: boolean, beside: Value[] | null): void {
     this.untouched = !this.told && wasAlive && this.asideWas === null;
@@ -98,19 +99,19 @@ export class RowChange {
       this.born = !wasAlive || this.movedHere;
       this.values = beside as Value[];
     }
-    // It takes no shortcut.
+    // Rules out the fast paths.
     this.touches = 2;
   }
 
-  /** The capture told of a place aside, or cannot have told all. @param wasAlive by its clock. */
+  /** Whether the change involves an aside row, captured or not. @param wasAlive according to its clock. */
   isBeside(wasAlive: boolean): boolean {
     return this.asideWas !== null || this.movedHere || (wasAlive && !this.aliveBefore);
   }
 }
 
 /**
- * All rows that the transaction tells of, where it did nothing but insert them by their INTEGER
- * PRIMARY KEY, in rising order, and nothing in them needs mending; else null.
+ * The transaction's rows, if all it did was plain inserts into one table, in rising INTEGER PRIMARY KEY order and with
+ * nothing to normalise. Otherwise null.
  */
 export function reportedRows({ streams, args }: CapturedChanges): readonly ReportedRow[] | null {
   const stream = streams[0] as CapturedStream;
@@ -123,7 +124,10 @@ export function reportedRows({ streams, args }: CapturedChanges): readonly Repor
   return rows;
 }
 
-/** The row that the only change captured is about; null for the change of a key, which is about two. */
+/**
+ * The row of a transaction with one captured change. Null if it needs the general path, as a key change does, which
+ * affects two rows.
+ */
 export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | null {
   const { plan, kind, exact } = streams[0] as CapturedStream;
   if (kind === "rekey" || kind === "aside" || kind === "moved" || plan.entangled) return null;
@@ -133,14 +137,11 @@ export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | nu
   const key = isRowid ? [integerKeyOf(args[from])] : readKey(plan, args, from, exact);
   const keyText = isRowid ? "" : encodeKeyText(key);
   const row = new RowChange(key, keyText, plan.rowKey(key, keyText), kind !== "insert");
-  go(plan, row, kind, args, exact);
+  applyChange(plan, row, kind, args, exact);
   return row;
 }
 
-/**
- * What was captured of one table, change by change; a rekey counts as two, of the row that goes
- * and of the one that comes.
- */
+/** The captured changes of one table. A rekey counts as two: the old key leaves and the new key arrives. */
 export class RowChanges {
   readonly plan: TablePlan;
   readonly #changes: CapturedChanges;
@@ -154,7 +155,7 @@ export class RowChanges {
     this.#changes = changes;
   }
 
-  /** Takes change `at` of those captured. */
+  /** Adds the captured change at index `at`. */
   add(at: number): void {
     const { kind } = this.#changes.streams[at] as CapturedStream;
     if (kind === "rekey") {
@@ -189,7 +190,7 @@ export class RowChanges {
     return (this.#changes.streams[at] as CapturedStream).exact;
   }
 
-  /** Between which rowids the rows lie that were there before, and how many there are about. */
+  /** The rowid range of the changed rows that existed before, and roughly how many they are. */
   rowidsBefore(): { readonly first: number; readonly last: number; readonly count: number } {
     let [first, last, count] = [Number.POSITIVE_INFINITY, 0, 0];
     for (let n = 0; n < this.#at.length; n++) {
@@ -204,17 +205,17 @@ export class RowChanges {
     return { first, last, count };
   }
 
-  /** Hands out each row once, in the order of canonical key bytes, some at a time. */
+  /** Passes each row once to `take`, in batches, in the order of canonical key bytes. */
   inBatches(size: number, take: (batch: readonly RowChange[]) => void): void {
     const order = this.#sorted ? null : this.#order();
     const count = this.#at.length;
     let batch: RowChange[] = [];
     for (let i = 0; i < count; ) {
-      const row = this.#begin(order === null ? i : (order[i] as number));
+      const row = this.#startRow(order === null ? i : (order[i] as number));
       for (i++; i < count; i++) {
         const next = order === null ? i : (order[i] as number);
         if ((this.#rowKeys[next] as RowKey) !== row.rowKey) break;
-        this.#go(row, next);
+        this.#apply(row, next);
       }
       const isBeside = row.asideWas !== null || row.movedHere;
       if (!row.alive && !row.aliveBefore && !isBeside && !this.plan.entangled) continue;
@@ -226,7 +227,7 @@ export class RowChanges {
     if (batch.length > 0) take(batch);
   }
 
-  /** By key, then as captured. Numbers and bigints compare with each other, texts byte by byte. */
+  /** Sorts by key, then by capture order. Numbers and bigints compare with each other, texts byte by byte. */
   #order(): Uint32Array {
     const keys = this.#rowKeys;
     return Uint32Array.from(keys.keys()).sort((a, b) => {
@@ -236,34 +237,34 @@ export class RowChanges {
     });
   }
 
-  #begin(n: number): RowChange {
+  #startRow(n: number): RowChange {
     const at = this.#at[n] as number;
     const kind = this.#kinds[n] as TouchKind;
     const rowKey = this.#rowKeys[n] as RowKey;
-    // Rows of an INTEGER PRIMARY KEY are told apart by the number itself.
+    // An INTEGER PRIMARY KEY is its own row key, and needs no key text.
     const isText = typeof rowKey === "string";
     const key = isText ? this.#keyAt(at, kind) : [rowKey];
     const keyText = isText ? rowKey : "";
     const row = new RowChange(key, keyText, rowKey, !comes.includes(kind));
     row.told = kind !== "aside" && kind !== "moved";
-    this.#go(row, n);
+    this.#apply(row, n);
     return row;
   }
 
-  #go(row: RowChange, n: number): void {
+  #apply(row: RowChange, n: number): void {
     const at = this.#at[n] as number;
     const kind = this.#kinds[n] as TouchKind;
     const args = this.#changes.args[at] as readonly unknown[];
-    go(this.plan, row, kind, args, this.#isExact(at));
+    applyChange(this.plan, row, kind, args, this.#isExact(at));
   }
 }
 
 type TouchKind = "insert" | "delete" | "update" | "leave" | "arrive" | "was" | "aside" | "moved";
 
-/** What is told first of a row that the table did not have. */
+/** If a row's first change is one of these, the table did not have the row before. */
 const comes: readonly TouchKind[] = ["insert", "arrive", "aside", "moved"];
 
-/** Where among a change's arguments the key begins. */
+/** The index at which the key begins in a change's arguments. */
 function keyFrom(plan: TablePlan, kind: TouchKind): number {
   if (kind === "update") return 1;
   return kind === "arrive" ? plan.keyNames.length + plan.dataNames.length : 0;
@@ -273,8 +274,8 @@ function integerKeyOf(raw: unknown): number | bigint {
   return typeof raw === "bigint" ? (fromSqlExact(raw) as number | bigint) : (raw as number);
 }
 
-/** Takes one change of the row. */
-function go(
+/** Applies one captured change to `row`. */
+function applyChange(
   plan: TablePlan,
   row: RowChange,
   kind: TouchKind,
@@ -291,7 +292,7 @@ function go(
     return;
   }
   if (!row.told && kind !== "aside") {
-    // Until now only a row was told of that stands aside under the same key.
+    // So far only an aside row with this key was captured.
     row.told = true;
     row.aliveBefore = !comes.includes(kind);
     row.alive = row.aliveBefore;
@@ -333,7 +334,7 @@ function remove(row: RowChange, values: Value[]): void {
 }
 
 function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact: boolean): void {
-  // Where the key changes too, that may have been told first: the row is gone from its old key.
+  // If the key changes too, the rekey may have been captured first, so the row has left its old key.
   if (!row.alive) return;
   const i = Number(args[0]);
   const affinity = plan.dataAffinities[i] ?? "blob";
@@ -345,7 +346,7 @@ function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact
   row.values[i] = read(args[at + 1], affinity, exact);
 }
 
-/** The key in what was captured. @param from where it begins. */
+/** Reads the key from a change's arguments. @param from the index at which it begins. */
 export function readKey(
   plan: TablePlan,
   args: readonly unknown[],
@@ -358,7 +359,7 @@ export function readKey(
     const affinity = keyAffinities[i] ?? "blob";
     const value = read(args[from + i], affinity, exact);
     assert(value !== null, "no key column is NULL");
-    // Where a REAL may stand beside an equal INTEGER, the two are one key.
+    // If a column can hold both a REAL and an equal INTEGER, the two are one key.
     const mayBeReal = affinity === "blob" || typeof value === "object";
     key.push(mayBeReal ? normaliseKey(value, affinity) : value);
   }
@@ -372,7 +373,7 @@ function readData(
   exact: boolean,
 ): Value[] {
   const { dataAffinities } = plan;
-  // A copy has exactly the room that it needs; what `push` makes room for is garbage soon.
+  // `slice` allocates the exact size; `push` would over-allocate and make garbage.
   const values = plan.unknown.slice();
   for (let i = 0; i < dataAffinities.length; i++) {
     values[i] = read(args[from + i], dataAffinities[i] ?? "blob", exact);

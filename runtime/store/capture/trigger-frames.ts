@@ -1,23 +1,22 @@
 /**
- * Fires the user's triggers as SQLite does where nobody says otherwise: not within themselves, and those on
- * DELETE not for rows that REPLACE takes away. This connection has `recursive_triggers` on, so that the
- * store is told of those rows; what that does beside is taken back here. Triggers tell which of them runs,
- * and which of its statements (`user-trigger.ts`).
+ * Makes user triggers fire as they do by default in SQLite: not recursively, and DELETE triggers not for rows that
+ * REPLACE removes. This connection has `recursive_triggers` on so that those rows are captured; this class cancels the
+ * setting's other effects. Each trigger reports when it runs, and which of its statements (`user-trigger.ts`).
  */
 import type { Db } from "../file/db.ts";
 
 interface Frame {
   readonly trigger: string;
-  /** The table into which its statement inserts, or which it updates; folded. Null: it does neither. */
+  /** The table that the trigger's current statement inserts into or updates, case-folded; null if it does neither. */
   changes: string | null;
 }
 
 export class TriggerFrames {
   readonly #stack: Frame[] = [];
-  /** As `Frame.changes`, of the statement that is run itself. */
+  /** Like `Frame.changes`, for the top-level statement. */
   #changes: string | null = null;
 
-  /** @param isLocal the store is running a local transaction. */
+  /** @param isLocal whether the store is running a local transaction. */
   constructor(db: Db, isLocal: () => boolean) {
     const options = { deterministic: false, varargs: true };
     db.function("patina_fires", options, (trigger: unknown, deletesFrom?: unknown) => {
@@ -33,13 +32,13 @@ export class TriggerFrames {
     });
   }
 
-  /** A statement is about to be run. @param changes as `Frame.changes` */
+  /** Call before each statement. @param changes as `Frame.changes` */
   begin(changes: string | null): void {
     this.#stack.length = 0;
     this.#changes = changes;
   }
 
-  /** One that tells what it does is running. */
+  /** Whether a trigger that reports its steps is running. */
   get inTrigger(): boolean {
     return this.#stack.length > 0;
   }
@@ -48,7 +47,7 @@ export class TriggerFrames {
     if (this.#stack.some((frame) => frame.trigger === trigger)) return false;
     const last = this.#stack.at(-1);
     const changes = last === undefined ? this.#changes : last.changes;
-    // Rows that go from the very table into which rows are put go by REPLACE.
+    // A delete from the very table that the statement inserts into or updates comes from REPLACE.
     return deletesFrom === undefined || deletesFrom !== changes;
   }
 

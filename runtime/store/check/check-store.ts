@@ -1,6 +1,6 @@
 /**
- * Proves that what a store holds fits together, or says where not: for `patina doctor`, and in its
- * short form whenever a store is opened that was not closed. Changes nothing.
+ * Checks that a store is consistent, and reports where it is not. The full check serves `patina doctor`; the short one
+ * runs whenever a store is opened after an unclean shutdown. Changes nothing.
  */
 import { chunkStride } from "../log/payload.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
@@ -17,15 +17,15 @@ import { describeKey } from "../tables/row-table.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface Problem {
-  /** What part of the store it is about: a table, or one of the store's own. */
+  /** The part of the store affected: a user table, or one of the store's own. */
   readonly where: string;
   readonly what: string;
 }
 
-/** Problems told of one kind; more would only repeat them. */
+/** The most problems reported of one kind; more would only repeat them. */
 const mostTold = 20;
 
-/** What the last transactions before a stop did: takes milliseconds, whatever the size of the store. */
+/** Checks the last transactions before a shutdown. Takes milliseconds, whatever the size of the store. */
 export function checkTail(engine: Engine): Problem[] {
   const problems: Problem[] = [];
   for (const plan of engine.plans.values()) {
@@ -46,7 +46,7 @@ export function checkTail(engine: Engine): Problem[] {
   return problems;
 }
 
-/** The rows of spans that wait stand in the table. @param deleted keys of rows that were deleted since, ascending. */
+/** Checks that the rows of buffered spans exist. @param deleted keys of rows deleted since, ascending. */
 function checkSpans(
   engine: Engine,
   plan: TablePlan,
@@ -80,7 +80,7 @@ function checkPages(db: Db): Problem[] {
     .map((what) => ({ where: "file", what }));
 }
 
-/** Everything, row by row: takes as long as reading the whole file. */
+/** Checks everything, row by row. Takes as long as reading the whole file. */
 export function checkStore(engine: Engine): Problem[] {
   const problems = checkPages(engine.db);
   if (problems.length > 0) return problems;
@@ -92,13 +92,13 @@ export function checkStore(engine: Engine): Problem[] {
     if (!checkTable(engine, plan, live, problems)) whole = false;
   }
   checkHeld(engine, 0, problems);
-  // Where rows are missing their versions seem to count too much.
+  // If rows are missing, the reference counts of their versions would look too high.
   if (whole) checkLive(engine, live, problems);
   checkContents(engine, problems);
   return problems;
 }
 
-/** The table is as the schema says, and its guards are in place. */
+/** Checks that the table has the schema's columns and its guard triggers. */
 function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): void {
   const where = plan.schema.name;
   const columns = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(where);
@@ -116,7 +116,10 @@ function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): 
   }
 }
 
-/** Every clock has its row, every row its clock, and together they give the digest. @returns whether all could be read. */
+/**
+ * Checks that every clock has its row and every row its clock, and that they match the digest.
+ * @returns whether all rows could be read.
+ */
 function checkTable(
   engine: Engine,
   plan: TablePlan,
@@ -179,7 +182,10 @@ function countLive(row: Row, live: Map<number, number>): void {
   }
 }
 
-/** What the log has above id `above` is held, once, under ids that are not used again. */
+/**
+ * Checks that each version above log id `above` is recorded as held, is logged once, and has an id that will not be
+ * reused.
+ */
 function checkHeld(engine: Engine, above: number, problems: Problem[]): void {
   const where = "patina_log";
   const seen = new Map<number, IntervalSet>();
@@ -188,14 +194,14 @@ function checkHeld(engine: Engine, above: number, problems: Problem[]): void {
     const versions = seen.get(actor) ?? new IntervalSet();
     seen.set(actor, versions);
     const name = `version ${version} of ${log.actor}`;
-    if (versions.add(version) === 0) tell(problems, where, `${name} is there twice`);
-    if (!log.held.has(version)) tell(problems, where, `${name} is there, but not held`);
-    if (id > engine.lastId) tell(problems, where, `row ${id} is above the ids given out`);
+    if (versions.add(version) === 0) report(problems, where, `${name} is there twice`);
+    if (!log.held.has(version)) report(problems, where, `${name} is there, but not held`);
+    if (id > engine.lastId) report(problems, where, `row ${id} is above the ids given out`);
   }
   for (const log of engine.actors.logs) {
     for (const { version } of log.partials.values()) {
       if (log.held.has(version)) {
-        tell(
+        report(
           problems,
           "patina_part",
           `version ${version} of ${log.actor} is held whole and in parts`,
@@ -227,7 +233,7 @@ function* versionsAbove(engine: Engine, above: number): Generator<KnownVersion> 
   yield* rows.iterate(above) as IterableIterator<KnownVersion>;
 }
 
-/** Each version counts as many living pieces as there are. */
+/** Checks each version's reference count against the live pieces that stem from it. */
 function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: Problem[]): void {
   const where = "patina_log";
   const counts = new Map(engine.live.all());
@@ -236,18 +242,18 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
     known.add(id);
     const counted = counts.get(id);
     if (counted === undefined) {
-      tell(problems, where, `row ${id} is not counted`);
+      report(problems, where, `row ${id} is not counted`);
       continue;
     }
     const found = live.get(id) ?? 0;
     if (found === counted) continue;
-    tell(problems, where, `row ${id} counts ${counted} living pieces, ${found} are there`);
+    report(problems, where, `row ${id} counts ${counted} living pieces, ${found} are there`);
   }
   for (const id of live.keys()) {
-    if (!known.has(id)) tell(problems, where, `row ${id} is gone, though rows stem from it`);
+    if (!known.has(id)) report(problems, where, `row ${id} is gone, though rows stem from it`);
   }
   for (const id of counts.keys()) {
-    if (!known.has(id)) tell(problems, "patina_live", `row ${id} is counted, though it is gone`);
+    if (!known.has(id)) report(problems, "patina_live", `row ${id} is counted, though it is gone`);
   }
   const waiting = engine.db
     .prepare(
@@ -255,7 +261,7 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
     )
     .pluck()
     .get() as number;
-  if (waiting > 0) tell(problems, "patina_quarantine", "it does not list what is quarantined");
+  if (waiting > 0) report(problems, "patina_quarantine", "it does not list what is quarantined");
 }
 
 function* idsCounted(engine: Engine): Generator<number> {
@@ -264,7 +270,7 @@ function* idsCounted(engine: Engine): Generator<number> {
   yield* rows.iterate() as IterableIterator<number>;
 }
 
-/** Every version can be found, and its content is what was stored. */
+/** Checks that every version can be looked up and that its content is intact. */
 function checkContents(engine: Engine, problems: Problem[]): void {
   const where = "patina_log";
   const versions = Array.from(versionsAbove(engine, 0));
@@ -273,14 +279,14 @@ function checkContents(engine: Engine, problems: Problem[]): void {
     const name = `version ${version} of ${owner}`;
     const logged = { id, version, hlc: { ms, counter }, count };
     if (engine.log.highest(actor, version, version)?.id !== id) {
-      tell(problems, "patina_run", `${name} cannot be found`);
+      report(problems, "patina_run", `${name} cannot be found`);
     }
     try {
       for (let index = 0; index < count; index++) {
         decodeChanges(engine.log.chunk({ n: actor, actor: owner }, logged, index).payload);
       }
     } catch (error) {
-      tell(problems, where, `${name}: ${(error as Error).message}`);
+      report(problems, where, `${name}: ${(error as Error).message}`);
     }
   }
   const orphans = engine.db
@@ -289,10 +295,10 @@ function checkContents(engine: Engine, problems: Problem[]): void {
     )
     .pluck()
     .get() as number;
-  if (orphans > 0) tell(problems, "patina_chunk", `${orphans} chunks belong to no version`);
+  if (orphans > 0) report(problems, "patina_chunk", `${orphans} chunks belong to no version`);
 }
 
-function tell(problems: Problem[], where: string, what: string): void {
+function report(problems: Problem[], where: string, what: string): void {
   if (problems.filter((problem) => problem.where === where).length < mostTold) {
     problems.push({ where, what });
   }

@@ -1,4 +1,4 @@
-/** Damage to stored data that no version accounts for, as failing hardware does it: for simulated disks. */
+/** Corrupts stored data without writing a version, as failing hardware would. For simulated disks. */
 import type { Origin } from "../../../core/crdt/origin.ts";
 import { setCell } from "../../../core/crdt/row.ts";
 import type { ColumnSchema } from "../../../core/crdt/schema.ts";
@@ -8,7 +8,7 @@ import { KeyRange } from "../merge/key-range.ts";
 
 const everything = new Uint8Array(0);
 
-/** Changes the first living cell that somebody wrote and that the last write wins; false when there is none. */
+/** Changes the first written last-write-wins cell of a live row; false if there is none. */
 export function corruptOneCell(engine: Engine): boolean {
   engine.foldNow();
   for (const plan of engine.plans.values()) {

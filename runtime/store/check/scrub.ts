@@ -1,12 +1,11 @@
 /**
- * Looks through the log for damage that nobody has met yet, a little at a time: that each version
- * from which something stems is there, and that its content is what was written. What the tables
- * hold is compared with peers anyway, by digests. Changes nothing.
+ * Scans the log for undetected damage, a little at a time. Checks that every version still referenced exists and that
+ * its content is intact. Table contents need no scrub: they are compared with peers by digest. Changes nothing.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import type { Engine } from "../engine/engine.ts";
 
-/** Messages of one pass; more would only repeat them. */
+/** The most messages per pass; more would only repeat them. */
 const mostTold = 20;
 
 type LogRow = readonly [id: number, actor: number, version: number, count: number];
@@ -14,8 +13,8 @@ type LogRow = readonly [id: number, actor: number, version: number, count: numbe
 export class Scrub {
   readonly #engine: Engine;
   #pass: Generator<undefined, void> | null = null;
-  #told: string[] = [];
-  /** Pieces found damaged or missing by the pass under way, or else the last one. */
+  #messages: string[] = [];
+  /** Damaged or missing pieces found by the current pass, or by the last one if none is running. */
   damage = 0;
 
   constructor(engine: Engine) {
@@ -23,8 +22,9 @@ export class Scrub {
   }
 
   /**
-   * Goes on with the pass, or begins one, for about so long: a piece is a pack or a chunk, so some
-   * milliseconds longer at the most. @returns whether the pass is done
+   * Continues the pass, or starts one, for about `budgetMs`. A step is one pack or chunk, so it overruns by a few
+   * milliseconds at most.
+   * @returns whether the pass is done
    */
   run(budgetMs: number): boolean {
     const untilMs = performance.now() + budgetMs;
@@ -42,15 +42,15 @@ export class Scrub {
 
   /** What was found since the last call, a line each. */
   takeTold(): readonly string[] {
-    return this.#told.splice(0);
+    return this.#messages.splice(0);
   }
 
-  /** Nothing is read across a yield: between two steps versions come and go. */
+  /** No read stays open across a yield, because versions come and go between steps. */
   *#walk(): Generator<undefined, void> {
     let packed = 0;
     for (let block = -1; ; ) {
       const counted = this.#try(() => this.#engine.live.blockAfter(block));
-      // The list of what stems from versions is damaged itself: there is no way on.
+      // If the reference counts themselves are damaged, the pass cannot continue.
       if (counted === undefined || counted === null) return;
       block = counted.block;
       const { ids } = counted;
@@ -58,7 +58,7 @@ export class Scrub {
       if (first === undefined || last === undefined) continue;
       const rows = this.#rows(first, last);
       const packs = this.#engine.packs.packsOver(first, last);
-      this.#missing(ids, rows, packs);
+      this.#checkMissing(ids, rows, packs);
       yield;
       for (const pack of packs) {
         if (pack <= packed) continue;
@@ -77,16 +77,16 @@ export class Scrub {
       .all(first, last) as LogRow[];
   }
 
-  #missing(ids: readonly number[], rows: readonly LogRow[], packs: readonly number[]): void {
+  #checkMissing(ids: readonly number[], rows: readonly LogRow[], packs: readonly number[]): void {
     const there = new Set(rows.map(([id]) => id));
     for (const pack of packs) {
       const listed = this.#try(() => this.#engine.packs.idsIn(pack));
-      // What is in it cannot be told.
+      // The pack is unreadable, so there is no telling which ids are missing.
       if (listed === undefined) return;
       for (const id of listed) there.add(id);
     }
     for (const id of ids) {
-      if (!there.has(id)) this.#tell(`log row ${id} is gone, though rows stem from it`);
+      if (!there.has(id)) this.#report(`log row ${id} is gone, though rows stem from it`);
     }
   }
 
@@ -107,19 +107,19 @@ export class Scrub {
     }
   }
 
-  /** Undefined where damage was found. Damage to pages of the file ends all work, as everywhere. */
+  /** Returns undefined if damage was found. Damaged SQLite pages still stop all work, as everywhere else. */
   #try<T>(look: () => T): T | undefined {
     try {
       return look();
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
-      this.#tell(error.message);
+      this.#report(error.message);
       return undefined;
     }
   }
 
-  #tell(what: string): void {
+  #report(what: string): void {
     this.damage++;
-    if (this.damage <= mostTold) this.#told.push(what);
+    if (this.damage <= mostTold) this.#messages.push(what);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * What decides merges of one row, packed into one value of column `c` of its clock table:
- * - an integer n > 0: first life, every column that the table had then was written by log row n;
- *   in a table of key columns alone, the row itself;
- * - an integer −n: deleted after its first life, by log row n;
- * - a text for all else, but for counters: causal length, log row of the change without cells
- *   (0: none), then runs (length, log row or 0) over the columns in the order in which the table
- *   got them, or less of it where that tells all (`clock-cell.ts`);
- * - a blob for a living row with counters: the same, then its counters: slot + 1, base, and
- *   (log row, total) of each actor; 0 ends them.
+ * A row's merge metadata, packed into the single column `c` of its clock table:
+ * - an integer n > 0: the row is in its first life, and log row n wrote every column that the table had then (or the
+ *   row itself, if the table has only key columns);
+ * - an integer −n: log row n deleted the row after its first life;
+ * - a text for any other row without counters: the causal length, the log row of the change without cells (0: none),
+ *   then runs of (length, log row or 0) over the columns in the order they were added. A shorter form is used if it is
+ *   enough (`clockText`);
+ * - a blob for a live row with counters: the same, then for each counter its slot + 1, its base, and (log row, total)
+ *   for each actor. A 0 ends the counters.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -35,15 +35,15 @@ export function causalLengthOf(cell: ClockCell | null): number {
   return typeof cell === "string" ? causalLengthOfText(cell) : new Reader(cell).varint();
 }
 
-/** The log row from which a tombstone stems; 0: the row lives, or nobody knows. */
+/** The log row that deleted the row; 0 if the row is live or that is unknown. */
 export function tombstoneOf(cell: ClockCell): number {
   if (typeof cell === "number") return cell < 0 ? -cell : 0;
   return typeof cell === "string" ? sentinelOfDead(cell) : 0;
 }
 
 /**
- * Unpacks `cell` into `row`, all but the values of cells, which the caller owes: they stand in the
- * table itself. Of counters with tallies the base is unpacked, since the table shows the sum.
+ * Unpacks `cell` into `row`. Cell values are not included: the caller must read them from the table. For counters with
+ * tallies the base is unpacked, since the table holds only the sum.
  */
 export function unpackCell(shape: ClockShape, cell: ClockCell, row: Row, origins: Origins): void {
   const { rules } = shape;
@@ -106,7 +106,7 @@ function unpackBlob(shape: ClockShape, r: Reader, row: Row, origins: Origins): v
   }
 }
 
-/** Fills in what the table shows; counters with tallies have unpacked their base already. */
+/** Fills in the values read from the table. Counters with tallies are computed from their unpacked base instead. */
 export function takeValues(row: Row, values: Value[]): void {
   row.values = values;
   for (let i = 0; i < (row.counters?.length ?? 0); i++) {
@@ -147,7 +147,7 @@ function idsBySlot({ slots }: ClockShape, row: Row): number[] {
   return ids;
 }
 
-/** Log row `id` wrote every column that the table has now. */
+/** Whether all current columns already existed when log row `id` was written. */
 export function coversAll({ lastSince }: ClockShape, id: number): boolean {
   return lastSince < id;
 }
@@ -164,7 +164,7 @@ export function packReplaced(shape: ClockShape, id: number, i: number, by: numbe
   return clockText(shape, 1, 0, wholeIds);
 }
 
-/** The log row that wrote all that a first life has, as far as columns existed then; 0 if there is none. */
+/** The log row that alone wrote this first-life row, in all columns that existed then; 0 if there is none. */
 function uniformId({ since, lastSince }: ClockShape, row: Row): number {
   const sentinel = row.sentinel as LogOrigin | null;
   const origins = row.origins as (LogOrigin | null)[];
@@ -220,11 +220,11 @@ function packCounters({ slots }: ClockShape, row: Row): void {
   writer.varint(0);
 }
 
-/** How a table's data columns came about. */
+/** When, and in which order, a table's data columns were added. */
 export interface ColumnShape {
-  /** Data column to slot: the rank in which the table got it. */
+  /** For each data column, its slot: its rank in the order in which columns were added. */
   readonly slots: readonly number[];
-  /** Data column to the last log id before the column existed; 0: there from the beginning. */
+  /** For each data column, the last log id before it existed; 0 if it was there from the start. */
   readonly since: readonly number[];
   /** The largest of `since`. */
   readonly lastSince: number;
@@ -232,20 +232,20 @@ export interface ColumnShape {
 
 const mark = 126;
 const base = 63;
-/** Slots that a mark has room for; the next character is white space to SQLite. */
+/** How many slots the short form's first character can encode; the next character is white space to SQLite. */
 const markedSlots = 8;
 
-/** Who wrote a row: its causal length, the change without cells, and each column, by log row; 0: nobody. */
+/** A decoded clock: the causal length, and the log rows of the change without cells and of each column (0: none). */
 export interface PlainClock {
   causalLength: number;
   sentinel: number;
-  /** By slot: the order in which the table got its columns. May be shorter than there are columns. */
+  /** Indexed by slot, the order in which columns were added. May be shorter than the number of columns. */
   readonly ids: number[];
 }
 
 const codes: number[] = [];
 
-function put(value: number): void {
+function putVarint(value: number): void {
   let rest = value;
   while (rest >= base) {
     codes.push(1 + base + (rest % base));
@@ -254,17 +254,17 @@ function put(value: number): void {
   codes.push(1 + rest);
 }
 
-/** A row in its first life that log row `id` wrote whole, and `by` the column in this slot. */
+/** The short form: a first-life row that log row `id` wrote whole, after which `by` wrote the column in `slot`. */
 function replacedText(slot: number, id: number, by: number): string {
   emptyList(codes);
   codes.push(slot + 1);
-  put(id);
-  put(by);
+  putVarint(id);
+  putVarint(by);
   return String.fromCharCode.apply(null, codes);
 }
 
-/** The only slot of `ids` that another than `id` wrote; −1: there are several, or it is too high. */
-function slotBeside(ids: readonly number[], id: number): number {
+/** The only slot of `ids` not written by `id`; −1 if there are several, or it is too high for the short form. */
+function onlyOtherSlot(ids: readonly number[], id: number): number {
   let found = -1;
   for (let slot = 0; slot < ids.length; slot++) {
     if (ids[slot] === id) continue;
@@ -274,7 +274,7 @@ function slotBeside(ids: readonly number[], id: number): number {
   return found < markedSlots ? found : -1;
 }
 
-/** The columns as runs of (length, log row); of the dead nothing but who ended them. */
+/** Encodes the columns as runs of (length, log row). For a deleted row, only the log row that deleted it. */
 export function clockText(
   shape: ColumnShape,
   causalLength: number,
@@ -284,22 +284,22 @@ export function clockText(
   if (causalLength === 1 && sentinel === 0 && ids.length > 1) {
     const whole = ids[0] === ids[1] ? ids[0] : (ids[2] ?? ids[0]);
     const id = whole as number;
-    // What `id` wrote is told by which columns there were then: now, all of them.
+    // The short form implies that `id` wrote all columns that existed then, so those must be all current ones.
     const slot =
-      shape.lastSince < id && ids.length === shape.slots.length ? slotBeside(ids, id) : -1;
+      shape.lastSince < id && ids.length === shape.slots.length ? onlyOtherSlot(ids, id) : -1;
     const by = slot < 0 ? 0 : (ids[slot] as number);
     if (by !== 0) return replacedText(slot, id, by);
   }
   emptyList(codes);
   codes.push(mark);
-  put(causalLength);
-  put(sentinel);
+  putVarint(causalLength);
+  putVarint(sentinel);
   for (let from = 0; from < ids.length; ) {
     const id = ids[from] as number;
     let to = from + 1;
     while (to < ids.length && ids[to] === id) to++;
-    put(to - from);
-    put(id);
+    putVarint(to - from);
+    putVarint(id);
     from = to;
   }
   return String.fromCharCode.apply(null, codes);
@@ -308,7 +308,7 @@ export function clockText(
 let text = "";
 let at = 0;
 
-function take(): number {
+function readVarint(): number {
   let value = 0;
   for (let scale = 1; at < text.length; scale *= base) {
     const code = text.charCodeAt(at++) - 1;
@@ -320,18 +320,18 @@ function take(): number {
 
 const read: PlainClock = { causalLength: 0, sentinel: 0, ids: [] };
 
-/** What `clockText` wrote; good until the next is read. @throws CorruptionError */
+/** Decodes what `clockText` wrote. The result is valid until the next call. @throws CorruptionError */
 export function readClockText(shape: ColumnShape, clock: string): PlainClock {
   text = clock;
   at = 1;
   const slot = clock.charCodeAt(0) - 1;
   if (slot < markedSlots) return readReplaced(shape, slot);
-  read.causalLength = take();
-  read.sentinel = take();
+  read.causalLength = readVarint();
+  read.sentinel = readVarint();
   emptyList(read.ids);
   while (at < text.length) {
-    const length = take();
-    const id = take();
+    const length = readVarint();
+    const id = readVarint();
     for (let k = 0; k < length; k++) read.ids.push(id);
   }
   return read;
@@ -342,12 +342,12 @@ function readReplaced({ slots, since }: ColumnShape, slot: number): PlainClock {
   read.sentinel = 0;
   const { ids } = read;
   emptyList(ids);
-  const id = take();
+  const id = readVarint();
   for (let i = 0; i < slots.length; i++) ids.push(0);
   for (let i = 0; i < slots.length; i++) {
     if ((since[i] as number) < id) ids[slots[i] as number] = id;
   }
-  ids[slot] = take();
+  ids[slot] = readVarint();
   return read;
 }
 
@@ -355,10 +355,10 @@ export function causalLengthOfText(clock: string): number {
   if (clock.charCodeAt(0) <= markedSlots) return 1;
   text = clock;
   at = 1;
-  return take();
+  return readVarint();
 }
 
-/** Of a tombstone; 0: the row lives. */
+/** The log row that deleted the row; 0 if the row is live. */
 function sentinelOfDead(clock: string): number {
-  return causalLengthOfText(clock) % 2 === 0 ? take() : 0;
+  return causalLengthOfText(clock) % 2 === 0 ? readVarint() : 0;
 }

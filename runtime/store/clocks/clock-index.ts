@@ -1,8 +1,7 @@
 /**
- * Clocks of one table that are newer than its clock table. Many are never asked for before they are
- * folded: they are listed as they come, and found by a hash table that is made when somebody asks.
- * A `Map` would do, but for each new text that it is given V8 looks for the same one among all those
- * that it knows.
+ * The buffered clocks of one table, which are newer than its clock table. Many are folded without ever being looked up,
+ * so they are appended to a list and hashed only on demand. A `Map` would work, but V8 searches its table of all known
+ * strings for each new string key.
  */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { ClockCell } from "./clock-cell.ts";
@@ -13,24 +12,24 @@ export interface BufferedClock extends ClockEntry {
   readonly rowKey: RowKey;
 }
 
-/** Of the hash table at first; a power of two. */
+/** The initial size of the hash table; a power of two. */
 const leastSlots = 256;
 
 export class ClockIndex {
   #list: BufferedClock[] = [];
-  /** At the hash of a row's key or behind it: where its last clock stands in the list, and 1; 0: free. */
+  /** Open addressing by row key. Each slot is the list index + 1 of the row's latest clock, or 0 if free. */
   #slots = new Int32Array(leastSlots);
-  /** So many of the list are in the hash table. */
+  /** How many list entries are in the hash table. */
   #hashed = 0;
-  /** In the order of their keys; a clock of the list hides what they say of its row. */
+  /** Sorted by key. A clock in the list overrides a span for its row. */
   #spans: ClockRange[] = [];
 
-  /** Clocks that wait, those included that a later one of the same row hides; a span counts one. */
+  /** Buffered clocks, including those that a later one for the same row overrides. A span counts as one. */
   get size(): number {
     return this.#list.length + this.#spans.length;
   }
 
-  /** Clocks of neighbours, in the order of their keys. */
+  /** The buffered spans, sorted by key. */
   get spans(): readonly ClockRange[] {
     return this.#spans;
   }
@@ -39,7 +38,7 @@ export class ClockIndex {
     this.#list.push(clock);
   }
 
-  /** Clocks of rows of which none has one that waits. */
+  /** None of the span's rows may have a buffered clock. */
   putSpan(span: ClockRange): void {
     const at = this.#spansUpTo(span.first);
     if (at === this.#spans.length) this.#spans.push(span);
@@ -92,13 +91,16 @@ export class ClockIndex {
     }
   }
 
-  /** The last clock of each row that is in no span, in the order of the keys, as the clock table has them: few of its pages change at a time. */
+  /**
+   * Each row's latest clock, spans excluded, sorted by key like the clock table so that few of its pages change at a
+   * time.
+   */
   inOrder(): BufferedClock[] {
     const sorted = isInOrder(this.#list) ? this.#list : this.#list.toSorted(byKey);
     return sorted.filter(({ rowKey }, i) => rowKey !== sorted[i + 1]?.rowKey);
   }
 
-  /** Rowids that have no clock of their own any more, whatever comes to stand under them. */
+  /** Rowids whose old clocks must be deleted, even if another row reuses them. */
   forgotten(): number[] {
     const rowids: number[] = [];
     for (const { forgets } of this.#list) if (forgets !== 0) rowids.push(forgets);
@@ -121,12 +123,12 @@ function isInOrder(clocks: readonly BufferedClock[]): boolean {
   return true;
 }
 
-/** Those of one row stay in the order in which they came. */
+/** The sort is stable, so one row's clocks stay in the order they came. */
 function byKey(left: BufferedClock, right: BufferedClock): number {
   return left.rowKey < right.rowKey ? -1 : left.rowKey > right.rowKey ? 1 : 0;
 }
 
-/** Odd, and another in each process: whoever knew it could send keys that all have one hash. */
+/** Odd, and random per process: an attacker who knew it could send keys that all collide. */
 const multiplier = 2 * randomInt(2 ** 30) + 1;
 
 function hashOf(rowKey: RowKey): number {
@@ -139,14 +141,14 @@ function hashOf(rowKey: RowKey): number {
   return hash ^ (hash >>> 15);
 }
 
-/** What stands for a primary key in a Map: an INTEGER PRIMARY KEY itself, else its canonical bytes as text. */
+/** A primary key as a Map key: an INTEGER PRIMARY KEY itself, otherwise its canonical bytes as text. */
 export type RowKey = number | bigint | string;
 
 export interface ClockEntry {
   readonly key: readonly Value[];
   readonly cell: ClockCell;
-  /** The rowid under which the clock belongs; 0: under the row's key. */
+  /** The rowid to store the clock under; 0 to store it by key. */
   readonly rowid: number;
-  /** A rowid that has no clock of its own any more; 0: none. */
+  /** A rowid whose clock must be deleted; 0 for none. */
   readonly forgets: number;
 }

@@ -1,9 +1,8 @@
 /**
- * Clocks of neighbours as one row of `patina_span`: rows whose INTEGER keys follow each other and
- * whose clocks are numbers in equal steps, as those of rows are that one version wrote (step 0) or
- * that versions in a row wrote one each (step 1, or −1 where they deleted them). Spans of a table
- * do not overlap. A clock in the clock table hides what a span says of its row, so that the change
- * of one row splits no span.
+ * Stores the clocks of consecutive rows as one row of `patina_span`. The rows have consecutive INTEGER keys, and their
+ * clocks are numbers with a constant step: 0 if one version wrote them all, 1 if consecutive versions wrote one each,
+ * −1 if those deleted them. A table's spans do not overlap. A clock in the clock table overrides the span for its row,
+ * so changing one row splits no span.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";
@@ -11,16 +10,16 @@ import type { ClockCell } from "./clock-cell.ts";
 import type { StatementCache } from "../file/db.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 
-/** Writing a span costs as much as writing the clocks of so many rows. */
+/** Writing a span costs as much as writing this many single clocks. */
 export const minRangeRows = 16;
 
-/** Keys beyond it, on either side of 0, are in no span. */
+/** Keys with a larger absolute value are in no span. */
 export const maxRangeKey = 2 ** 52;
 
 export interface ClockRange {
   readonly first: number;
   readonly last: number;
-  /** Of the first row. */
+  /** The clock of the first row. */
   readonly cell: number;
   readonly step: number;
 }
@@ -29,12 +28,12 @@ export function cellAt({ first, cell, step }: ClockRange, key: number): number {
   return cell + step * (key - first);
 }
 
-/** As a limit. */
+/** A `limit` that means no limit. */
 export const allOfThem = -1;
 
 type SpanRow = readonly [first: number, last: number, cell: number, step: number];
 
-/** Spans that have keys from `first` to `last`, in order, at most `limit`; −1: all. @throws CorruptionError */
+/** Spans that overlap keys `first` to `last`, in order, at most `limit` (−1: all). @throws CorruptionError */
 export function readRanges(
   statements: StatementCache,
   plan: ClockPlace,
@@ -50,7 +49,7 @@ export function readRanges(
       `AND first >= ifnull((${before}), ?) AND first <= ? ORDER BY first${isAll ? "" : " LIMIT ?"}`
     );
   });
-  // SQLite prepares a statement anew whenever a parameter of LIMIT is bound: ten times the cost of this one.
+  // SQLite re-prepares a statement whenever a LIMIT parameter is bound, at ten times the cost of this query.
   const parameters = isAll ? [first, first, last] : [first, first, last, limit];
   const rows = statements
     .get(sql)
@@ -60,11 +59,11 @@ export function readRanges(
   for (let i = 1; i < spans.length; i++) {
     if ((spans[i] as ClockRange).first <= (spans[i - 1] as ClockRange).last) throw damaged(plan);
   }
-  // The first may end before.
+  // The first span may end before `first`.
   return spans.length > 0 && (spans[0] as ClockRange).last < first ? spans.slice(1) : spans;
 }
 
-/** @throws CorruptionError for what cannot be one: going along it might take for ever. */
+/** @throws CorruptionError for an impossible span, which might take forever to iterate. */
 function spanOf(plan: ClockPlace, [first, last, cell, step]: SpanRow): ClockRange {
   const { known } = plan;
   const whole = [first, last, cell, step].every(Number.isSafeInteger);
@@ -76,7 +75,7 @@ function damaged(plan: ClockPlace): CorruptionError {
   return new CorruptionError(`the clocks of table ${plan.table} are damaged`);
 }
 
-/** An SQL expression: the clock of the row with key `key` by its span; NULL: none has it. */
+/** An SQL expression for the clock that a span gives the row with key `key`; NULL if no span covers it. */
 export function rangeClockSql(plan: ClockPlace, key: string): string {
   return (
     `(SELECT iif(last >= ${key}, c + step * (${key} - first), NULL) FROM patina_span ` +
@@ -84,7 +83,7 @@ export function rangeClockSql(plan: ClockPlace, key: string): string {
   );
 }
 
-/** From now on the rows of `span` have its clocks, whatever they had before. */
+/** Writes `span`, replacing any clocks that its rows had. */
 export function writeRange(statements: StatementCache, plan: ClockPlace, span: ClockRange): void {
   const { first, last } = span;
   const single = plan.sql("remove clocks of a span", () => {
@@ -92,7 +91,7 @@ export function writeRange(statements: StatementCache, plan: ClockPlace, span: C
   });
   statements.get(single).run(first, last);
   let whole = span;
-  // What follows without a gap is often the next batch of the same version.
+  // Merge with an adjacent span: this one is often the next batch of the same version.
   for (const old of readRanges(statements, plan, first - 1, last, allOfThem)) {
     if (old.last === first - 1) {
       if (old.step !== span.step || cellAt(old, first) !== span.cell) continue;
@@ -117,7 +116,7 @@ export function removeRange(
   statements.get("DELETE FROM patina_span WHERE n = ? AND first = ?").run(n, first);
 }
 
-/** As `writeRange`, of rows that have no clock yet. */
+/** Like `writeRange`, for rows that have no clock yet. */
 export function addRange(
   statements: StatementCache,
   { n }: ClockPlace,
@@ -129,8 +128,8 @@ export function addRange(
 }
 
 /**
- * The clocks of a table in the order of its INTEGER keys, at most `limit`: those of `singles`, which
- * stand alone, and of spans between them. @param from the least key asked for.
+ * Merges `singles`, read from the clock table, with the clocks in spans: in INTEGER key order, at most `limit`.
+ * @param from the smallest key wanted.
  */
 export function withRanges(
   statements: StatementCache,
@@ -170,19 +169,19 @@ function keyOf([key]: ClockOfKey): number | bigint {
 
 /** A table of clocks. */
 export interface ClockPlace {
-  /** Number of the table that they are of, for `patina_span`. */
+  /** The number of the table whose clocks these are, for `patina_span`. */
   readonly n: number;
-  /** Quoted name of the table that they are of, for messages. */
+  /** The quoted name of that table, for messages. */
   readonly table: string;
-  /** Quoted. */
+  /** The quoted name of the clock table. */
   readonly clock: string;
   /** Key columns. */
   readonly clockKeys: readonly string[];
   readonly keyAffinities: readonly Affinity[];
-  /** The key is an INTEGER PRIMARY KEY: what is not found may be in a span. */
+  /** Whether the key is an INTEGER PRIMARY KEY. If so, a clock that is not found may be in a span. */
   readonly byInteger: boolean;
-  /** No span is longer. */
+  /** An upper bound on the length of a span. */
   readonly known: number;
-  /** The text of a statement about it, put together once. */
+  /** The SQL of a statement on this table, built once and cached by `name`. */
   sql(name: string, make: () => string): string;
 }

@@ -1,16 +1,14 @@
-/**
- * What a backup says of itself: one row of a table that only backups have. Programs that do not know it leave it alone.
- */
+/** A backup's metadata: one row in a table that only backups have. Releases that do not know the table ignore it. */
 import type { Db } from "../file/db.ts";
 import { quoteName } from "../sql/quoting.ts";
 
 export interface BackupOrigin {
-  /** When, as ISO 8601 in UTC. */
+  /** When the backup was made, as ISO 8601 in UTC. */
   readonly made: string;
-  /** Of Patina. */
+  /** The Patina version. */
   readonly version: string;
   readonly node: { readonly name: string; readonly id: string; readonly region: string };
-  /** `name`: as in its certificates. `reseedId`: absent unless it was reseeded. */
+  /** `name`: as in the cluster's certificates. `reseedId`: absent unless the cluster was reseeded. */
   readonly cluster: {
     readonly id: number;
     readonly name: string | null;
@@ -19,7 +17,7 @@ export interface BackupOrigin {
 }
 
 export interface BackupContents {
-  /** Null: whoever made it did not say. */
+  /** Null if the backup has no metadata. */
   readonly origin: BackupOrigin | null;
   readonly tables: readonly { readonly name: string; readonly rows: number }[];
 }

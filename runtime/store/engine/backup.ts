@@ -1,6 +1,6 @@
 /**
- * Copies of a database that is in use, and back. A copy is marked as one: whoever opens it goes on
- * under a fresh author's name (`renewal.ts`), since the original may have written more since.
+ * Backs up a database that is in use, and restores it. A copy is marked as a backup, so the node that opens it takes a
+ * fresh author id (`renewal.ts`): the original may have written more versions since.
  */
 import {
   accessSync,
@@ -41,9 +41,10 @@ export interface Copied {
 }
 
 /**
- * Writes the database at `from` as it is at this moment to the new file `to`, without its free
- * pages. Writers go on meanwhile; it may be called from another thread or process than theirs.
- * @param origin what the copy says of itself. @throws StoreOpenError
+ * Writes a snapshot of the database at `from` to the new file `to`, without free pages. Does not block writers, and may
+ * be called from another thread or process.
+ * @param origin metadata to store in the copy.
+ * @throws StoreOpenError
  */
 export function backupDatabase(
   from: string,
@@ -62,7 +63,10 @@ export function backupDatabase(
   }
 }
 
-/** As `backupDatabase`, from an open connection outside a transaction; nothing is written meanwhile. @throws StoreOpenError */
+/**
+ * Like `backupDatabase`, from an open connection outside a transaction. Blocks writes meanwhile.
+ * @throws StoreOpenError
+ */
 export function backupFrom(source: Db, to: string): Copied {
   refuseTarget(to);
   try {
@@ -72,7 +76,7 @@ export function backupFrom(source: Db, to: string): Copied {
   }
 }
 
-/** What is written of a backup until it is whole. */
+/** The temporary path of a backup until it is complete. */
 export function partialOf(to: string): string {
   return `${to}.partial`;
 }
@@ -83,9 +87,9 @@ function copyFrom(source: Db, to: string, origin: BackupOrigin | null): Copied {
   try {
     createPrivate(partial);
     source.prepare("VACUUM INTO ?").run(partial);
-    mark(partial, origin);
+    markAsBackup(partial, origin);
     if (!source.memory) copyMode(source.name, partial);
-    return place(partial, to);
+    return renameDurably(partial, to);
   } catch (error) {
     rmSync(partial, { force: true });
     throw error;
@@ -103,7 +107,7 @@ function createPrivate(path: string): void {
 /** A private copy of a backup, not yet in place. */
 export interface Candidate extends BackupContents {
   readonly path: string;
-  /** The file has a checksum, and matches it. */
+  /** Whether the file has a checksum, which then has been verified. */
   readonly hasChecksum: boolean;
 }
 
@@ -114,8 +118,9 @@ export type Look = (candidate: Candidate) => void;
 export const useAnother = "use another backup";
 
 /**
- * Puts a copy of the backup `from` at `to`, where no file is yet, whole and checked. Copies made by
- * other means, as by `cp` while the node stood still, are marked as backups too. @throws StoreOpenError
+ * Verifies the backup `from` and copies it atomically to `to`, which must not exist. Copies made by other means, such
+ * as `cp` while the node was stopped, are marked as backups too.
+ * @throws StoreOpenError
  */
 export function restoreBackup(from: string, to: string, look: Look = () => {}): Copied {
   refusePlace(to);
@@ -133,16 +138,18 @@ export function restoreBackup(from: string, to: string, look: Look = () => {}): 
 }
 
 /**
- * Puts the database `partial`, which stands on the same disk and is whole, at `to`, checked and marked as a backup.
- * Where that fails it is gone. @param name for messages. @throws StoreOpenError
+ * Verifies the complete database `partial`, marks it as a backup and renames it to `to`, which must be on the same
+ * disk. Deletes `partial` on failure.
+ * @param name for messages.
+ * @throws StoreOpenError
  */
 export function placeBackup(partial: string, to: string, name: string, look: Look): Copied {
   try {
     refusePlace(to);
     const candidate = check(partial, name);
-    mark(partial, null);
+    markAsBackup(partial, null);
     look(candidate);
-    return place(partial, to);
+    return renameDurably(partial, to);
   } catch (error) {
     const failure = explained(name, error);
     if (!(failure instanceof StoreOpenError)) throw copyFailure(to, failure);
@@ -152,7 +159,7 @@ export function placeBackup(partial: string, to: string, name: string, look: Loo
   }
 }
 
-/** A database can be put there, and nothing is lost by it. @throws StoreOpenError */
+/** Checks that a database can be put at `to` without overwriting anything. @throws StoreOpenError */
 export function refusePlace(to: string): void {
   if (existsSync(to)) {
     throw new StoreOpenError(`${to} exists already; move ${to}* to another folder first`);
@@ -175,18 +182,18 @@ function copyFailure(to: string, error: unknown): unknown {
 }
 
 /**
- * Takes a backup to another place, be it on another disk, where it is whole or not at all.
- * @throws StoreOpenError, and what the system has against it
+ * Moves a backup, possibly to another disk. `to` appears complete or not at all; `from` is deleted even on failure.
+ * @throws StoreOpenError, or a file system error
  */
 export function moveBackup(from: string, to: string): Copied {
   const partial = partialOf(to);
   try {
     refuseTarget(to);
     copyFileSync(from, partial);
-    // Of whoever takes it, not of the node's user.
+    // The copy belongs to the calling user, not to the node's user.
     if (process.getuid !== undefined) chownSync(partial, process.getuid(), process.getgid?.() ?? 0);
     copyMode(from, partial);
-    return place(partial, to);
+    return renameDurably(partial, to);
   } finally {
     rmSync(partial, { force: true });
     rmSync(from, { force: true });
@@ -214,7 +221,7 @@ function connect(path: string, options: { readonly readonly: boolean }): Db {
   }
 }
 
-/** @param name for messages. @throws StoreOpenError, and what SQLite has against it */
+/** @param name for messages. @throws StoreOpenError, or a SQLite error */
 function check(path: string, name: string): Candidate {
   const db = connect(path, { readonly: false });
   try {
@@ -228,8 +235,8 @@ function check(path: string, name: string): Candidate {
   }
 }
 
-/** @param origin null: it says nothing of itself, or no more. */
-function mark(path: string, origin: BackupOrigin | null): void {
+/** Marks the file as a backup. @param origin null removes any metadata and checksum. */
+function markAsBackup(path: string, origin: BackupOrigin | null): void {
   const db = connect(path, { readonly: false });
   try {
     db.pragma("journal_mode = DELETE");
@@ -246,8 +253,8 @@ function mark(path: string, origin: BackupOrigin | null): void {
   }
 }
 
-/** After it the file is there, whole, whatever happens to the machine. */
-function place(partial: string, to: string): Copied {
+/** Renames the file into place durably: afterwards it survives a power loss. */
+function renameDurably(partial: string, to: string): Copied {
   syncFile(partial);
   const { size } = statSync(partial);
   renameSync(partial, to);

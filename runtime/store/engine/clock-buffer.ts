@@ -1,8 +1,8 @@
 /**
- * Clocks that are newer than their clock tables: each small transaction writes its own into its
- * log row, and they come into the tables many transactions at a time. Those of new rows that follow
- * each other wait as one span. A transaction that changes many clocks, or neighbouring ones of rows
- * that were there, writes them into the tables at once.
+ * Buffers clocks that are not in their clock tables yet. Each small transaction writes its clocks into its own log row,
+ * and they are folded into the tables many transactions at a time. Clocks of consecutive new rows are buffered as one
+ * span. A transaction that changes many clocks, or those of neighbouring existing rows, writes them to the tables
+ * directly.
  */
 import { placeholders, stepOf } from "../file/db.ts";
 import { type ClockEntry, type RowKey } from "../clocks/clock-index.ts";
@@ -22,35 +22,35 @@ import type { BufferedClock } from "../clocks/clock-index.ts";
 import type { StatementCache } from "../file/db.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** A transaction that changes more clocks than this lets none of them wait. */
+/** A transaction that changes more clocks than this writes them all directly. */
 export const maxClocksInLog = 1024;
 
 const none: never[] = [];
 
 export class ClockBuffer {
   readonly #statements: StatementCache;
-  /** Of all tables, the transaction under way included. */
+  /** Buffered clocks of all tables, including those of the current transaction. */
   #size = 0;
-  /** Clocks that the transaction under way lets wait, for its log row; by table, side by side. */
+  /** Clocks that the current transaction buffered, for its log row: parallel arrays, by table. */
   #changedPlans: TablePlan[] = [];
   #changed: ClockEntry[][] = [];
   #changedCount = 0;
   readonly #writers = new Map<ClockPlace, ClockWriter>();
-  /** Clocks of rows that the transaction brings into the table at hand, which belong under their rowids. */
+  /** Clocks of rows that the transaction inserts into the current table, to be stored by rowid. */
   #born: BufferedClock[] = none;
-  /** Rowids of the table at hand that the transaction makes have no clock. */
+  /** Rowids of the current table whose clocks the transaction removes. */
   #forgotten: number[] = none;
-  /** The one asked for last, mostly of the same table. */
+  /** The writer used last; the next clock is usually for the same table. */
   #writer: ClockWriter | null = null;
   #direct = false;
-  /** Transactions begun so far; memory that is read back counts as one. */
+  /** Transactions begun so far; a reload from the file counts as one. */
   begun = 0;
-  /** New rows that follow each other, which may become a span: `#runCount` of table `#runPlan`, up to key `#runLast`. */
+  /** A run of consecutive new rows that may become a span: `#runCount` rows of `#runPlan`, up to key `#runLast`. */
   #runPlan: TablePlan | null = null;
   #runCount = 0;
   #runLast = 0;
   #runCell = 0;
-  /** Spans that the transaction under way lets wait, for its log row; their tables, side by side. */
+  /** Spans that the current transaction buffered, for its log row, and their tables in a parallel array. */
   #spans: ClockRange[] = none;
   #spanPlans: TablePlan[] = none;
 
@@ -62,7 +62,7 @@ export class ClockBuffer {
     return this.#size;
   }
 
-  /** The transaction under way changes too many clocks for its log row. */
+  /** Whether the current transaction changes too many clocks for its log row. */
   get tooMany(): boolean {
     return this.#direct;
   }
@@ -74,7 +74,7 @@ export class ClockBuffer {
     this.#changedCount = 0;
     this.#born = none;
     this.#forgotten = none;
-    // An empty map that is cleared makes itself a new table all the same.
+    // Clearing a Map allocates a new table even if the Map is empty.
     if (this.#writers.size > 0) this.#writers.clear();
     this.#writer = null;
     this.#direct = false;
@@ -83,15 +83,15 @@ export class ClockBuffer {
     this.#spanPlans = none;
   }
 
-  /** From here on the transaction writes clocks at once. Nothing may wait then. */
+  /** Folds the buffer, and makes the rest of the transaction write clocks directly. */
   writeDirectly(plans: Iterable<TablePlan>): void {
     this.fold(plans);
     this.#direct = true;
   }
 
   /**
-   * A clock that the transaction changed. `dense`: its neighbours in the clock table change too, so
-   * that writing it there at once costs no page that is not written anyway. `isNew`: the row never was.
+   * Records a changed clock. `dense`: its neighbours in the clock table change too, so writing it directly dirties no
+   * extra page. `isNew`: the row never existed before.
    */
   put(
     plan: TablePlan,
@@ -105,7 +105,7 @@ export class ClockBuffer {
       this.place(plan, key, rowKey, cell, 0, 0, false);
       return;
     }
-    if (isNew && dense && !this.#direct && this.#follows(plan, rowKey, cell)) return;
+    if (isNew && dense && !this.#direct && this.#addToRun(plan, rowKey, cell)) return;
     if (
       this.#direct ||
       (dense && (plan.overlay.size === 0 || plan.overlay.get(rowKey) === undefined))
@@ -113,11 +113,11 @@ export class ClockBuffer {
       this.#writerOf(plan).add(key, cell, isNew);
       return;
     }
-    this.#let(plan, { rowKey, key: kept(key), cell, rowid: 0, forgets: 0 });
+    this.#bufferAndLog(plan, { rowKey, key: copyKey(key), cell, rowid: 0, forgets: 0 });
   }
 
-  /** @returns whether the new row goes on with those that may become a span, or begins with them anew. */
-  #follows(plan: TablePlan, rowKey: RowKey, cell: ClockCell): boolean {
+  /** Adds a new row to the current run, or starts a run with it. @returns false if the row cannot be in a span. */
+  #addToRun(plan: TablePlan, rowKey: RowKey, cell: ClockCell): boolean {
     if (typeof rowKey !== "number" || typeof cell !== "number") return false;
     if (plan === this.#runPlan && rowKey === this.#runLast + 1 && cell === this.#runCell) {
       this.#runCount++;
@@ -151,8 +151,8 @@ export class ClockBuffer {
   }
 
   /**
-   * As `put`, in a table with clocks under rowids. `rowid`, `forgets`: as in `ClockEntry`; `born`:
-   * the transaction brings the row into the table: `placeBorn` has to be called for it.
+   * Like `put`, for a table with clocks stored by rowid. `rowid`, `forgets`: as in `ClockEntry`. `born`: the
+   * transaction inserts the row, so `placeBorn` must be called later.
    */
   place(
     plan: TablePlan,
@@ -163,44 +163,44 @@ export class ClockBuffer {
     forgets: number,
     born: boolean,
   ): void {
-    const clock = { rowKey, key: kept(key), cell, rowid, forgets };
+    const clock = { rowKey, key: copyKey(key), cell, rowid, forgets };
     if (!born || rowid === 0) this.#place(plan, clock);
     else if (this.#born.length === 0) this.#born = [clock];
     else this.#born.push(clock);
   }
 
   /**
-   * The clocks of rows that the transaction has brought into the table; after all others, since
-   * those rows may have got rowids that others left. Neighbours become spans at once.
+   * Stores the clocks of the rows that the transaction inserted. Runs after all other rows, since new rows may reuse
+   * rowids that those gave up. Consecutive rows are written as spans directly.
    */
   placeBorn(plan: TablePlan): void {
     const born = this.#born;
-    this.#forgetNow(plan);
+    this.#deleteForgotten(plan);
     if (born.length === 0) return;
     this.#born = none;
     const place = plan.rowids as ClockPlace;
     born.sort(byRowidOf);
     for (let from = 0; from < born.length; ) {
       const { rowid, cell } = born[from] as BufferedClock;
-      const to = this.#runFrom(plan, born, from);
+      const to = this.#findRunEnd(plan, born, from);
       if (to - from >= minRangeRows) {
         const span = { first: rowid, last: rowid + to - from - 1, cell: cell as number, step: 0 };
         writeRange(this.#statements, place, span);
         from = to;
       } else this.#place(plan, born[from++] as BufferedClock);
     }
-    this.#forgetNow(plan);
+    this.#deleteForgotten(plan);
   }
 
-  /** Behind the last of those from `from` on that can share a span. */
-  #runFrom({ overlay }: TablePlan, born: readonly BufferedClock[], from: number): number {
+  /** The end (exclusive) of the clocks from `from` on that can share a span. */
+  #findRunEnd({ overlay }: TablePlan, born: readonly BufferedClock[], from: number): number {
     const { rowid, cell } = born[from] as BufferedClock;
     if (typeof cell !== "number") return from;
     let to = from;
     for (; to < born.length; to++) {
       const clock = born[to] as BufferedClock;
       if (clock.rowid !== rowid + to - from || clock.cell !== cell) break;
-      // What waits would hide the span.
+      // A buffered clock would override the span.
       if (clock.forgets !== 0 || (overlay.size > 0 && overlay.get(clock.rowKey) !== undefined))
         break;
     }
@@ -209,7 +209,7 @@ export class ClockBuffer {
 
   #place(plan: TablePlan, clock: BufferedClock): void {
     if (!this.#direct) {
-      this.#let(plan, clock);
+      this.#bufferAndLog(plan, clock);
       return;
     }
     const { key, cell, rowid, forgets } = clock;
@@ -221,18 +221,18 @@ export class ClockBuffer {
     else addByKey(this.#statements, plan, this.#writerOf(plan), key, cell);
   }
 
-  #forgetNow(plan: TablePlan): void {
+  #deleteForgotten(plan: TablePlan): void {
     if (this.#forgotten.length === 0) return;
     forgetRowids(this.#statements, plan.rowids as ClockPlace, this.#forgotten);
     this.#forgotten = none;
   }
 
-  #let(plan: TablePlan, entry: BufferedClock): void {
-    this.#wait(plan, entry);
+  #bufferAndLog(plan: TablePlan, entry: BufferedClock): void {
+    this.#buffer(plan, entry);
     const changed = this.#changed[this.#changedPlans.indexOf(plan)];
     if (changed !== undefined) changed.push(entry);
     else if (this.#changedCount === 0) {
-      // Mostly one alone: as literals they take a third of the room that `push` would make.
+      // Usually there is only one: an array literal takes a third of the memory that `push` allocates.
       this.#changedPlans = [plan];
       this.#changed = [[entry]];
     } else {
@@ -242,7 +242,7 @@ export class ClockBuffer {
     this.#changedCount++;
   }
 
-  /** The transaction lets more wait than its log row should hold. */
+  /** Whether the transaction has buffered more clocks than its log row should hold. */
   get isFull(): boolean {
     return !this.#direct && this.#changedCount > maxClocksInLog;
   }
@@ -251,18 +251,18 @@ export class ClockBuffer {
     return this.#changed[this.#changedPlans.indexOf(plan)] ?? none;
   }
 
-  /** A clock that waits since an earlier transaction. */
+  /** Buffers a clock from the redo record of an earlier transaction. */
   restore(plan: TablePlan, { key, cell, rowid, forgets }: ClockEntry): void {
-    this.#wait(plan, { rowKey: plan.rowKey(key, encodeKeyText(key)), key, cell, rowid, forgets });
+    this.#buffer(plan, { rowKey: plan.rowKey(key, encodeKeyText(key)), key, cell, rowid, forgets });
   }
 
-  /** Clocks of neighbours that wait since an earlier transaction. */
+  /** Buffers a span without adding it to the current transaction's redo record. */
   restoreSpan(plan: TablePlan, span: ClockRange): void {
     plan.overlay.putSpan(span);
     this.#size++;
   }
 
-  #wait(plan: TablePlan, clock: BufferedClock): void {
+  #buffer(plan: TablePlan, clock: BufferedClock): void {
     plan.overlay.put(clock);
     this.#size++;
   }
@@ -272,20 +272,20 @@ export class ClockBuffer {
     return this.#spans.filter((_, i) => this.#spanPlans[i] === plan);
   }
 
-  /** Writes out clocks that do not wait, so that the clock tables can be read again. */
+  /** Flushes the direct writes, so that the clock tables can be read again. */
   flush(): void {
     this.#endRun();
     for (const writer of this.#writers.values()) writer.flush();
   }
 
-  /** Moves all that waits into the clock tables. */
+  /** Moves all buffered clocks into the clock tables. */
   fold(plans: Iterable<TablePlan>): void {
     this.flush();
     for (const plan of plans) foldClocks(this.#statements, plan);
     this.#size = 0;
   }
 
-  /** Forgets all that waits: memory is read back from the file. */
+  /** Discards the buffer, before state is reloaded from the file. */
   clear(plans: Iterable<TablePlan>): void {
     for (const plan of plans) plan.overlay.clear();
     this.#size = 0;
@@ -301,8 +301,8 @@ export class ClockBuffer {
   }
 }
 
-/** Keys outlive the bytes that they were read from. */
-function kept(key: readonly Value[]): readonly Value[] {
+/** Copies BLOBs: a key outlives the buffer that it was read from. */
+function copyKey(key: readonly Value[]): readonly Value[] {
   return key.some((value) => value instanceof Uint8Array) ? key.map(owned) : key;
 }
 
@@ -314,7 +314,7 @@ function foldClocks(statements: StatementCache, plan: TablePlan): void {
   const { overlay, rowids } = plan;
   if (overlay.size === 0) return;
   const writer = new ClockWriter(statements, plan);
-  // First, since what stands alone hides what they say.
+  // Spans first, since single clocks override them.
   for (const span of overlay.spans) addRange(statements, plan, span);
   if (rowids === null) for (const { key, cell } of overlay.inOrder()) writer.add(key, cell);
   else {
@@ -323,7 +323,7 @@ function foldClocks(statements: StatementCache, plan: TablePlan): void {
       if (rowid === 0) addByKey(statements, plan, writer, key, cell);
       else placed.push({ rowid, cell });
     }
-    // First, since another row may have got a rowid that is forgotten.
+    // Delete first, since another row may have reused one of these rowids.
     forgetRowids(statements, rowids, overlay.forgotten());
     const byRowid = new ClockWriter(statements, rowids);
     for (const { rowid, cell } of placed.sort(byRowidOf)) byRowid.add([rowid], cell);
@@ -342,7 +342,7 @@ function byRowidOf(left: { readonly rowid: number }, right: { readonly rowid: nu
   return left.rowid - right.rowid;
 }
 
-/** Under its key, in a table that may have clocks under rowids. */
+/** Stores a clock by key, in a table that may also store clocks by rowid. */
 function addByKey(
   statements: StatementCache,
   plan: TablePlan,
@@ -357,7 +357,7 @@ function addByKey(
   writer.add(key, cell);
 }
 
-/** Gives back the room of clocks of these rowids; spans stay as they are, since they take none for one row. */
+/** Deletes the clocks of these rowids. Spans stay, since they take no space per row. */
 function forgetRowids(
   statements: StatementCache,
   place: ClockPlace,
@@ -385,5 +385,5 @@ function forgetRowids(
   }
 }
 
-/** From so many on one walk along them is cheaper than looking for each. */
+/** From this many consecutive rowids on, one range delete is cheaper than a lookup for each. */
 const leastRange = 16;

@@ -1,4 +1,4 @@
-/** Reads and writes clocks of one table, many at once: most of the cost of a statement is the call. */
+/** Reads and writes the clocks of one table in batches: most of a statement's cost is the call itself. */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { type SqlValue, toSql } from "../file/sql-value.ts";
@@ -28,10 +28,11 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 
 /**
- * The clocks of these rows, newest first from what is not yet folded; null: none, the row never was.
- * @param rowKeys and `keys` side by side. @param rowids side by side too, where the table has clocks
- * under rowids: of each row that stands in it, else 0; becomes 0 where the clock stands under the key.
- * @param ahead what `readAhead` gave for these and other rows.
+ * Returns the clocks of these rows, preferring buffered ones; null for a row that never existed.
+ * @param rowKeys parallel to `keys`.
+ * @param rowids also parallel, if the table stores clocks by rowid: each row's rowid, or 0 if the row is not in the
+ *   table. An entry is set to 0 if the clock is stored by key.
+ * @param ahead the result of `readAhead` for these and other rows.
  */
 export function readClocks(
   statements: StatementCache,
@@ -47,7 +48,7 @@ export function readClocks(
   const neighbours = plan.byInteger ? readNeighbours(statements, plan, rowKeys) : null;
   if (neighbours !== null) return neighbours;
   const cells: (ClockCell | null)[] = rowKeys.map(() => null);
-  const asked = readWaiting(plan, rowKeys, cells, rowids);
+  const asked = readBuffered(plan, rowKeys, cells, rowids);
   if (plan.rowids === null) {
     readByKey(statements, plan, keys, asked, cells);
     return cells;
@@ -62,18 +63,21 @@ export function readClocks(
   return cells;
 }
 
-/** What stands under the rowids from `first` on. */
+/** The clocks stored under the rowids from `first` on. */
 export interface ClocksAhead {
   readonly first: number;
   readonly cells: readonly (ClockCell | null)[];
 }
 
-/** Rowids up to so many times as many as are asked for are read in a row. */
+/** Read ahead only if the rowid range is at most this many times the number of rows wanted. */
 const mostSpread = 2;
-/** Bounds what is kept of them. */
+/** The most clocks to read ahead; bounds memory. */
 const mostAhead = 65_536;
 
-/** Reads what stands under `count` rowids from `first` to `last`, of which a transaction tells; null: they lie too far apart. */
+/**
+ * Prefetches the clocks of the `count` rows that a transaction touched, between rowids `first` and `last`. Null if they
+ * are too far apart.
+ */
 export function readAhead(
   statements: StatementCache,
   place: ClockPlace,
@@ -84,7 +88,7 @@ export function readAhead(
   return { first, cells: readRange(statements, place, first, last) };
 }
 
-/** The rowids of these rows; 0 for one that does not stand in the table. */
+/** The rowids of these rows; 0 for a row that is not in the table. */
 export function readRowids(
   statements: StatementCache,
   plan: TablePlan,
@@ -108,8 +112,8 @@ export function readRowids(
   return rowids;
 }
 
-/** Takes what waits to be folded. @returns the positions of the others. */
-function readWaiting(
+/** Fills `cells` from the clock buffer. @returns the indexes of the rows not found there. */
+function readBuffered(
   { overlay }: TablePlan,
   rowKeys: readonly RowKey[],
   cells: (ClockCell | null)[],
@@ -165,7 +169,7 @@ function readByRowid(
   }
 }
 
-/** As `readClocks`, of one row of a table that has no clocks under rowids. */
+/** Like `readClocks`, for one row of a table that stores no clocks by rowid. */
 export function readClock(
   statements: StatementCache,
   plan: TablePlan,
@@ -181,7 +185,7 @@ export function readClock(
   return (found as ClockCell | null | undefined) ?? null;
 }
 
-/** Clocks of rows whose INTEGER keys follow each other without a gap, by one walk along them; null if they do not. */
+/** Reads the clocks of rows with consecutive INTEGER keys by one range scan; null if the keys are not consecutive. */
 function readNeighbours(
   statements: StatementCache,
   plan: TablePlan,
@@ -201,7 +205,7 @@ function readNeighbours(
   return cells;
 }
 
-/** Of the rows with keys from `first` to `last`, as the tables have them. */
+/** The stored clocks of keys `first` to `last`, ignoring the buffer. */
 function readRange(
   statements: StatementCache,
   plan: ClockPlace,
@@ -263,18 +267,18 @@ function parametersOf(
 
 const mostRewritten = 1024;
 
-/** Writes clocks, many at once: of neighbours as spans, all others into the clock table. */
+/** Writes clocks in batches: those of consecutive rows as spans, all others into the clock table. */
 export class ClockWriter {
   readonly #statements: StatementCache;
   readonly plan: ClockPlace;
   readonly #full: number;
   #parameters: SqlValue[] = [];
-  /** What may become a span: `#count` rows, the last with key `#last`. */
+  /** The run that may become a span: `#count` rows, ending at key `#last`. */
   #count = 0;
   #last = 0;
   #cell = 0;
   #step = 0;
-  /** None of them had a clock before. */
+  /** Whether all rows of the run are new, with no earlier clock. */
   #isNew = false;
 
   constructor(statements: StatementCache, plan: ClockPlace) {
@@ -283,11 +287,11 @@ export class ClockWriter {
     this.#full = (plan.clockKeys.length + 1) * rowsAtOnce;
   }
 
-  /** @param isNew the row never was: it has no clock in any table. */
+  /** @param isNew the row never existed, so it has no clock in any table. */
   add(key: readonly Value[], cell: ClockCell, isNew = false): void {
     const [k] = key;
     if (this.plan.byInteger && typeof cell === "number" && typeof k === "number") {
-      if (this.#follows(k, cell)) {
+      if (this.#extendRun(k, cell)) {
         this.#isNew &&= isNew;
         return;
       }
@@ -302,8 +306,8 @@ export class ClockWriter {
     }
   }
 
-  /** @returns whether the row goes on with what may become a span. */
-  #follows(key: number, cell: number): boolean {
+  /** Adds the row to the current run if it continues it. @returns whether it did. */
+  #extendRun(key: number, cell: number): boolean {
     if (this.#count === 0 || key !== this.#last + 1 || Math.abs(key) > maxRangeKey) return false;
     if (this.#count === 1) this.#step = cell - this.#cell;
     else if (cell !== this.#cell + this.#step * this.#count) return false;
@@ -317,18 +321,21 @@ export class ClockWriter {
     const first = last - count + 1;
     this.#count = 0;
     if (count >= minRangeRows) {
-      // In the order in which they came: of one row the last counts.
+      // Keep the order of writes: a row's last clock wins.
       this.#writeSingles();
       const span = { first, last, cell, step };
       if (this.#isNew) addRange(this.#statements, this.plan, span);
-      else if (!this.#rewrites(span)) writeRange(this.#statements, this.plan, span);
+      else if (!this.#updateInPlace(span)) writeRange(this.#statements, this.plan, span);
       return;
     }
     for (let i = 0; i < count; i++) this.#addSingle([first + i], cell + step * i);
   }
 
-  /** Clocks that all stand alone, but for a few pages, are written where they are: pages that go cost more than their room. */
-  #rewrites({ first, last, cell, step }: ClockRange): boolean {
+  /**
+   * Updates a short range in place. Returns whether all its rows had single clocks: then no span is needed, and freeing
+   * their few pages would cost more than it saves.
+   */
+  #updateInPlace({ first, last, cell, step }: ClockRange): boolean {
     const count = last - first + 1;
     if (step !== 0 || count > mostRewritten) return false;
     const sql = this.plan.sql("rewrite clocks", () => {

@@ -1,6 +1,6 @@
 /**
- * What the cluster has agreed on about tombstones, as this file keeps it: in a table that a file gets with the first
- * round, and with it a layout of its own, since a program that knows nothing of this must not go on with the file.
+ * Stores what the cluster has agreed about collecting tombstones. The first round creates the table and raises the
+ * file's layout version, since a release that knows nothing of collection must refuse the file.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
@@ -24,7 +24,7 @@ export class Collected {
     return this.#collection;
   }
 
-  /** Some round has begun an era. */
+  /** Whether any round has begun an era. */
   get any(): boolean {
     return this.#collection.era > 0;
   }
@@ -34,12 +34,12 @@ export class Collected {
     return this.#stable.get(actor);
   }
 
-  /** A row that is dead since this version is dead to everybody, for good. */
+  /** Whether a row deleted by this version is permanently deleted on every member. */
   isStable({ actor, version }: Origin): boolean {
     return this.#stable.get(actor)?.has(version) === true;
   }
 
-  /** Reads it back from the file. */
+  /** Reloads the collection state from the file. */
   load(): void {
     const has = this.#statements.pluck(
       "SELECT count(*) FROM sqlite_schema WHERE name = 'patina_collection'",
@@ -52,7 +52,7 @@ export class Collected {
     this.#adopt(JSON.parse(text) as Collection);
   }
 
-  /** Writes it, in the transaction under way. */
+  /** Saves the collection state in the current transaction. */
   keep(collection: Collection): void {
     this.#db.exec(
       "CREATE TABLE IF NOT EXISTS patina_collection (one INTEGER PRIMARY KEY, state TEXT NOT NULL)",

@@ -1,4 +1,4 @@
-/** What a store has to tell a dashboard about itself, cheap enough to be asked every few seconds. */
+/** Store metrics for dashboards, cheap enough to poll every few seconds. */
 import { heldPattern } from "../../../core/crdt/canary.ts";
 import type { Engine } from "./engine.ts";
 
@@ -10,7 +10,7 @@ export interface StoreCounts {
   readonly aside: number;
   /** Versions that wait for a schema that knows their tables and columns. */
   readonly quarantined: number;
-  /** Versions held in part. */
+  /** Versions of which some chunks are missing. */
   readonly partial: number;
   /** Authors known. */
   readonly actors: number;

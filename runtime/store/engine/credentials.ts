@@ -1,4 +1,4 @@
-/** Credentials of authors, by the id of their key; what they say is the business of `runtime/security`. */
+/** Stores authors' credentials by key id. `runtime/security` interprets them. */
 import type { Engine } from "./engine.ts";
 
 export function loadCredentials(engine: Engine): Uint8Array[] {
@@ -6,7 +6,7 @@ export function loadCredentials(engine: Engine): Uint8Array[] {
   return rows.all() as Uint8Array[];
 }
 
-/** Kept for as long as the database lives; another of the same key takes its place. */
+/** Credentials are never deleted; a new one for the same key replaces the old one. */
 export function saveCredential(engine: Engine, key: Uint8Array, credential: Uint8Array): void {
   const save = engine.statements.get("REPLACE INTO patina_credential VALUES (?, ?)");
   engine.inTransaction(() => save.run(key, credential));

@@ -1,8 +1,7 @@
 /**
- * The state of an open store in memory and its write transactions. What a transaction does to
- * clocks, digests and bookkeeping goes into the log row of its version (`redo-record.ts`) and into
- * memory; `fold` moves it into the tables where it belongs, in some later transaction. When a
- * transaction fails, memory is read back from the file.
+ * The in-memory state of an open store, and its write transactions. A transaction's changes to clocks, digests and
+ * bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction, `fold` moves
+ * them into their own tables. When a transaction fails, the in-memory state is reloaded from the file.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -35,7 +34,7 @@ import { Collected } from "./collected.ts";
 import type { Roots } from "./roots.ts";
 import { StoredRegion } from "./stored-region.ts";
 
-/** Transactions and clocks that may wait to be folded: bounds memory, and what is read back after a crash. */
+/** Limits on unfolded transactions and clocks. They bound memory use and the replay after a crash. */
 const maxTailVersions = 3072;
 const maxWaitingClocks = 8192;
 const maxUnpackedBytes = 512 * 1024;
@@ -53,19 +52,16 @@ export interface Sealer {
 
 /** What a transaction did, for its log row. */
 export interface Settled {
-  /** Null when there is too much of it: it is folded at once. */
+  /** The redo record. Null if the changes are too many for one; they are then folded at once. */
   readonly effects: Uint8Array | null;
   readonly live: RefChanges;
 }
 
-/** A row whose unique values have changed, or which is gone; or one that has changed where it stands aside. */
+/** A row that was deleted or whose unique values changed, or a row that changed while standing aside. */
 export interface Freed {
   readonly table: string;
   readonly key: readonly Value[];
-  /**
-   * Its data columns as they were; those that no UNIQUE constraint is about may be missing. Null: it stands
-   * aside.
-   */
+  /** The row's previous data columns; those in no UNIQUE constraint may be missing. Null if the row stands aside. */
   readonly values: readonly Value[] | null;
 }
 
@@ -85,7 +81,7 @@ export class Engine {
   readonly collected: Collected;
   readonly inserts: InsertLog;
   readonly region: StoredRegion;
-  /** Of the store from whose versions this one is made anew; null: it is not. */
+  /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
   identity: StoreIdentity;
   /** Null: versions are not signed. */
@@ -93,38 +89,38 @@ export class Engine {
   clock: HybridClock;
   /** Replicated tables, sorted by name. */
   plans: ReadonlyMap<string, TablePlan> = new Map();
-  /** By what versions call the tables, as `rules`. */
+  /** Keyed by the table ids that versions use, like `rules`. */
   byId: ReadonlyMap<string, TablePlan> = new Map();
   rules: ReadonlyMap<string, TableRules> = new Map();
-  /** Tables that were dropped, by what versions call them: what is written there counts no longer. */
+  /** The ids of dropped tables. Writes to them are ignored. */
   gone: ReadonlySet<string> = new Set();
-  /** Canary tables of which this node holds versions back. */
+  /** Canary tables whose versions this node holds back. */
   held: HeldTables = new Map();
-  /** The wall clock when a merge was last asked for; 0: none was. */
+  /** The wall clock at the last merge request; 0 if there was none. */
   nowMs = 0;
-  /** Null: nobody is told of changes. */
+  /** Null if changes are not captured. */
   capture: Pick<Capture, "silence" | "endSilence" | "forgetSilence"> | null = null;
-  /** What is in memory is what is in the file. */
+  /** Whether the in-memory state matches the file. */
   usable = true;
-  /** All values stand as this program stores them. */
+  /** Whether all values are in the form in which this release stores them. */
   normalised = true;
-  /** Some table has a CHECK or a foreign key. */
+  /** Whether any table has a CHECK or a foreign key. */
   constrained = false;
-  /** Some foreign key is checked only when a transaction is committed. */
+  /** Whether any foreign key is deferred until commit. */
   deferred = false;
-  /** What committed transactions took from rows that others stand aside for: those may find a place now. */
+  /** Rows whose committed changes may let rows that stand aside return to their table. */
   freed: Freed[] = [];
-  /** As `plans`: many small transactions go along it. */
+  /** `plans` as an array, since every small transaction iterates over it. */
   #planList: readonly TablePlan[] = [];
   #mode: "local" | "merge" = "local";
   #rows = new Map<TablePlan, RowStore>();
-  /** Of tables that have a place aside. */
+  /** The row stores of tables that have an aside table. */
   #asides: readonly RowStore[] = [];
   #nextId = 1;
   #folded = 0;
-  /** The last log row before the transaction under way. */
+  /** The last log id before the current transaction. */
   #idBefore = 0;
-  /** A far-future stamp is in the log; it stays so, since nothing says when the last one is gone. */
+  /** Whether the log has had a far-future stamp. Never reset, since nothing tracks when the last one is gone. */
   #farSeen = false;
   #own: ActorLog;
 
@@ -158,17 +154,17 @@ export class Engine {
     return this.#own;
   }
 
-  /** As whom this node writes to regional tables. */
+  /** The author id under which this node writes to regional tables. */
   get regionalActor(): ActorId {
     return this.region.authorOf(this.identity.actor);
   }
 
-  /** As whom it writes to this table. */
+  /** The author id under which this node writes to the table. */
   authorOf({ schema }: Pick<TablePlan, "schema">): ActorId {
     return schema.regional === true ? this.regionalActor : this.identity.actor;
   }
 
-  /** Its versions, of all tables. */
+  /** How many versions this node has written, regional ones included. */
   get written(): number {
     return this.#own.head + (this.actors.find(this.regionalActor)?.head ?? 0);
   }
@@ -177,19 +173,23 @@ export class Engine {
     return actor === this.identity.actor || (this.region.isKept && actor === this.regionalActor);
   }
 
-  /** Some stamp here may be later than the node's clock. */
+  /** Whether some stored stamp may be later than the node's clock. */
   get knowsFarStamps(): boolean {
     return this.#farSeen;
   }
 
-  /** A stamp of another node came in. @param isOwn as of the clock @returns whether it is from the far future. */
+  /**
+   * Passes a received stamp to the clock.
+   * @param isOwn as in `HybridClock.observe`
+   * @returns whether the stamp is from the far future.
+   */
   observe(wallMs: number, stamp: Hlc, isOwn = false): boolean {
     const far = this.clock.observe(wallMs, stamp, isOwn) === "far";
     if (far) this.#farSeen = true;
     return far;
   }
 
-  /** Takes on another set of tables. */
+  /** Replaces the set of tables. */
   adopt(plans: readonly TablePlan[]): void {
     const sorted = [...plans].sort((a, b) => (a.schema.name < b.schema.name ? -1 : 1));
     this.#planList = sorted;
@@ -209,13 +209,13 @@ export class Engine {
     return rows;
   }
 
-  /** Some row stands aside. */
+  /** Whether any row stands aside. */
   get hasAsides(): boolean {
     for (const { asideCount } of this.#asides) if (asideCount > 0) return true;
     return false;
   }
 
-  /** Tables of which rows stand aside. */
+  /** The tables that have rows standing aside. */
   plansAside(): TablePlan[] {
     return this.#asides.filter(({ asideCount }) => asideCount > 0).map(({ plan }) => plan);
   }
@@ -238,16 +238,16 @@ export class Engine {
     return this.#nextId - 1;
   }
 
-  /** Merges are not held to CHECK constraints and foreign keys; local transactions are. */
+  /** CHECK constraints and foreign keys are enforced in local transactions, but not in merges. */
   begin(mode: "local" | "merge" = "merge"): void {
     if (this.constrained) this.hold(mode);
-    // SQLite refuses it within another.
+    // SQLite refuses a nested BEGIN.
     this.statements.get("BEGIN IMMEDIATE").run();
     this.changes.clear();
     this.#beginChanges();
   }
 
-  /** Holds what is written to the constraints that a local transaction, or a merge, is held to. Outside a transaction. */
+  /** Turns constraint checks on for local transactions, or off for merges. Call outside a transaction. */
   hold(mode: "local" | "merge"): void {
     if (mode === this.#mode) return;
     this.db.pragma(`foreign_keys = ${mode === "local" ? "ON" : "OFF"}`);
@@ -261,7 +261,7 @@ export class Engine {
     for (const plan of this.#planList) plan.markDigest();
   }
 
-  /** One of several transactions that are committed together: it can be taken back alone. */
+  /** Begins one transaction of a group commit. It can be rolled back on its own. */
   beginMember(): void {
     assert(this.db.inTransaction, "a member is of a group under way");
     this.statements.get("SAVEPOINT patina_member").run();
@@ -269,11 +269,11 @@ export class Engine {
   }
 
   endMember(): void {
-    this.#settleTail(false);
+    this.#prepareCommit(false);
     this.statements.get("RELEASE patina_member").run();
   }
 
-  /** @param changedMemory what it did has come into memory, which is read back. */
+  /** @param changedMemory whether the member changed in-memory state, which is then reloaded. */
   undoMember(changedMemory: boolean): void {
     this.statements.get("ROLLBACK TO patina_member").run();
     this.statements.get("RELEASE patina_member").run();
@@ -283,19 +283,19 @@ export class Engine {
     this.usable = true;
   }
 
-  /** Ends a group; each member has ended. */
+  /** Commits a group. All its members must have ended. */
   commitGroup(): void {
     this.changes.committing();
     this.statements.get("COMMIT").run();
     this.changes.committed(this.lastId);
   }
 
-  /** The transaction will change so many clocks that none of them shall wait. */
+  /** The transaction will change too many clocks to buffer, so they are written directly. */
   beginBulk(): void {
     this.waiting.writeDirectly(this.plans.values());
   }
 
-  /** A clock that the transaction changed; `dense`: so did its neighbours. `isNew`: the row never was. */
+  /** Records a changed clock. `dense`: its neighbours changed too. `isNew`: the row never existed before. */
   putClock(
     plan: TablePlan,
     key: readonly Value[],
@@ -309,7 +309,7 @@ export class Engine {
     if (this.waiting.isFull) this.beginBulk();
   }
 
-  /** As `putClock`, in a table with clocks under rowids; see `ClockBuffer.place`. */
+  /** Like `putClock`, for a table with clocks stored by rowid; see `ClockBuffer.place`. */
   placeClock(
     plan: TablePlan,
     key: readonly Value[],
@@ -325,7 +325,7 @@ export class Engine {
   }
 
   /**
-   * Ends the merging of a transaction: what it did, for the log row about to be written.
+   * Finishes a transaction's merging, and returns its changes for the log row about to be written.
    * @param inserted as in `RedoRecord`
    */
   settle(inserted: readonly number[] | null = null): Settled {
@@ -352,15 +352,15 @@ export class Engine {
     return { effects, live };
   }
 
-  /** @param mustFold what the transaction did is in no log row. */
+  /** @param mustFold the transaction's changes are in no redo record, so they must be folded now. */
   commit(mustFold = false): void {
-    this.#settleTail(mustFold);
+    this.#prepareCommit(mustFold);
     this.changes.committing();
     this.statements.get("COMMIT").run();
     this.changes.committed(this.lastId);
   }
 
-  #settleTail(mustFold: boolean): void {
+  #prepareCommit(mustFold: boolean): void {
     this.indexes.mend();
     this.capture?.endSilence();
     const full =
@@ -374,7 +374,7 @@ export class Engine {
     }
   }
 
-  /** Ends a transaction that failed: nothing of it stays, neither in the file nor in memory. */
+  /** Rolls back a failed transaction, both in the file and in memory. */
   rollback(): void {
     this.rollbackRows();
     this.indexes.forget();
@@ -384,12 +384,12 @@ export class Engine {
     this.usable = true;
   }
 
-  /** Ends a transaction that failed before it changed anything in memory. */
+  /** Rolls back a transaction that failed before it changed any in-memory state. */
   rollbackRows(): void {
     if (this.db.inTransaction) this.statements.get("ROLLBACK").run();
   }
 
-  /** Moves what waits into the tables where it belongs. Inside a transaction. */
+  /** Writes all buffered state to its tables. Call inside a transaction. */
   fold(): void {
     assert(this.db.inTransaction, "folding writes");
     this.waiting.fold(this.plans.values());
@@ -406,13 +406,13 @@ export class Engine {
     this.#saveState(false);
   }
 
-  /** Outside a transaction: so that the tables tell everything. */
+  /** Folds in a transaction of its own, so that the tables are up to date. Call outside a transaction. */
   foldNow(): void {
     if (this.log.tailSize === 0 && this.waiting.size === 0 && this.live.isEmpty) return;
     this.inTransaction(() => this.fold());
   }
 
-  /** One transaction of the store's own, which changes no rows. */
+  /** Runs `work` as an internal transaction of the store, with constraints off. */
   inTransaction(work: () => void): void {
     this.begin();
     try {
@@ -426,7 +426,7 @@ export class Engine {
     }
   }
 
-  /** Everything so far is safe against power loss when it returns; then content that nobody needs is dropped. */
+  /** Makes everything so far safe against power loss, and drops version content that is no longer needed. */
   checkpoint(): void {
     const usual = this.db.pragma("synchronous", { simple: true }) as number;
     // A commit with this setting waits until the whole write-ahead log is on the disk.
@@ -442,15 +442,15 @@ export class Engine {
   }
 
   /**
-   * From now on the store writes as another author and, unless `node` is null, as another node:
-   * numbers of versions that others may have seen under the old name are never used again.
+   * Switches to a new author id and, unless `node` is null, a new node id. Version numbers that peers may have seen
+   * under the old id are thus never reused.
    */
   renew(actor: ActorId, node: NodeId | null): void {
     assert(this.actors.find(actor) === undefined, "a fresh author has written nothing");
     this.keys.renew(actor);
     this.inTransaction(() => {
       const { identity } = this;
-      // What waits is of the former author.
+      // The buffered inserts belong to the former author.
       this.inserts.fold(this.#own.n);
       if (node === null) this.inserts.markOwn(this.#own.n, this.#own.head + 1);
       else this.inserts.forgetAll();
@@ -466,7 +466,7 @@ export class Engine {
     this.identity.epoch = epoch;
   }
 
-  /** Folds what waits and notes that nothing was under way. */
+  /** Folds buffered state and records a clean shutdown. */
   close(): void {
     if (!this.db.open) return;
     try {
@@ -499,7 +499,7 @@ export class Engine {
     });
   }
 
-  /** Reads back from the file everything that is kept in memory. */
+  /** Reloads all in-memory state from the file. */
   reload(): void {
     const state = readState(this.statements);
     this.identity = { actor: state.actor, node: state.node, epoch: state.epoch };

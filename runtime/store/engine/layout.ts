@@ -1,36 +1,36 @@
 /**
- * The tables that Patina keeps beside the user's in the same file. Everything that decides what a
- * node holds is changed in the transaction that changes the rows.
+ * Patina's own tables, in the same file as the user's. All replication state changes in the same transaction as the
+ * rows.
  *
- * - `patina_log`: one row a version held with its content, but for those in packs. `id` rises as
- *   versions arrive here and is what clocks point to. `live`: pieces of state that stemmed from the
- *   version at first; NULL while it is quarantined. `sum`: checksum of the payload (`payload.ts`). `effects`: what the transaction did to clocks and digests (`redo-record.ts`); if that
- *   is much, it stands in `patina_effects` until it is folded into the tables where it belongs. A
- *   version of several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
- *   a row with version 0 stands for a stamp that came by repair.
- * - `patina_pack`: small versions, many to a row: `head` tells of them, `content` is their payloads
- *   and seals end to end (`version-pack.ts`). `id` and `last`: the first and the last of their log ids.
- * - `patina_live`: how many pieces of state stem from each version by now, 256 log ids to a row
- *   (`ref-counts.ts`); `dead`: how many of them count none.
- * - `patina_run`: where versions are in the log: `count` of them from `version` on have log ids
- *   from `id` on. Those that shrank are missing there.
- * - `patina_actor`: authors, each with what is held of it, as ranges, and a checksum of both; NULL
- *   for those that were written before layout 4.
+ * - `patina_log`: one row for each version held with its content, except those in packs. `id` rises as versions arrive
+ *   here; clocks point to it. `live`: the version's initial reference count (pieces of state that stem from it); NULL
+ *   while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
+ *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is folded. A version of
+ *   several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
+ *   a row with version 0 holds only a stamp, such as one that came by repair.
+ * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
+ *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
+ * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many of
+ *   these counts are zero.
+ * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on. Versions
+ *   whose content was dropped are missing at those ids.
+ * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in rows
+ *   written before layout 4.
  * - `patina_part`: chunks of versions that are not complete yet.
- * - `seal`, in these three: the author's signature of a chunk; NULL where there is none.
- * - `patina_credential`: keys of authors, with what proves whose they are.
+ * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the author's signature of a chunk; NULL if unsigned.
+ * - `patina_credential`: authors' keys, each with proof of its owner.
  * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
- * - `patina_object`: tables, indexes, views and triggers of the schema files; of replicated tables
- *   also the digest, and since which log id each column exists.
- * - `patina_state`: one row; who this node is, its clock, how far the log is folded, and how the
- *   file was last opened and closed (`stored-state.ts`). `normalised`: `next_id` once
- *   all values stand as this program stores them (`released-values.ts`).
- * - `patina_clock_…`: clocks of the rows of a replicated table, living or dead (`clock-cell.ts`).
- * - `patina_rowid_…`: of a table whose key is no rowid, clocks under the rowids of living rows
- *   (`rowid-clocks.ts`); `keyed` in `patina_object`: some may stand under their keys all the same.
+ * - `patina_object`: tables, indexes, views and triggers of the schema files. For replicated tables also the digest,
+ *   and the log id since which each column exists.
+ * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was last
+ *   opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's form
+ *   (`released-values.ts`).
+ * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
+ * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`). `keyed`
+ *   in `patina_object`: some may still be stored by key.
  * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
- * - `patina_rival`: for which rows others stand aside, in some tables (`rivals.ts`).
- * - `patina_span`: clocks of many neighbours as one row (`clock-ranges.ts`); `n`: their table.
+ * - `patina_rival`: for some tables, the rows for which others stand aside (`rivals.ts`).
+ * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
 
 import { quoteName } from "../sql/quoting.ts";
@@ -39,15 +39,15 @@ import { type Db, StatementCache } from "../file/db.ts";
 import { insertLogTable } from "../log/insert-log.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 
-/** "Ptna": tells `file` and SQLite tools whose database this is. */
+/** "Ptna": identifies a Patina database to `file` and SQLite tools. */
 export const applicationId = 0x50746e61;
 
-/** Rises with each change of this layout; a program refuses a database from a newer one. */
+/** Rises with each change of this layout. A release refuses a database with a newer layout. */
 export const layoutVersion = 8;
 
 /**
- * As a file is once its cluster has agreed to forget tombstones (`collected.ts`), or it has regional tables
- * (`stored-region.ts`); else it stays as it was.
+ * The layout of a file once its cluster has agreed to collect tombstones (`collected.ts`), or once it has regional
+ * tables (`stored-region.ts`). Other files keep their layout.
  */
 export const collectedLayout = 9;
 
@@ -159,7 +159,7 @@ CREATE TABLE patina_object (
 );
 `;
 
-/** What brings a database of an older layout to the next one, by the older one's number. */
+/** Upgrade steps: entry N takes a database from layout N to N + 1. */
 export const upgrades: Readonly<Record<number, (db: Db) => void>> = {
   1: (db) => {
     db.exec(`
@@ -176,7 +176,7 @@ ${tablesOf3}
 ALTER TABLE patina_state ADD COLUMN packed INTEGER NOT NULL DEFAULT 0;
 UPDATE patina_state SET packed = folded;
 `);
-    // Versions of before stay rows of their own; those that are not folded yet are counted when they are.
+    // Existing versions keep their own rows. Unfolded ones are counted when they are folded.
     const live = new RefCounts(new StatementCache(db));
     const counted = db.prepare(
       "SELECT id, live FROM patina_log WHERE live IS NOT NULL AND id <= (SELECT folded FROM patina_state) AND id > ? ORDER BY id LIMIT 10000",
@@ -189,16 +189,16 @@ UPDATE patina_state SET packed = folded;
       after = (rows.at(-1) as [number, number])[0];
     }
   },
-  // Checksums of chunks cover their heads from now on; those written before are read as they are.
+  // Chunk checksums now cover the chunk's head too. Older checksums remain readable.
   3: (db) => {
     db.exec("ALTER TABLE patina_actor ADD COLUMN sum INTEGER;");
   },
-  // Clocks of before stay where they are.
+  // Existing clocks are not moved.
   4: (db) => {
     db.exec(tableOf5);
   },
-  // Clocks and packs of before are read as they are; an older program could not read the shorter ones of now.
-  // The triggers that refuse writes from outside call no function any more (`capture.ts`).
+  // Existing clocks and packs remain readable, but an older release could not read the new, shorter forms. The triggers
+  // that refuse outside writes no longer call a function (`capture.ts`).
   5: (db) => {
     const guards = db.prepare(
       "SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger' AND name GLOB 'patina_guard_*'",
@@ -208,10 +208,10 @@ UPDATE patina_state SET packed = folded;
     const tables = new Set(old.map(([, table]) => table));
     for (const table of tables) for (const sql of guardsOf(table)) db.exec(sql);
   },
-  // Tables of before have no clocks under rowids: theirs stay where they are.
+  // Existing tables keep their clocks by key, not by rowid.
   6: (db) => {
     db.exec("ALTER TABLE patina_object ADD COLUMN keyed INTEGER NOT NULL DEFAULT 1");
   },
-  // What waits is read as before; an older program could not read the spans that wait now.
+  // Existing redo records remain readable, but an older release could not read the spans in new ones.
   7: () => {},
 };

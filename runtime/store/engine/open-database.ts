@@ -1,4 +1,4 @@
-/** Opens the file: whose it is, how it is kept, and that nobody else writes to it. */
+/** Opens the file: checks that it is Patina's, sets its pragmas, and locks out other writers. */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
@@ -11,7 +11,7 @@ import { applicationId, collectedLayout, layout, layoutVersion, upgrades } from 
 /** Why a store cannot be opened, and what to do about it, in one line. */
 export class StoreOpenError extends Error {
   override name = "StoreOpenError";
-  /** SQLite's name for it (sqlite.org/rescode.html), where it has one. */
+  /** SQLite's result code (sqlite.org/rescode.html), if there is one. */
   readonly sqlite: string | null;
 
   constructor(message: string, sqlite: string | null = null) {
@@ -20,21 +20,24 @@ export class StoreOpenError extends Error {
   }
 }
 
-/** When a commit is on the disk: after each, or at checkpoints and whenever SQLite likes; `off` for tests alone. */
+/**
+ * When commits are synced: `full` after each, `normal` at checkpoints and whenever SQLite chooses, `off` for tests
+ * only.
+ */
 export type Synchronous = "full" | "normal" | "off";
 
 export interface DatabaseOptions {
   /** ":memory:" for a store that is gone when it is closed. */
   readonly path: string;
-  /** Taken by a new database. */
+  /** Used only for a new database. */
   readonly actor: ActorId;
   readonly node: NodeId;
   readonly synchronous: Synchronous;
   /** Page cache in KiB; null: `usualCacheKiB`. */
   readonly cacheKiB: number | null;
-  /** The file may grow to this; null: to what the disk has. */
+  /** The largest file size; null for no limit. */
   readonly maxBytes: number | null;
-  /** Is given a file of an older release before anything in it is changed. */
+  /** Called before a file from an older release is changed. */
   readonly beforeUpgrade?: (db: Db) => void;
 }
 
@@ -42,27 +45,27 @@ export interface DatabaseOptions {
 // update 16 %, but a scan of a whole table 12 % more, and reading a row of 2 KB 17 %.
 
 /**
- * Pages of the write-ahead log, 63 MiB, after which SQLite copies them into the database. A page that
- * many transactions write is copied once, so that more is cheaper; but a commit waits for the copying,
- * and whoever opens the file after a crash reads the log. A node at rest copies sooner (`upkeep.ts`).
+ * SQLite checkpoints the write-ahead log at this many pages (63 MiB). Larger is cheaper, since a page that many
+ * transactions write is copied only once. But a commit waits for the checkpoint, and opening after a crash reads the
+ * whole log. An idle node checkpoints sooner (`upkeep.ts`).
  */
 export const walPages = 16000;
 
-/** Page cache of the connection that writes, unless another is asked for. */
+/** The default page cache of the writing connection. */
 export const usualCacheKiB = 32_768;
 
-/** A write-ahead log that readers made grow is cut to this when it begins anew. */
+/** A write-ahead log that grew because of readers is truncated to this size when it restarts. */
 const walBytesKept = 64 * 1024 * 1024;
 
-/** Of the sizes that SQLite's pages have (sqlite.org/fileformat2.html, section 1.3). */
+/** SQLite's smallest page size (sqlite.org/fileformat2.html, section 1.3). */
 const smallestPage = 512;
 
-/** How long a statement waits for another process, as a reader that begins or ends does. */
+/** How long a statement waits for another process's lock, which a reader takes briefly when it starts or ends. */
 export const busyTimeoutMs = 5000;
 
 export function openDatabase(options: DatabaseOptions): Db {
   refuseScrap(options.path);
-  if (options.synchronous === "full") syncLeftLog(options.path);
+  if (options.synchronous === "full") syncLeftoverWal(options.path);
   let db: Db;
   try {
     db = new Database(options.path, { timeout: busyTimeoutMs });
@@ -79,16 +82,16 @@ export function openDatabase(options: DatabaseOptions): Db {
 }
 
 /**
- * A process that was killed between writing a commit and the disk's word that it is there leaves one that
- * only the system's cache may hold. Whoever opens the file finds it, and answers for it.
+ * A process killed between writing a commit and syncing it leaves a commit that may be only in the OS cache. The next
+ * process sees that commit and treats it as durable, so it must sync the log first.
  */
-function syncLeftLog(path: string): void {
+function syncLeftoverWal(path: string): void {
   const log = `${path}-wal`;
   if (path === ":memory:" || !existsSync(log)) return;
   try {
     syncFile(log);
   } catch (error) {
-    // Where it may not be written, SQLite says so with the reason.
+    // If the log is not writable, SQLite reports that next, with the reason.
     const { code = "" } = error as NodeJS.ErrnoException;
     if (code === "EIO" || code === "ENOSPC")
       throw new StoreOpenError(`${log} cannot be brought to the disk (${code}); look at the disk`);
@@ -96,8 +99,8 @@ function syncLeftLog(path: string): void {
 }
 
 /**
- * SQLite takes a file that is shorter than its smallest page for an empty database and writes over it.
- * Where a journal lies beside it, it is what a power loss left of a first page: SQLite mends that.
+ * Refuses a folder, or a file shorter than the smallest page, which SQLite would take for an empty database and
+ * overwrite. A short file with a journal is allowed: a power loss tore its first page, and SQLite recovers it.
  * @throws StoreOpenError
  */
 export function refuseScrap(path: string): void {
@@ -115,11 +118,11 @@ export function refuseScrap(path: string): void {
 
 function prepare(db: Db, options: DatabaseOptions): void {
   db.pragma(`cache_size = -${options.cacheKiB ?? usualCacheKiB}`);
-  // What a sort or a new index takes beyond the page cache: a table may be larger than the memory.
+  // Sorts and index builds spill to disk beyond the page cache: a table may be larger than memory.
   db.pragma("temp_store = FILE");
   const fresh = isEmpty(db);
   if (!fresh) checkLayout(db, options.path);
-  // Only a file that has no pages yet takes it.
+  // Takes effect only on a file with no pages yet.
   if (fresh) db.pragma("auto_vacuum = INCREMENTAL");
   if (options.path !== ":memory:") {
     const mode = db.pragma("journal_mode = WAL", { simple: true }) as string;
@@ -129,7 +132,7 @@ function prepare(db: Db, options: DatabaseOptions): void {
       );
   }
   db.pragma(`synchronous = ${options.synchronous}`);
-  // Else macOS hands over to the disk, which may keep it in a cache of its own (fsync(2) there).
+  // Otherwise macOS's fsync may leave the data in the drive's own cache (see fsync(2) on macOS).
   db.pragma("fullfsync = ON");
   db.pragma(`wal_autocheckpoint = ${walPages}`);
   db.pragma(`journal_size_limit = ${walBytesKept}`);
@@ -137,13 +140,13 @@ function prepare(db: Db, options: DatabaseOptions): void {
     const pageSize = db.pragma("page_size", { simple: true }) as number;
     db.pragma(`max_page_count = ${Math.max(1, Math.floor(options.maxBytes / pageSize))}`);
   }
-  // Without it a row that REPLACE deletes would not be seen.
+  // Without this, delete triggers do not fire for rows that REPLACE deletes.
   db.pragma("recursive_triggers = ON");
   if (fresh) create(db, options);
   else upgrade(db, options);
 }
 
-/** Brings an older layout up to this program's, all at once or not at all. */
+/** Upgrades an older layout to the current one, atomically. */
 function upgrade(db: Db, { beforeUpgrade }: DatabaseOptions): void {
   const columnsOf = (table: string): unknown[] =>
     db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
@@ -197,7 +200,7 @@ function create(db: Db, { actor, node }: DatabaseOptions): void {
   })();
 }
 
-/** What to throw for what SQLite threw. */
+/** Converts a SQLite error about the file to a StoreOpenError; returns other errors unchanged. */
 export function explained(path: string, error: unknown): unknown {
   if (error instanceof StoreOpenError) return error;
   const told = storeError(path, error);
@@ -216,8 +219,9 @@ export function isLocked(path: string): boolean {
 }
 
 /**
- * Keeps every other process from opening the store: a lock on a file beside it, which goes with the
- * process. Readers of the database itself are not in the way. @throws StoreOpenError
+ * Keeps other processes from opening the store, by locking a file next to it. The lock ends with the process, and does
+ * not affect readers of the database.
+ * @throws StoreOpenError
  */
 export function lockDatabase(path: string): Db {
   let lock: Db | null = null;

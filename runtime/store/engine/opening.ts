@@ -1,17 +1,17 @@
-/** One opening of a file: under which names it is written from now on, and whether others may hold images of it. */
+/** Decides, on opening a file, which ids it is written under and whether other nodes may run from images of it. */
 import type { Engine } from "./engine.ts";
 import { mayBeImage, type Renewal, type RenewalOptions, renew, renewalOf } from "./renewal.ts";
 import { type StoredOpening, type StoredState, writeOpening } from "./stored-state.ts";
 
 export class Opening {
   readonly #engine: Engine;
-  /** Why and what the store took for a fresh name; null: it kept the file's. */
+  /** Which id the store replaced, and why; null if it kept the file's ids. */
   readonly renewal: Renewal | null;
-  /** How the file was opened last time; null: it was another's then. */
+  /** How the file was last opened; null if it had another identity then. */
   readonly #before: StoredOpening | null;
   #now: StoredOpening;
 
-  /** Finds out at once that nothing can be written. @throws StoreOpenError */
+  /** Writes to the file, so an unwritable file fails at once. @throws StoreOpenError */
   constructor(
     engine: Engine,
     state: StoredState,
@@ -24,7 +24,7 @@ export class Opening {
     this.renewal = renewal;
     this.#before = renewal === null ? state.opened : null;
     this.#now = { backup: false, bootId, place, address: state.opened.address, durable };
-    // A doubt stays until `settle`, whoever opens the file meanwhile.
+    // A possible image keeps its old record until `settle`, so the suspicion survives restarts.
     this.#write(this.mayBeImage ? { ...state.opened, durable } : this.#now);
   }
 
@@ -32,17 +32,17 @@ export class Opening {
     writeOpening(this.#engine.statements, opening);
   }
 
-  /** The file may be one of several images of a disk, and another node write as its author. */
+  /** Whether the file may be one of several disk images, so that another node may write as the same author. */
   get mayBeImage(): boolean {
     return this.#before !== null && mayBeImage(this.#before, this.#now);
   }
 
-  /** Where peers reached its node before it was opened; "" where that is not known. */
+  /** The node's address before this opening; "" if unknown. */
   get addressBefore(): string {
     return this.#before?.address ?? "";
   }
 
-  /** The author is known to be this node's alone, which peers reach at `address`. */
+  /** Records that no other node uses this author id, and that peers reach this node at `address`. */
   settle(address: string): void {
     this.#now = { ...this.#now, address };
     this.#write(this.#now);

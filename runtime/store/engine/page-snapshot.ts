@@ -1,11 +1,11 @@
 /**
- * The pages of a database that others write to, as of one moment, read from its files without a copy of them.
+ * A point-in-time view of the pages of a database in use, read straight from its files without copying them.
  *
- * A read transaction is kept open meanwhile. While there is one, SQLite brings no page to the database that was
- * committed after the transaction began, and begins no new write-ahead log over one that a reader may still need
- * (sqlite.org/walformat.html). So the pages in the log up to its last commit, and else those of the database, are the
- * state that a crash at this moment would leave. Only when all of the log had been copied before the transaction
- * began may it be begun anew: then the database alone holds that state, and does not change.
+ * It holds a read transaction open. Meanwhile SQLite checkpoints no page that was committed after the transaction
+ * began, and does not restart a write-ahead log that a reader may still need (sqlite.org/walformat.html). So the log's
+ * pages up to its last commit, plus the database file for all others, are the state that a crash now would leave. The
+ * log can restart only if it was fully checkpointed before the transaction began; then the database file alone holds
+ * that state, and does not change.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { endianness } from "node:os";
@@ -13,33 +13,33 @@ import Database from "better-sqlite3";
 import type { Db } from "../file/db.ts";
 import { busyTimeoutMs, checkLayout, explained, refuseScrap } from "./open-database.ts";
 
-/** Of the write-ahead log (sqlite.org/fileformat2.html, section 4). */
+/** The write-ahead log's format (sqlite.org/fileformat2.html, section 4). */
 const logHeaderBytes = 32;
 const frameHeaderBytes = 24;
 const logMagic = 0x377f0682;
-/** Read at once, about. */
+/** The approximate size of one read. */
 const scanBytes = 2 ** 20;
-/** The page at this place holds no data: locks are taken on it. */
+/** The offset of SQLite's lock-byte page, which holds no data. */
 const lockAt = 2 ** 30;
-/** Of a database: where its pages' size stands, its number of pages, and the two counters that say whether that holds. */
+/** The database header: it has the page size, the page count, and two counters that say whether the count is valid. */
 const headerBytes = 100;
 
 export class PageSnapshot {
   readonly pageBytes: number;
   readonly pages: number;
-  /** Tells this state from others of the same file, for `changedSince`; "" where it cannot be told. */
+  /** Identifies this state of the file, for `changedSince`; "" if it cannot be identified. */
   readonly mark: string;
   readonly #db: Db;
   readonly #file: number;
   readonly #log: number | null;
-  /** What the log begins with: another text, another log. */
+  /** The log's header, which changes when the log restarts. */
   readonly #logHeader: Buffer;
-  /** Where in the log the newest content of a page is; pages count from 1. */
-  readonly #places = new Map<number, number>();
-  /** The page of each frame. */
+  /** The log offset of each page's newest frame; pages count from 1. */
+  readonly #frameOffsets = new Map<number, number>();
+  /** The page number of each frame. */
   readonly #frames: readonly number[];
 
-  /** @throws StoreOpenError, and what the system has against it */
+  /** @throws StoreOpenError, or a file system error */
   constructor(path: string) {
     const opened: number[] = [];
     this.#db = beginReading(path);
@@ -54,7 +54,7 @@ export class PageSnapshot {
       this.#frames = found.frames;
       this.pageBytes = found.pageBytes || pageBytesOf(header);
       found.frames.forEach((page, i) => {
-        this.#places.set(page, logHeaderBytes + i * (frameHeaderBytes + this.pageBytes));
+        this.#frameOffsets.set(page, logHeaderBytes + i * (frameHeaderBytes + this.pageBytes));
       });
       this.pages = found.pages || pagesOf(header, fstatSync(this.#file).size / this.pageBytes);
       const isLogged = found.header.length > 0;
@@ -73,8 +73,8 @@ export class PageSnapshot {
   }
 
   /**
-   * Pages, counted from 0, that may be others than in the state with this mark.
-   * Null: every page may be, as the log was begun anew since.
+   * The pages, counted from 0, that may have changed since the state with this mark. Null if any page may have, because
+   * the log has restarted.
    */
   changedSince(mark: string): ReadonlySet<number> | null {
     const [log, frames, pages] = mark.split(":");
@@ -85,15 +85,15 @@ export class PageSnapshot {
     return changed;
   }
 
-  /** Fills `into` with pages from that byte on; past the last page it is zeros. */
+  /** Fills `into` with pages from byte offset `from` on, and with zeros past the last page. */
   read(from: number, into: Buffer): void {
     if (this.#readPages(from, into)) return;
-    // The log is another one by now, so all of the former one had come to the database before.
-    this.#places.clear();
+    // The log has restarted, so all its former pages are in the database file.
+    this.#frameOffsets.clear();
     this.#readPages(from, into);
   }
 
-  /** @returns false when the log was begun anew meanwhile. */
+  /** @returns false if the log restarted during the read. */
   #readPages(from: number, into: Buffer): boolean {
     into.fill(0);
     const { pageBytes } = this;
@@ -102,7 +102,7 @@ export class PageSnapshot {
     let fromLog = false;
     for (let at = 0; at < length; at += pageBytes) {
       const page = into.subarray(at, at + pageBytes);
-      const place = this.#places.get((from + at) / pageBytes + 1);
+      const place = this.#frameOffsets.get((from + at) / pageBytes + 1);
       if (place !== undefined && this.#log !== null) {
         readFully(this.#log, page, place + frameHeaderBytes);
         fromLog = true;
@@ -117,10 +117,10 @@ export class PageSnapshot {
     return header.equals(this.#logHeader);
   }
 
-  /** The state is needed no more: the log may be emptied again. */
+  /** Releases the snapshot, so that the log can be truncated again. */
   close(): void {
     if (!this.#db.open) return;
-    // In this order: where a process closes a file, the system takes back all its locks on it.
+    // Order matters: closing any descriptor of a file drops all the process's locks on it.
     this.#db.close();
     closeSync(this.#file);
     if (this.#log !== null) closeSync(this.#log);
@@ -130,7 +130,7 @@ export class PageSnapshot {
 interface Scanned {
   readonly header: Buffer;
   readonly pageBytes: number;
-  /** Of the database with its last commit; 0 where there is none. */
+  /** The database's page count at the log's last commit; 0 if there is no commit. */
   readonly pages: number;
   readonly frames: readonly number[];
 }
@@ -145,7 +145,7 @@ function beginReading(path: string): Db {
     db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
     db.exec("BEGIN");
     checkLayout(db, path);
-    // The transaction begins with what it reads first.
+    // A transaction only starts at its first read.
     db.prepare("SELECT count(*) FROM sqlite_schema").get();
     return db;
   } catch (error) {
@@ -159,7 +159,7 @@ function scan(log: number): Scanned {
   const found = scanOnce(log);
   const header = Buffer.alloc(logHeaderBytes);
   readSync(log, header, 0, logHeaderBytes, 0);
-  // Begun anew meanwhile: the database has all that was in it.
+  // If the log restarted meanwhile, the database file has all its pages.
   return header.equals(found.header) ? found : nothing;
 }
 
@@ -185,7 +185,7 @@ function scanOnce(log: number): Scanned {
     for (let i = 0; i + frameBytes <= bytes; i += frameBytes) {
       const frame = piece.subarray(i, i + frameBytes);
       const [page, size] = [frame.readUInt32BE(0), frame.readUInt32BE(4)];
-      // What follows is left of a log before, or being written.
+      // The remaining frames are left over from an earlier log, or still being written.
       if (!frame.subarray(8, 16).equals(header.subarray(16, 24))) return ended();
       const told = Buffer.from(frame.subarray(16, 24));
       sums.add(frame.subarray(0, 8));
@@ -209,7 +209,7 @@ class Sums {
     this.#isSwapped = isBig !== (endianness() === "BE");
   }
 
-  /** @param bytes are another's afterwards where the log was begun on a machine with the other order of bytes. */
+  /** @param bytes swapped in place if the log was started on a machine with the other byte order. */
   add(bytes: Buffer): void {
     if (this.#isSwapped) bytes.swap32();
     const words = new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.length / 4);
@@ -240,13 +240,13 @@ function pageBytesOf(header: Buffer): number {
   return told === 1 ? 65_536 : told;
 }
 
-/** @param held in the file. */
+/** @param held the page count according to the file size. */
 function pagesOf(header: Buffer, held: number): number {
   const told = header.readUInt32BE(28);
   return told > 0 && header.readUInt32BE(24) === header.readUInt32BE(92) ? told : held;
 }
 
-/** @returns how many bytes there were. */
+/** @returns how many bytes were read. */
 function readFully(file: number, into: Buffer, from: number): number {
   let at = 0;
   while (at < into.length) {

@@ -1,9 +1,8 @@
 /**
- * What a transaction did besides writing rows: clocks of rows, digests of tables, living pieces
- * taken from older versions, the node's clock. It is written once, beside the version in
- * `patina_log`, and folded into the tables where it belongs many transactions at a time: those
- * pages would otherwise be written again with every small transaction. After a crash it is read
- * back from the log.
+ * A transaction's changes other than rows: row clocks, table digests, reference counts of older versions, and the
+ * node's clock. The record is written once, with the version in `patina_log`, and folded into the proper tables many
+ * transactions at a time; otherwise every small transaction would rewrite their pages. After a crash it is replayed
+ * from the log.
  */
 import { type ClockEntry } from "../clocks/clock-index.ts";
 import type { ClockState } from "../../../core/clock/hybrid-clock.ts";
@@ -27,37 +26,38 @@ export interface TableRedo {
   readonly dead: number;
   readonly keyColumns: number;
   readonly clocks: readonly ClockEntry[];
-  /** Clocks of neighbours that had none before. */
+  /** Clocks of consecutive new rows. */
   readonly spans: readonly ClockRange[];
 }
 
 export interface RedoRecord {
   readonly clock: ClockState;
-  /** A far-future stamp has come in, in this transaction or before. */
+  /** Whether a far-future stamp has been received, in this transaction or earlier. */
   readonly farSeen: boolean;
   readonly tables: readonly TableRedo[];
-  /** Versions of the transaction itself are not in it. */
+  /** Reference count changes of older versions; excludes the transaction's own. */
   readonly live: RefChanges;
-  /** Of a version that this node committed: fingerprints of the rows that it inserted. Else null. */
+  /** For a locally committed version, fingerprints of the rows that it inserted; otherwise null. */
   readonly inserted: readonly number[] | null;
 }
 
-/** What a transaction changed of a table's clocks. */
+/** The clocks that a transaction changed, by table. */
 export interface ChangedClocks {
   changedOf(plan: TablePlan): readonly ClockEntry[];
   spansOf(plan: TablePlan): readonly ClockRange[];
 }
 
-/** Added to the number of key columns of a table whose clocks say under which rowids they belong. */
+/** A flag added to the key column count: each clock is followed by its rowids. */
 const withRowids = 1024;
-/** Added to it where spans come behind the clocks. */
+/** A flag added to the key column count: spans follow the clocks. */
 const withRanges = 2048;
 
 const writer = new Writer(1024);
 
 /**
- * @param plans the tables that it may have changed. @param changed what it changed of their clocks.
- * @returns bytes that are good until the next transaction's.
+ * @param plans the tables that the transaction may have changed.
+ * @param changed the clocks that it changed.
+ * @returns bytes that are valid until the next call.
  */
 export function encodeRedoRecord(
   clock: ClockState,
@@ -89,7 +89,7 @@ export function encodeRedoRecord(
   return writer.view();
 }
 
-/** What gets spans has rows more. */
+/** Spans need no check of their own: they mean new rows, which change the digest. */
 function isTouched(plan: TablePlan, clocks: readonly ClockEntry[]): boolean {
   return clocks.length > 0 || plan.digestChanged();
 }

@@ -1,8 +1,7 @@
 /**
- * When a store must write under another name than the file has. Numbers of versions that others may
- * have seen are never used again; so a file that may have lost commits since, because it is a copy
- * or because the power failed, goes on as a fresh author. Its old versions are an author's like any
- * other: what is missing of them comes back from the peers.
+ * Decides when a store must write under a new id. Version numbers that peers may have seen must never be reused, so a
+ * file that may have lost commits, because it is a copy or the power failed, continues as a fresh author. Its old
+ * versions are treated like any other author's: missing ones are fetched from peers.
  */
 import { readFileSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
@@ -11,13 +10,13 @@ import { isCopy, isSameDevice } from "../file/file-place.ts";
 import { StoreOpenError } from "./open-database.ts";
 import type { StoredOpening, StoredState } from "./stored-state.ts";
 
-/** Of stores that are no node's. */
+/** The node id of a store that belongs to no node. */
 export const noNode = "0".repeat(32) as NodeId;
 
 export interface Renewal {
   /** `asked` by the options, a `backup` opened for the first time, a `copy` of the file, or `lost commits`. */
   readonly why: "asked" | "backup" | "copy" | "lost commits";
-  /** `actor`: the same node under another author's name. `node`: another node as well. */
+  /** `actor`: only the author id is replaced. `node`: the node id too. */
   readonly what: "actor" | "node";
   readonly before: { readonly actor: ActorId; readonly node: NodeId };
 }
@@ -25,12 +24,12 @@ export interface Renewal {
 export interface RenewalOptions {
   /** For messages. */
   readonly path: string;
-  /** What is taken. */
+  /** The ids to use if renewal is needed. */
   readonly actor: ActorId;
   readonly node: NodeId;
   readonly renew: Renewal["what"] | null;
   readonly bootId: string;
-  /** As `file-place.ts` tells it. */
+  /** The file's identity, from `file-place.ts`. */
   readonly place: string;
 }
 
@@ -40,15 +39,15 @@ export function renewalOf(state: StoredState, options: RenewalOptions): Renewal 
   if (opened.backup) return { why: "backup", what: options.renew ?? "node", before };
   if (options.renew !== null) return { why: "asked", what: options.renew, before };
   if (isCopy(opened.place, options.place)) return { why: "copy", what: "actor", before };
-  // A process that is killed loses nothing; a machine that stops loses what was not on the disk.
+  // A killed process loses nothing; a machine that stops loses unsynced writes.
   const sameBoot = opened.bootId !== "" && opened.bootId === options.bootId;
   if (clean || opened.durable || sameBoot) return null;
   return { why: "lost commits", what: "actor", before };
 }
 
 /**
- * Whether the file may be one of several images of a disk: then its author may write elsewhere, too. So it
- * is wherever the operating system was started anew since, or the file is on another device.
+ * Whether the file may be one of several disk images, so that its author may be writing elsewhere too. True if the
+ * operating system has rebooted since, or the file is on another device.
  */
 export function mayBeImage(
   before: StoredOpening,
@@ -58,7 +57,7 @@ export function mayBeImage(
   return before.place !== "" && !isSameDevice(before.place, now.place);
 }
 
-/** @throws StoreOpenError when the options have no fresh name. */
+/** @throws StoreOpenError if the ids in the options are not fresh. */
 export function renew(engine: Engine, renewal: Renewal, options: RenewalOptions): void {
   const { path, actor, node } = options;
   const needs = {
@@ -81,7 +80,7 @@ export function renew(engine: Engine, renewal: Renewal, options: RenewalOptions)
   engine.renew(actor, renewal.what === "node" ? node : null);
 }
 
-/** Another after each start of the operating system; "" where it does not tell. */
+/** An id that changes with each boot of the operating system; "" if unavailable. */
 export function readBootId(): string {
   try {
     return readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();

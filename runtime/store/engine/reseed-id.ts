@@ -1,12 +1,12 @@
 /**
- * A cluster that was brought back to a snapshot goes on under an id of its own, so that what was left out does not come
- * back from a node that nobody thought of. The id stands in the database and goes with its copies and backups.
+ * A cluster that was reset to a snapshot continues under a new id, so that a forgotten node cannot bring the discarded
+ * data back. The id is stored in the database, so copies and backups have it too.
  */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
 import { busyTimeoutMs, checkLayout, explained, refuseScrap } from "./open-database.ts";
 
-/** Null: it is of no such cluster, or is not there yet. @throws StoreOpenError */
+/** Null if the cluster was never reseeded, or the database does not exist yet. @throws StoreOpenError */
 export function reseedIdOf(path: string): number | null {
   refuseScrap(path);
   if (!holdsDatabase(path)) return null;
@@ -23,12 +23,12 @@ export function reseedIdOf(path: string): number | null {
   }
 }
 
-/** Whether a node has begun there, be it without rows. */
+/** Whether a database exists at `path`, even one without rows. */
 export function holdsDatabase(path: string): boolean {
   return existsSync(path) && statSync(path).size > 0;
 }
 
-/** Of a database that no node has open. @throws StoreOpenError */
+/** No node may have the database open. @throws StoreOpenError */
 export function writeReseedId(path: string, id: number): void {
   let db: Database.Database | null = null;
   try {

@@ -1,6 +1,6 @@
 /**
- * From which versions the rows of a store stem, as a store asks that is made anew from these versions. They also
- * speak of rows that are dead, and whose tombstones all members have forgotten: nothing of that may come back.
+ * Looks up which versions a store's rows stem from, for a store that is being rebuilt from those versions. The versions
+ * also mention deleted rows whose tombstones all members have collected, and those rows must not come back.
  */
 import type { Origin } from "../../../core/crdt/origin.ts";
 import { Row } from "../../../core/crdt/row.ts";
@@ -11,7 +11,7 @@ import { readClocks, readRowids } from "./clock-table.ts";
 import type { Engine } from "./engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Side by side, as rows have them and as text. */
+/** Parallel arrays: each key as values and as text. */
 export interface RowKeys {
   readonly keys: (readonly Value[])[];
   readonly texts: string[];
@@ -24,11 +24,11 @@ export class Roots {
     this.#engine = engine;
   }
 
-  /** Of these rows of a table. */
+  /** Reads the origins of these rows of a table. */
   read({ id }: TableRules, { keys, texts }: RowKeys): RowRoots {
     const { byId, statements } = this.#engine;
     const plan = byId.get(id);
-    // What is said of a table that is not known there waits for it.
+    // Changes to a table that the source store does not know are all kept: they wait for that table.
     if (plan === undefined) return () => true;
     const rowKeys = keys.map((key, i) => plan.rowKey(key, texts[i] as string));
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, keys);
@@ -56,5 +56,5 @@ function isSame(a: Origin | null, b: Origin): boolean {
   return a?.version === b.version && a.actor === b.actor;
 }
 
-/** Whether anything of the row with this number stems from this version. */
+/** Whether any part of row `i` stems from this version. */
 export type RowRoots = (i: number, version: Origin) => boolean;

@@ -1,21 +1,21 @@
 /**
- * What SQLite's planner knows of the tables that users ask for: how many rows they have, and how much each
- * index tells (sqlite.org/lang_analyze.html). A table is looked at anew when it has grown or shrunk a good
- * deal since, and of each index a few thousand entries, which takes milliseconds however many there are.
- * The store's own tables have none: its statements go by keys, and shall not change their plans.
+ * Keeps the query planner's statistics for user tables current: row counts and index selectivity
+ * (sqlite.org/lang_analyze.html). A table is analysed again once it has grown or shrunk a lot. Only a few thousand
+ * entries per index are read, which takes milliseconds at any size. The store's own tables get no statistics: its
+ * statements use keys, and their plans must not change.
  */
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import type { Db } from "../file/db.ts";
 import type { Engine } from "./engine.ts";
 import { rowidName } from "../tables/rowid-clocks.ts";
 
-/** Smaller tables are read through in no time, and may be large before they are looked at again. */
+/** Smaller tables are fast to scan, and may have grown large before the next analysis. */
 const leastRows = 200;
-/** A table with so many times the rows, or as many times fewer, is another. */
+/** A table is analysed again when its row count has grown or shrunk by this factor. */
 const another = 4;
-/** Entries looked at of each index. With a limit SQLite keeps no samples of values, which would have it plan anew for each. */
+/** Entries read per index. With a limit SQLite keeps no value samples, which would make it replan for each value. */
 const entries = 4000;
-/** Who reads begins with a fresh connection each time. */
+/** The least time between two analyses, since each makes readers start over with a fresh connection. */
 const pauseMs = 60_000;
 
 export class Statistics {
@@ -26,11 +26,11 @@ export class Statistics {
     this.#engine = engine;
   }
 
-  /** @returns whether some table was due, and is looked at now. */
+  /** @returns whether any table was due and has been analysed. */
   run(nowMs: number): boolean {
     if (nowMs < this.#nextMs) return false;
     const { db } = this.#engine;
-    const due = this.#due();
+    const due = this.#dueTables();
     if (due.length === 0) return false;
     this.#nextMs = nowMs + pauseMs;
     this.#engine.inTransaction(() => {
@@ -38,16 +38,16 @@ export class Statistics {
       db.pragma(`analysis_limit = ${entries}`);
       for (const table of due) db.exec(`ANALYZE main.${quoteName(table)}`);
       db.pragma(`analysis_limit = ${usual}`);
-      // Other connections look at statistics when the schema has changed, and only then.
+      // Other connections reload statistics only after a schema change.
       db.exec("CREATE VIEW patina_looked AS SELECT 1; DROP VIEW patina_looked");
     });
     return true;
   }
 
-  #due(): string[] {
+  #dueTables(): string[] {
     const { db } = this.#engine;
     const known = knownRows(db);
-    return this.#tables().flatMap(({ name, rows }) => {
+    return this.#tableSizes().flatMap(({ name, rows }) => {
       const before = known.get(name);
       const isDue =
         before === undefined
@@ -57,8 +57,8 @@ export class Statistics {
     });
   }
 
-  /** Of local tables nobody counts the rows; the last rowid tells about as much. */
-  #tables(): { readonly name: string; readonly rows: number }[] {
+  /** Rows of local tables are not counted, so the last rowid serves as an estimate. */
+  #tableSizes(): { readonly name: string; readonly rows: number }[] {
     const { db, plans } = this.#engine;
     const local = db
       .prepare("SELECT name FROM patina_object WHERE kind = 'table' AND local = 1")
@@ -81,7 +81,7 @@ function lastRowid(db: Db, table: string): number {
   return Number(last ?? 0);
 }
 
-/** As they were when they were looked at, by table. */
+/** Each table's row count at its last analysis. */
 function knownRows(db: Db): ReadonlyMap<string, number> {
   const has = db.prepare("SELECT 1 FROM pragma_table_info('sqlite_stat1') LIMIT 1").get();
   if (has === undefined) return new Map();

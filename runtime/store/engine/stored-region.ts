@@ -1,6 +1,6 @@
 /**
- * Of which region the rows of regional tables are. A file gets a table for it with the first such table of its schema, so
- * that a node which is to be in another region knows what it has.
+ * Records which region the rows of regional tables belong to, so that a node moved to another region knows whose rows
+ * it has. The table for this is created with the schema's first regional table.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import { isOfRegion, markOf, type RegionMark, regionalAuthor } from "../../../core/node/region.ts";
@@ -12,9 +12,9 @@ export class StoredRegion {
   readonly #statements: StatementCache;
   #name = "";
   #mark: RegionMark = markOf("");
-  /** The file has regional tables, or had. */
+  /** Whether the file has, or ever had, regional tables. */
   isKept = false;
-  /** Regional tables take no writes until then, by the wall clock. */
+  /** Regional tables refuse writes until this wall-clock time. */
   closedUntilMs = -Infinity;
 
   constructor(db: Db, statements: StatementCache) {
@@ -26,23 +26,23 @@ export class StoredRegion {
     return this.#name;
   }
 
-  /** Where a file says nothing of it yet. */
+  /** Sets the region in memory only, for a file that has none stored yet. */
   set name(name: string) {
     this.#name = name;
     this.#mark = markOf(name);
   }
 
-  /** Whether it is the author of what some node writes to tables of this region. */
+  /** Whether `author` is an id under which some node writes to this region's tables. */
   has(author: ActorId): boolean {
     return this.isKept && isOfRegion(author, this.#mark);
   }
 
-  /** As whom a node writes them. */
+  /** The author id under which `actor` writes to regional tables. */
   authorOf(actor: ActorId): ActorId {
     return regionalAuthor(actor, this.#mark);
   }
 
-  /** Reads it back from the file. */
+  /** Reloads the region from the file. */
   load(): void {
     const has = "SELECT count(*) FROM sqlite_schema WHERE name = 'patina_region'";
     this.isKept = this.#statements.pluck(has).get() === 1;
@@ -50,13 +50,13 @@ export class StoredRegion {
     this.name = this.#db.prepare("SELECT name FROM patina_region").pluck().get() as string;
   }
 
-  /** Writes it, in the transaction under way. */
+  /** Saves the region in the current transaction. */
   keep(name = this.#name): void {
     this.#db.exec(
       "CREATE TABLE IF NOT EXISTS patina_region (one INTEGER PRIMARY KEY, name TEXT NOT NULL)",
     );
     this.#db.prepare("REPLACE INTO patina_region VALUES (1, ?)").run(name);
-    // A program that knows no regional tables must not go on with the file.
+    // A release that does not know regional tables must refuse the file.
     this.#db.pragma(`user_version = ${collectedLayout}`);
     this.name = name;
     this.isKept = true;

@@ -1,4 +1,4 @@
-/** What `patina_state` and its neighbours say, as rows. */
+/** Reads and writes the rows of `patina_state` and related tables. */
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { ClockState } from "../../../core/clock/hybrid-clock.ts";
 import type { StatementCache } from "../file/db.ts";
@@ -11,33 +11,33 @@ export interface StoredState {
   readonly farSeen: boolean;
   /** The log is folded up to this id. */
   readonly folded: number;
-  /** Log rows up to this id are in packs or stay where they are. */
+  /** Log rows up to this id are already packed, or will never be. */
   readonly packed: number;
   readonly nextId: number;
-  /** All values stand as this program stores them (`released-values.ts`). */
+  /** Whether all values are in the form in which this release stores them (`released-values.ts`). */
   readonly normalised: boolean;
-  /** The last stop was a clean one. */
+  /** Whether the last shutdown was clean. */
   readonly clean: boolean;
   readonly opened: StoredOpening;
 }
 
-/** How the file was opened when it was last opened. */
+/** How the file was last opened. */
 export interface StoredOpening {
-  /** It is a copy made by `backup.ts` and has not been opened since. */
+  /** Whether the file is a copy made by `backup.ts` that has not been opened since. */
   readonly backup: boolean;
-  /** Names the run of the operating system; "" where it is not known. */
+  /** The operating system's boot id; "" if unknown. */
   readonly bootId: string;
-  /** The file itself, as `file-place.ts` tells it; "" where that was not kept. */
+  /** The file's identity, from `file-place.ts`; "" if not recorded. */
   readonly place: string;
-  /** Where peers reached its node; "" where that is not known. */
+  /** The address at which peers reached the node; "" if unknown. */
   readonly address: string;
-  /** Each commit was on the disk before it was told: no power loss takes any back. */
+  /** Whether each commit was synced before it was acknowledged, so that a power loss loses none. */
   readonly durable: boolean;
 }
 
 export function readState(statements: StatementCache): StoredState {
   const row = statements.get("SELECT * FROM patina_state").get() as Record<string, unknown>;
-  // One column for all: programs that know of no place see another boot.
+  // All three share one column: releases that know only the boot id see it as a different boot.
   const [bootId = "", place = "", address = ""] = (row["boot"] as string).split(" ");
   return {
     actor: row["actor"] as ActorId,
@@ -53,7 +53,7 @@ export function readState(statements: StatementCache): StoredState {
     folded: row["folded"] as number,
     packed: row["packed"] as number,
     nextId: row["next_id"] as number,
-    // An older program that wrote in the meantime has moved the one and not the other.
+    // If an older release wrote in the meantime, it advanced `next_id` but not `normalised`.
     normalised: row["normalised"] === row["next_id"],
     clean: row["clean"] === 1,
     opened: {
@@ -90,7 +90,7 @@ export function writeState(statements: StatementCache, state: Omit<StoredState, 
     );
 }
 
-/** From here on a stop is unclean unless it says otherwise. */
+/** Also clears `clean`: a shutdown counts as unclean unless it sets the flag again. */
 export function writeOpening(
   statements: StatementCache,
   { bootId, place, address, durable }: StoredOpening,
@@ -105,7 +105,7 @@ export interface UnfoldedRow {
   readonly id: number;
   readonly actor: number;
   readonly version: number;
-  /** Pieces of state that stemmed from it at first; null while it is quarantined. */
+  /** The version's initial reference count; null while it is quarantined. */
   readonly live: number | null;
   readonly effects: Uint8Array | null;
 }
@@ -119,7 +119,10 @@ export function readUnfolded(statements: StatementCache, folded: number): readon
     .all(folded) as UnfoldedRow[];
 }
 
-/** A table's digest: its number, two lanes, living rows, tombstones; and whether clocks of living rows stand under their keys. */
+/**
+ * A table's digest: its number, the two hash halves, live rows, tombstones, and whether any live row's clock is stored
+ * by key.
+ */
 export type StoredDigest = readonly [
   n: number,
   a: number,

@@ -1,4 +1,4 @@
-/** What all tables come to together. */
+/** Sums up the digests of all tables. */
 import { schemaTable } from "../../../core/crdt/schema-rows.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import type { StoreSummary } from "../../../core/node/store.ts";
@@ -6,7 +6,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 const summed = new StateSum();
 
-/** @param hasRegion the file has regional tables, or had. */
+/** @param hasRegion whether the file has, or ever had, regional tables. */
 export function summaryOf(plans: readonly TablePlan[], hasRegion: boolean): StoreSummary {
   if (!hasRegion) return sumOf(plans);
   const regional = sumOf(plans.filter(({ schema }) => schema.regional === true));
@@ -21,7 +21,7 @@ function sumOf(plans: readonly TablePlan[]): StoreSummary {
   for (const { sum, schema } of plans) {
     a = (a + sum.a) | 0;
     b = (b + sum.b) | 0;
-    // People count their own.
+    // The row count covers only the user's tables.
     if (schema.name !== schemaTable) rows += sum.rows;
   }
   summed.a = a;

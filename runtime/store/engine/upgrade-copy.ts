@@ -1,4 +1,4 @@
-/** Keeps a backup of a file that an older release has written, before it is upgraded: the way back to that release. */
+/** Backs up a file from an older release before upgrading it, so that a downgrade stays possible. */
 import { rmSync, statSync } from "node:fs";
 import type { Db } from "../file/db.ts";
 import { needRoom } from "../file/free-room.ts";
@@ -6,19 +6,19 @@ import { backupFrom } from "./backup.ts";
 
 export interface UpgradeCopy {
   readonly path: string;
-  /** Why it could not be made; null: it is there. */
+  /** Why the copy failed; null if it succeeded. */
   readonly why: string | null;
 }
 
 /**
- * A copy that fails does not keep the file from opening: peers have its rows, and the upgrade is one transaction.
- * @returns null for a backup that was restored: its original is the copy
+ * A failed copy does not keep the file from opening: peers have its rows, and the upgrade is one transaction.
+ * @returns null for a restored backup, whose original serves as the copy
  */
 export function copyBeforeUpgrade(db: Db): UpgradeCopy | null {
   if (db.prepare("SELECT backup FROM patina_state").pluck().get() === 1) return null;
   const path = `${db.name}.before-upgrade`;
   try {
-    // An earlier one is older than the file itself, which the former release can still open.
+    // An earlier copy can go: the file itself is newer, and the former release can still open it.
     rmSync(path, { force: true });
     needRoom(path, statSync(db.name).size);
     backupFrom(db, path);

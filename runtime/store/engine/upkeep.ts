@@ -1,23 +1,23 @@
 /**
- * Work on the file that a running node does now and then, in steps so short that a maintenance loop
- * can put one between two transactions: the write-ahead log is kept small, free pages are given back.
+ * Periodic file maintenance: keeps the write-ahead log small and releases free pages. Each step is short enough to run
+ * between two transactions.
  */
 import { statSync } from "node:fs";
 import type { Db } from "../file/db.ts";
 import { busyTimeoutMs } from "./open-database.ts";
 
 export interface CheckpointOptions {
-  /** Past it the log is begun anew, for which readers are waited for. Default 64 MiB. */
+  /** Above this size the log is truncated, which waits for readers. Default 64 MiB. */
   readonly maxBytes?: number;
-  /** How long at most; writers wait as long. Default 100. */
+  /** The longest wait for readers; writers are blocked meanwhile. Default 100. */
   readonly waitMs?: number;
 }
 
 export interface WalCheckpoint {
-  /** Pages in the log before, and how many of them are in the database now; fewer while a reader still looks at an older state. */
+  /** Pages in the log, and how many of them were checkpointed: fewer while a reader still uses an older snapshot. */
   readonly pages: number;
   readonly copied: number;
-  /** The log was emptied. */
+  /** Whether the log was truncated. */
   readonly emptied: boolean;
   /** Size of the log's file afterwards. */
   readonly walBytes: number;
@@ -29,15 +29,14 @@ interface PragmaRow {
   readonly checkpointed: number;
 }
 
-/** Bytes of the write-ahead log's file; 0 where there is none. */
+/** The size of the write-ahead log's file in bytes; 0 if there is none. */
 export function walBytesOf(path: string): number {
   return statSync(`${path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
 }
 
 /**
- * Copies the write-ahead log into the database as far as no reader is in the way. Only when its file
- * is larger than `maxBytes` are readers waited for, so that it can be emptied; while one reads on
- * for longer than `waitMs` it grows, and the next call tries again.
+ * Checkpoints the write-ahead log as far as readers allow. Only if its file is larger than `maxBytes` does this wait
+ * for readers and truncate it. If a reader outlasts `waitMs`, the log keeps growing and the next call tries again.
  */
 export function checkpointWal(
   db: Db,
@@ -63,14 +62,14 @@ function run(db: Db, mode: "PASSIVE" | "TRUNCATE"): PragmaRow {
   return (db.pragma(`wal_checkpoint(${mode})`) as PragmaRow[])[0] as PragmaRow;
 }
 
-/** Pages that hold nothing. */
+/** The number of free pages. */
 export function freePagesOf(db: Db): number {
   return db.pragma("freelist_count", { simple: true }) as number;
 }
 
 /**
- * Gives back up to `pages` free pages at the end of the file, moving others down into the gaps; a
- * transaction of its own. @returns how many.
+ * Shrinks the file by up to `pages` free pages, moving pages from its end into the gaps. Runs as its own transaction.
+ * @returns how many pages were released.
  */
 export function vacuumSome(db: Db, pages: number): number {
   const before = freePagesOf(db);

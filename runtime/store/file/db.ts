@@ -6,48 +6,48 @@ import type { SqlValue } from "./sql-value.ts";
 export type Db = Database.Database;
 export type Statement = Database.Statement;
 
-/** Statements kept prepared; past it the one used longest ago goes. */
+/** The most statements kept prepared; beyond it the one prepared first is evicted. */
 const maxStatements = 512;
 
-/** Arguments handed over one by one stand on the stack, which has no room for tens of thousands. */
+/** Spread arguments go on the stack, which cannot hold tens of thousands. */
 const maxArguments = 1024;
 
-/** `statement.run(parameters)`: better-sqlite3 reads arguments in half the time that a list takes. */
+/** `statement.run(parameters)`, but faster: better-sqlite3 reads spread arguments in half the time of an array. */
 export function runWith(statement: Statement, parameters: readonly SqlValue[]): Database.RunResult {
   return parameters.length <= maxArguments
     ? statement.run(...parameters)
     : statement.run(parameters);
 }
 
-/** `statement.all(parameters)`, as `runWith`. */
+/** `statement.all(parameters)`, sped up like `runWith`. */
 export function allWith(statement: Statement, parameters: readonly SqlValue[]): unknown[] {
   return parameters.length <= maxArguments
     ? statement.all(...parameters)
     : statement.all(parameters);
 }
 
-/** Prepares a statement the first time that its text is asked for. */
+/** Prepares each statement on first use. */
 export class StatementCache {
   readonly #db: Db;
   readonly #statements = new Map<string, Statement>();
-  /** Those that give the first column alone. */
+  /** Statements that return only the first column. */
   readonly #plucked = new Map<string, Statement>();
 
   constructor(db: Db) {
     this.#db = db;
   }
 
-  /** @throws CorruptionError when the file has not the tables and columns that it was made with */
+  /** @throws CorruptionError if the file lacks tables or columns that it was created with */
   get(sql: string): Statement {
-    return this.#statements.get(sql) ?? this.#keep(this.#statements, sql, this.#prepared(sql));
+    return this.#statements.get(sql) ?? this.#cache(this.#statements, sql, this.#prepare(sql));
   }
 
-  /** As `get(sql).pluck()`, without telling it each time. */
+  /** Like `get(sql).pluck()`, but calls `pluck` only once. */
   pluck(sql: string): Statement {
-    return this.#plucked.get(sql) ?? this.#keep(this.#plucked, sql, this.#prepared(sql).pluck());
+    return this.#plucked.get(sql) ?? this.#cache(this.#plucked, sql, this.#prepare(sql).pluck());
   }
 
-  #keep(kept: Map<string, Statement>, sql: string, statement: Statement): Statement {
+  #cache(kept: Map<string, Statement>, sql: string, statement: Statement): Statement {
     kept.set(sql, statement);
     if (kept.size > maxStatements) {
       for (const oldest of kept.keys()) {
@@ -58,7 +58,7 @@ export class StatementCache {
     return statement;
   }
 
-  #prepared(sql: string): Statement {
+  #prepare(sql: string): Statement {
     try {
       return this.#db.prepare(sql) as Statement;
     } catch (error) {
@@ -74,10 +74,12 @@ export class StatementCache {
   }
 }
 
-/** Rows of one statement. More gains nothing; 64 keys of 64 columns stay below SQLite's 32,766 parameters. */
+/** Rows per statement. More gains nothing; 64 keys of 64 columns stay below SQLite's 32,766 parameters. */
 export const rowsAtOnce = 64;
 
-/** How many of `left` rows go into the next statement: few statements are prepared, and few run. */
+/**
+ * How many of `left` rows go into the next statement. A few fixed sizes mean few statements to prepare, and few to run.
+ */
 export function stepOf(left: number): number {
   return left >= rowsAtOnce ? rowsAtOnce : left >= 16 ? 16 : left >= 4 ? 4 : 1;
 }

@@ -1,19 +1,19 @@
-/** Whose affair each error code of SQLite is (sqlite.org/rescode.html). */
+/** Classifies SQLite's error codes by cause (sqlite.org/rescode.html). */
 
 export type ErrorClass =
-  /** A statement or a row, and what is worked out of one. The file is sound, and all else goes on. */
+  /** A statement, a row or a value computed from it is at fault. The file is intact, and other work continues. */
   | "statement"
-  /** Another program is at the file: the same may work in a moment. */
+  /** Another program is using the file; a retry may succeed. */
   | "locked"
-  /** There was no memory for what was asked. */
+  /** Out of memory. */
   | "memory"
-  /** There is no room for more. */
+  /** Out of disk space. */
   | "full"
   /** The file cannot be written by this node. */
   | "unwritable"
   /** The disk fails. */
   | "disk"
-  /** What is in the file cannot be trusted. */
+  /** The file's content cannot be trusted. */
   | "damaged"
   /** This program uses SQLite wrongly, or SQLite itself is at fault. */
   | "program";
@@ -47,17 +47,17 @@ const classes: Readonly<Record<string, ErrorClass>> = {
   NOTADB: "damaged",
 };
 
-/** @param code as SQLITE_CONSTRAINT_UNIQUE. @returns null when it is none of SQLite's errors. */
+/** @param code such as SQLITE_CONSTRAINT_UNIQUE. @returns null if it is not a SQLite error code. */
 export function classOfCode(code: unknown): ErrorClass | null {
   if (typeof code !== "string") return null;
   if (code === "SQLITE_IOERR_NOMEM") return "memory";
-  // A virtual table does not fit the rows that it is about; the file is sound.
+  // A virtual table is out of step with its content rows; the file is intact.
   if (code === "SQLITE_CORRUPT_VTAB") return "statement";
   const primary = /^SQLITE_([A-Z]+)/.exec(code)?.[1];
   return primary === undefined ? null : (classes[primary] ?? null);
 }
 
-/** The node can store nothing until somebody has seen to the file or its disk. */
+/** Whether the node can store nothing until an operator fixes the file or its disk. */
 export function isFileTrouble(code: unknown): boolean {
   const found = classOfCode(code);
   return found === "full" || found === "unwritable" || found === "disk" || found === "damaged";

@@ -1,7 +1,4 @@
-/**
- * What a node's file holds, read as any SQLite tool reads it: for simulated and real nodes that are held
- * against each other.
- */
+/** Reads a node's file as any SQLite tool would, so that simulated or real nodes can be compared with each other. */
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import Database from "better-sqlite3";
 import type { Db } from "./db.ts";
@@ -10,15 +7,15 @@ import { classOfCode } from "./error-class.ts";
 export interface FileLook {
   /** By replicated table: its rows, each with the storage class and the exact value of every column. */
   readonly tables: ReadonlyMap<string, readonly string[]>;
-  /** By virtual table: what it finds. */
+  /** By virtual table: its index entries or rows. */
   readonly searches: ReadonlyMap<string, readonly string[]>;
-  /** `patina_conflicts`, but for rows of local tables, which each node has by itself. */
+  /** `patina_conflicts`, without rows of local tables, which differ from node to node. */
   readonly conflicts: readonly string[];
-  /** What SQLite's own check finds wrong with the file. */
+  /** Problems found by SQLite's integrity check. */
   readonly damage: readonly string[];
 }
 
-/** @param isWanted leaves tables out. @throws SqliteError when something cannot be read. */
+/** @param isWanted selects the tables to read. @throws SqliteError if something cannot be read. */
 export function lookAtFile(path: string, isWanted = (_table: string) => true): FileLook {
   const db = new Database(path, { readonly: true });
   try {
@@ -46,7 +43,7 @@ export function lookAtFile(path: string, isWanted = (_table: string) => true): F
   }
 }
 
-/** Every word of a full-text index with its places; of another virtual table its rows. */
+/** Every word of a full-text index with its positions; for other virtual tables, their rows. */
 function entriesOf(db: Db, name: string, sql: string): string[] {
   if (!/\bUSING\s+fts5\b/i.test(sql)) return rowsOf(db, name);
   const table = quoteText(name);
@@ -62,13 +59,13 @@ function damageOf(db: Db): string[] {
     // Rows that break a CHECK are listed as conflicts.
     return found.filter((text) => text !== "ok" && !text.startsWith("CHECK constraint failed"));
   } catch (error) {
-    // A local table may have a VIRTUAL column that SQLite cannot work out for some row.
+    // A local table may have a VIRTUAL column that SQLite cannot compute for some row.
     if (classOfCode((error as { code?: unknown }).code) === "statement") return [];
     throw error;
   }
 }
 
-/** By column name, since a column that came later stands last in one file and in its place in another. */
+/** Sorts columns by name, since a column added later comes last in one file and at its declared position in another. */
 function rowsOf(db: Db, table: string): string[] {
   const columns = db
     .prepare("SELECT name FROM pragma_table_xinfo(?) ORDER BY name")
@@ -76,7 +73,7 @@ function rowsOf(db: Db, table: string): string[] {
     .all(table) as string[];
   const values = columns.map((column) => {
     const name = quoteName(column);
-    // A quoted text ends at its first NUL.
+    // `quote()` cuts text off at its first NUL.
     return `typeof(${name}) || ' ' || CASE typeof(${name}) WHEN 'text' THEN hex(${name}) ELSE quote(${name}) END`;
   });
   const sql = `SELECT ${values.join(" || ', ' || ")} FROM ${quoteName(table)}`;

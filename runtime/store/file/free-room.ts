@@ -2,10 +2,10 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** Of the size of a copy: left for what is written meanwhile. */
+/** Extra space for writes during the copy, as a fraction of the copy's size. */
 const margin = 0.1;
 
-/** @throws Error unless a file of so many bytes fits beside `path` */
+/** @throws Error unless a file of this size fits in the folder of `path` */
 export function needRoom(path: string, bytes: number): void {
   const folder = dirname(path);
   const { bavail, bsize } = statfsSync(folder);

@@ -1,18 +1,18 @@
 /**
- * Large files are brought to the disk little by little while they are written. What waits in the system's cache is written
- * all at once otherwise, and a commit of the node, which needs no more than two pages there, waits behind it.
+ * Syncs large files in small steps while they are written. Otherwise the OS flushes its cache all at once, and the
+ * node's commits, which need only two pages each, queue behind that.
  */
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** A disk takes this in some milliseconds. */
+/** A disk writes this much in a few milliseconds. */
 const pieceBytes = 2 ** 21;
 const lookMs = 20;
 
 const moment = new Int32Array(new SharedArrayBuffer(4));
 
-/** Writes a new file. Half of the time the disk is free for others; this thread stands still meanwhile. */
+/** Writes a new file, leaving the disk idle half of the time. Blocks this thread throughout. */
 export function writeGently(path: string, bytes: Uint8Array): void {
   const file = openSync(path, "wx");
   try {
@@ -27,14 +27,14 @@ export function writeGently(path: string, bytes: Uint8Array): void {
   }
 }
 
-/** Syncs a file that another process writes, again and again until it is told that this is done. */
+/** Repeatedly syncs a file that another process is writing, until `done` is called. */
 export class GentleSync {
   #done = false;
 
-  /** @param path of a file that may not be there yet. */
+  /** @param path the file need not exist yet. */
   constructor(path: string) {
     void this.#run(path).catch(() => {
-      // Whoever writes it meets the same, and tells.
+      // The writing process hits the same error and reports it.
     });
   }
 

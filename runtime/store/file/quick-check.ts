@@ -1,7 +1,10 @@
-/** What SQLite finds wrong with the pages of a file. */
+/** Runs SQLite's `quick_check` on the pages of a file. */
 import type { Db } from "./db.ts";
 
-/** What a merge left in breach of a CHECK is a conflict, no damage. @returns at most `most` lines; none: all is well */
+/**
+ * Ignores CHECK violations: after a merge they are conflicts, not damage.
+ * @returns at most `most` lines; none if the file is intact
+ */
 export function quickCheck(db: Db, most: number): string[] {
   const ignores = db.pragma("ignore_check_constraints", { simple: true }) as number;
   db.pragma("ignore_check_constraints = ON");

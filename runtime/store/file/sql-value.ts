@@ -1,14 +1,13 @@
 /**
- * Values between SQLite and the core. better-sqlite3 binds every JavaScript number as REAL and
- * hands INTEGERs out as numbers too, so what a number stands for is told by the column's affinity
- * (sqlite.org/datatype3.html, section 3); where that does not tell, the value is read once more
- * with INTEGERs as bigints.
+ * Converts values between SQLite and the core. better-sqlite3 binds every JavaScript number as REAL and returns
+ * INTEGERs as numbers too, so a number's storage class is inferred from the column's affinity
+ * (sqlite.org/datatype3.html, section 3). If that is ambiguous, the value is read again with INTEGERs as bigints.
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Affinity, ColumnSchema } from "../../../core/crdt/schema.ts";
 import { integerValue, realValue, type Value } from "../../../core/crdt/value.ts";
 
-/** What better-sqlite3 takes and gives. */
+/** The values that better-sqlite3 accepts and returns. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
 
 /** `value`, normalised for the column, as a parameter. */
@@ -43,14 +42,14 @@ export function toSqlExact(value: Value): SqlValue {
     : value;
 }
 
-/** True when `raw`, read with INTEGERs as numbers, may be one of two values. */
+/** Whether `raw`, read with INTEGERs as numbers, could stand for more than one stored value. */
 export function isAmbiguous(raw: unknown, affinity: Affinity): boolean {
   if (typeof raw !== "number" || !Number.isInteger(raw)) return false;
   if (affinity === "real") return false;
   return affinity === "blob" || !Number.isSafeInteger(raw);
 }
 
-/** A value read with INTEGERs as numbers. The caller has seen to it that it is not ambiguous. */
+/** Converts a value read with INTEGERs as numbers. The caller must have checked that it is not ambiguous. */
 export function fromSql(raw: unknown, affinity: Affinity): Value {
   if (typeof raw === "number") {
     if (affinity !== "real" && Number.isSafeInteger(raw)) return raw === 0 ? 0 : raw;
@@ -73,7 +72,7 @@ function plainValue(raw: unknown): Value {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Text travels as UTF-8: SQLite keeps any bytes as text, but peers could not get them. */
+/** The error for text that is not UTF-8. SQLite stores any bytes as text, but peers could not receive them. */
 export function notUtf8(what: string): OpError {
   return new OpError(
     "SQLITE_MISMATCH",
@@ -82,7 +81,7 @@ export function notUtf8(what: string): OpError {
   );
 }
 
-/** The declared type of a column of ours that is to keep what `column` keeps. */
+/** The type to declare for an internal column that must store values as a column of this affinity does. */
 export function typeOfAffinity(affinity: Affinity): string {
   switch (affinity) {
     case "integer":

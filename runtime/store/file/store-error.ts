@@ -1,13 +1,13 @@
-/** What can go wrong with the file itself, said in one line with what to do about it. */
+/** Errors about the file itself, each as one line that says what to do. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { classOfCode, type ErrorClass } from "./error-class.ts";
 
-/** The store could not do it; nothing of it was done. */
+/** A store operation failed and had no effect. */
 export class StoreError extends Error {
   override name = "StoreError";
-  /** SQLite's name for it (sqlite.org/rescode.html). */
+  /** SQLite's result code (sqlite.org/rescode.html). */
   readonly code: string;
-  /** What is in the file cannot be trusted any more: the store does nothing from now on. */
+  /** Whether the file can no longer be trusted. If so, the store refuses all further work. */
   readonly damaged: boolean;
 
   constructor(code: string, message: string, damaged: boolean) {
@@ -22,9 +22,9 @@ export const afterDamage =
   "stop the node and restore a backup, or move the file away to begin empty and be filled by the peers";
 
 /**
- * SQLite turned down a row, or what is worked out of one: a constraint, a type, a generated column, an
- * index over an expression, a trigger, a view. The file is sound, and nothing but that row or statement
- * is concerned. All other errors of SQLite are about the file or the machine.
+ * Whether SQLite rejected a row or something computed from it: a constraint, a type, a generated column, an expression
+ * index, a trigger or a view. The file is intact, and only that row or statement is affected. All other SQLite errors
+ * are about the file or the machine.
  */
 export function isAboutRow(error: unknown): boolean {
   return classOfCode((error as { code?: unknown }).code) === "statement";
@@ -67,7 +67,7 @@ function explain(kind: ErrorClass, code: string, path: string, message: string):
   }
 }
 
-/** SQLite shows what it could not read, and in a damaged file that may be anything. */
+/** SQLite quotes what it could not read, and in a damaged file that may be any bytes. */
 function oneLine(message: string): string {
   const text = message.replace(/[^\x20-\x7e]+/g, " ").trim();
   return text.length > 200 ? `${text.slice(0, 200)} …` : text;

@@ -1,4 +1,4 @@
-/** The schema that a database has, as statements that make it again. */
+/** A database's schema, as the statements that recreate it. */
 import type { Statement } from "./db.ts";
 import { type SchemaObject, splitSchema } from "../sql/schema-source.ts";
 

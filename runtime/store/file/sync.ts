@@ -1,20 +1,20 @@
-/** Files and names that are still there after the power has failed. */
+/** Makes files and directory entries survive a power loss. */
 import { closeSync, fsyncSync, mkdirSync, openSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
-/** What was written to the file so far is on the disk when it returns. */
+/** Syncs the file's content to disk. */
 export function syncFile(path: string): void {
-  // Windows syncs only what may be written.
+  // Windows syncs only files opened for writing.
   sync(path, "r+");
 }
 
-/** The names in the folder are on the disk when it returns: files that were made, moved or removed there. */
+/** Syncs the folder's entries to disk: files created, moved or removed in it. */
 export function syncFolder(path: string): void {
-  // Windows opens no folders, and its file systems keep the order of names by themselves.
+  // Windows cannot open folders, and its file systems keep directory changes in order anyway.
   if (process.platform !== "win32") sync(path, "r");
 }
 
-/** Makes the folder and those above it, as far as they are missing. */
+/** Creates the folder and any missing parents, durably. */
 export function makeFolder(path: string): void {
   const first = mkdirSync(path, { recursive: true });
   if (first === undefined) return;

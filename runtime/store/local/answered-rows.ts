@@ -1,4 +1,4 @@
-/** Rows with which the statements of a transaction answer: those of RETURNING, and of a SELECT. */
+/** Collects the result rows of a transaction's statements, from RETURNING or SELECT. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Statement } from "../file/db.ts";
@@ -9,14 +9,17 @@ export interface AnsweredRows {
   readonly rows: readonly (readonly Value[])[];
 }
 
-/** Of all statements of a transaction, about as they stand in JSON: other writers wait meanwhile, and it is kept with the answer. */
+/**
+ * The limit for a whole transaction, roughly as JSON: other writers wait meanwhile, and the rows are kept with the
+ * answer.
+ */
 const mostBytes = 8 * 1024 * 1024;
 
 export class Answering {
-  /** What is left of it. */
+  /** The bytes left of the limit. */
   room = mostBytes;
 
-  /** @param found what the statement gives, with INTEGERs as bigints. @throws OpError when it is too much */
+  /** @param found the statement's rows, with INTEGERs as bigints. @throws OpError if they exceed the limit */
   read(statement: Statement, found: Iterable<unknown>): AnsweredRows {
     const rows: Value[][] = [];
     for (const raw of found as Iterable<unknown[]>) {
@@ -29,7 +32,7 @@ export class Answering {
   }
 }
 
-/** Both, where the second may lack columns of the first. */
+/** Concatenates two results. The second may lack columns of the first. */
 export function joined(answer: AnsweredRows, more: AnsweredRows | null): AnsweredRows {
   if (more === null || more.rows.length === 0) return answer;
   const { columns, rows } = answer;
@@ -39,7 +42,7 @@ export function joined(answer: AnsweredRows, more: AnsweredRows | null): Answere
   return { columns, rows: [...rows, ...added] };
 }
 
-/** A number has some digits, a BLOB is a list of its bytes. */
+/** Estimates the size in JSON, where a number has some digits and a BLOB is a list of bytes. */
 function bytesOf(value: Value): number {
   if (typeof value === "string") return value.length + 3;
   return value instanceof Uint8Array ? 4 * value.length + 3 : 16;

@@ -1,4 +1,4 @@
-/** Follows rows that stand aside from key to key, through the changes that were captured of them. */
+/** Tracks aside rows through key changes, using the captured changes. */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Capture } from "../capture/capture.ts";
 import { readKey } from "../capture/row-changes.ts";
@@ -8,15 +8,15 @@ import type { TablePlan } from "../tables/table-plan.ts";
 type Raw = readonly SqlValue[];
 
 export interface MovingRow {
-  /** What it has by now; null: another row has taken its key, so it is gone. */
+  /** The row's current key; null if another row took that key and replaced it. */
   key: Raw | null;
 }
 
 export class AsideMoves {
   readonly #capture: Capture;
-  /** By the change that tells of them. */
+  /** By the index of the captured change. */
   readonly #rows = new Map<number, MovingRow>();
-  /** By the key that they have. */
+  /** By current key. */
   readonly #byKey = new Map<TablePlan, Map<string, MovingRow>>();
   #readTo: number;
 
@@ -26,7 +26,7 @@ export class AsideMoves {
     this.#readTo = mark;
   }
 
-  /** The row of which change `at` tells; it goes on being followed. */
+  /** The row that change `at` is about. Later calls keep its key up to date. */
   of(at: number): MovingRow {
     for (; this.#readTo < this.#capture.length; this.#readTo++) this.#read(this.#readTo);
     return this.#rows.get(at) as MovingRow;
@@ -51,7 +51,7 @@ export class AsideMoves {
     const row = rows.get(from);
     if (row === undefined || to === from) return;
     rows.delete(from);
-    // Who had the key went by REPLACE.
+    // A row that had this key was removed by REPLACE.
     const before = rows.get(to);
     if (before !== undefined) before.key = null;
     rows.set(to, row);
@@ -59,7 +59,7 @@ export class AsideMoves {
   }
 }
 
-/** Names the row whose key `row` begins with. */
+/** Encodes the key at the start of `row` as text. */
 export function textOf(plan: TablePlan, row: Raw): string {
   return encodeKeyText(readKey(plan, row, 0, true));
 }

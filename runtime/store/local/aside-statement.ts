@@ -1,4 +1,4 @@
-/** An UPDATE, DELETE or upsert of a table as it is run on the rows of that table that stand aside. */
+/** Rewrites an UPDATE, DELETE or upsert of a table to run on that table's aside rows. */
 import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
@@ -14,14 +14,14 @@ import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface AsideStatement {
   readonly plan: TablePlan;
-  /** Null: it changes none of these rows. */
+  /** Null if the statement changes no aside rows. */
   readonly sql: string | null;
   readonly onConflict: OnConflict;
-  /** Of an INSERT; else null. */
+  /** The conflict clauses of an INSERT; otherwise null. */
   readonly insert: InsertConflict | null;
 }
 
-/** @param tokens of `sql`, without directives. @returns null where no row that stands aside can be meant. */
+/** @param tokens of `sql`, without directives. @returns null if the statement cannot affect aside rows. */
 export function asideStatement(
   sql: string,
   tokens: readonly Token[],
@@ -44,7 +44,7 @@ export function asideStatement(
   const alias = hasAlias ? "" : ` AS ${quoteName(plan.schema.name)}`;
   const name = `main.${quoteName(asideNameOf(plan.schema.name))}${alias}`;
   const edits: Edit[] = [{ at: first.at, end: table.end, text: name }];
-  // It has indexes of its own.
+  // Drop index hints: the aside table has its own indexes.
   const hint = at + (hasAlias ? 3 : 1);
   const length = isWord(tokens[hint], "INDEXED") ? 3 : isWord(tokens[hint], "NOT") ? 2 : 0;
   const last = tokens[hint + length - 1];

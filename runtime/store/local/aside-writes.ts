@@ -1,10 +1,10 @@
 /**
- * What local transactions do to rows that stand aside: an UPDATE or DELETE of a table is run on them as on
- * the table itself, and foreign-key actions reach them. SQLite itself follows the references of rows that
- * stand aside (`aside-schema.ts`); those to such rows are followed here, after each statement.
+ * Applies local transactions to rows that stand aside. An UPDATE or DELETE of a table also runs on its aside rows, and
+ * foreign-key actions reach them. SQLite itself enforces references from aside rows (`aside-schema.ts`); references to
+ * aside rows are enforced here, after each statement.
  *
- * A row that stands aside is held to all constraints when a statement changes it, but for the UNIQUE
- * constraint that it has lost already, and for what was wrong with it before.
+ * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already
+ * lost and anything that it violated before.
  */
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -28,10 +28,10 @@ import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 type Raw = readonly SqlValue[];
 type OnConflict = AsideStatement["onConflict"];
-/** @param changes the table into which rows are put, folded; null: into none. */
+/** @param changes the table being inserted into, case-folded, or null. */
 type ExpectTriggers = (changes: string | null) => void;
 
-/** A row that stood aside before a change, as it was then. */
+/** An aside row, as it was before a change. */
 interface ChangedRow {
   readonly plan: TablePlan;
   readonly was: Raw;
@@ -59,12 +59,12 @@ export class AsideWrites {
     this.#references.forget();
   }
 
-  /** Some row stood aside when the transaction began: only then can any by now. */
+  /** Whether any row stood aside when the transaction began. If not, none can now. */
   get any(): boolean {
     return this.#engine.hasAsides;
   }
 
-  /** The statement for rows that stand aside; null: none does, or none can be meant. */
+  /** The prepared statement for the aside table; null if that is empty or cannot be affected. */
   statement(given: AsideStatement | null): Statement | null {
     if (given?.sql == null || this.#engine.rows(given.plan).asideCount === 0) return null;
     let found = this.#prepared.get(given);
@@ -76,8 +76,8 @@ export class AsideWrites {
   }
 
   /**
-   * Null for a condition on what such rows do not have: a rowid, or a column that SQLite may fail to work out;
-   * and for an upsert that is not about the key, as no other constraint holds there.
+   * Null if the statement uses something that the aside table lacks: a rowid, or a column that SQLite may fail to
+   * compute. Also null for an upsert on anything but the key, which is the aside table's only constraint.
    */
   #prepare(sql: string): Statement | null {
     try {
@@ -89,8 +89,9 @@ export class AsideWrites {
   }
 
   /**
-   * What SQLite said of a statement, for who may find no such row in the table. @param mark what was captured
-   * since then is undone, and not cut off yet. @param writes the table that it writes to, folded
+   * Rewords a statement's SQLite error for a user who may not find the offending row in the table.
+   * @param mark changes captured since then are rolled back, but not truncated yet.
+   * @param writes the table that the statement writes, case-folded
    */
   told(error: Error, mark: number, writes: string | null): Error {
     const { code, message } = error as { code?: string; message: string };
@@ -107,20 +108,21 @@ export class AsideWrites {
   }
 
   /**
-   * Follows what was captured since `mark`. @param expectTriggers is called before anything that may fire
-   * triggers. @returns false where OR IGNORE leaves some row as it is: then all is to be taken back and run
-   * again. @throws what a statement that did the same to the table would fail with
+   * Enforces constraints and foreign-key actions for the changes captured since `mark`.
+   * @param expectTriggers called before anything that may fire triggers.
+   * @returns false if OR IGNORE must skip some row: the statement must then be rolled back and run again.
+   * @throws the error that the same change to the table itself would raise
    */
   settle(mark: number, expectTriggers: ExpectTriggers, onConflict: OnConflict = "abort"): boolean {
     const { left } = this;
     const known = left.size;
     const remove = (plan: TablePlan, key: readonly Value[]) => {
-      // As with REPLACE, no trigger fires for the row that goes.
+      // As with REPLACE, no trigger fires for the deleted row.
       expectTriggers(foldCase(asideNameOf(plan.schema.name)));
-      const sql = `DELETE FROM ${asideOf(plan)} WHERE ${isKey(plan)}`;
+      const sql = `DELETE FROM ${asideOf(plan)} WHERE ${whereKey(plan)}`;
       this.#engine.statements.get(sql).run(plan.keyToSql(key));
     };
-    // Before it is followed what becomes of those that go.
+    // First, so that foreign-key actions also run for the rows that this deletes.
     this.#values.check(mark, onConflict, { remove, left });
     const checked = this.#capture.length;
     const following = new Following(this.#engine, this.#capture, this.#references, {
@@ -140,7 +142,7 @@ export class AsideWrites {
   }
 }
 
-/** How often OR IGNORE may find further rows that it leaves as they are. */
+/** How many times a statement is rerun because OR IGNORE found more rows to skip. */
 const mostRounds = 100;
 
 interface Followed {
@@ -158,11 +160,11 @@ class Following {
   readonly #moves: AsideMoves;
   readonly #changed = new Map<MovingRow, ChangedRow>();
   readonly #unchecked = new Set<ChangedRow>();
-  /** References that must not be left without what they refer to. */
-  readonly #held: { readonly reference: Reference; readonly values: Raw }[] = [];
-  /** Keys of the rows that were told of up to here. */
-  readonly #told = new Map<TablePlan, Set<string>>();
-  #toldTo: number;
+  /** Old parent keys to which no row may still refer at the end. */
+  readonly #restricted: { readonly reference: Reference; readonly values: Raw }[] = [];
+  /** The keys of the rows changed by the captured changes read so far. */
+  readonly #changedKeys = new Map<TablePlan, Set<string>>();
+  #changedKeysReadTo: number;
 
   constructor(engine: Engine, capture: Capture, references: References, statement: Followed) {
     this.#engine = engine;
@@ -170,49 +172,53 @@ class Following {
     this.#references = references;
     this.#statement = statement;
     this.#moves = new AsideMoves(capture, statement.mark);
-    this.#toldTo = statement.mark;
+    this.#changedKeysReadTo = statement.mark;
   }
 
-  /** @param isAgain it is known already that the statement is to be run again. */
+  /** @param isAgain whether the statement is already known to need a rerun. */
   run(isAgain: boolean): void {
     const { left, mark, onConflict } = this.#statement;
     if (onConflict === "ignore") {
-      // Nothing is to follow rows that stay as they are.
+      // No foreign-key action may run for rows that are skipped.
       const known = left.size;
-      for (let at = mark; at < this.#capture.length; at++) this.#look(at);
+      for (let at = mark; at < this.#capture.length; at++) this.#inspect(at);
       this.#checkAll();
       if (isAgain || left.size > known) return;
     }
     for (let at = mark; at < this.#capture.length; ) {
       for (; at < this.#capture.length; at++) {
-        this.#look(at);
+        this.#inspect(at);
         const { stream, args } = this.#capture.at(at);
         if (stream.kind === "aside") {
-          this.#follow(stream.plan, args as Raw, this.#moves.of(at));
+          this.#runForeignKeyActions(stream.plan, args as Raw, this.#moves.of(at));
         }
       }
-      // What REPLACE takes away may be followed in turn.
+      // Rows that REPLACE deletes may need foreign-key actions in turn.
       this.#checkAll();
     }
-    for (const { reference, values } of this.#held) {
-      if (this.#isReferred(reference, values)) throw referred();
+    for (const { reference, values } of this.#restricted) {
+      if (this.#isReferred(reference, values)) throw foreignKeyError();
     }
   }
 
-  /** Takes up who is to be checked after change `at`, and who has to go for it. */
-  #look(at: number): void {
+  /** Notes which aside row must be checked after change `at`, or resolves a key conflict that it causes. */
+  #inspect(at: number): void {
     const { stream, args } = this.#capture.at(at);
     const { plan, kind } = stream;
     if (kind === "aside") {
       const row = this.#moves.of(at);
-      // As it was before the first change.
+      // Keep the row as it was before its first change.
       const changed = this.#changed.get(row) ?? { plan, was: args as Raw, row };
       this.#changed.set(row, changed);
       this.#unchecked.add(changed);
     } else if ((kind === "insert" || kind === "rekey") && this.#hasAsides(plan)) {
       const width = plan.keyNames.length + plan.dataNames.length;
       const from = kind === "rekey" ? width : 0;
-      this.#takeKey(plan, args.slice(from, from + plan.keyNames.length) as Raw, kind === "insert");
+      this.#resolveKeyConflict(
+        plan,
+        args.slice(from, from + plan.keyNames.length) as Raw,
+        kind === "insert",
+      );
     }
   }
 
@@ -225,14 +231,14 @@ class Following {
     return plan.hasAside && this.#engine.rows(plan).asideCount > 0;
   }
 
-  /** A row of the table may have come to the key of one that stands aside. */
-  #takeKey(plan: TablePlan, key: Raw, isNew: boolean): void {
+  /** Resolves the conflict if a table row has taken the key of an aside row. */
+  #resolveKeyConflict(plan: TablePlan, key: Raw, isNew: boolean): void {
     if (this.#read(asideOf(plan), plan, key) === null) return;
     const { onConflict, left } = this.#statement;
     if (isNew || onConflict === "replace") {
-      // As with REPLACE, no trigger fires for the row that goes.
+      // As with REPLACE, no trigger fires for the deleted row.
       const into = foldCase(asideNameOf(plan.schema.name));
-      this.#run(`DELETE FROM ${asideOf(plan)} WHERE ${isKey(plan)}`, key, into);
+      this.#run(`DELETE FROM ${asideOf(plan)} WHERE ${whereKey(plan)}`, key, into);
     } else if (this.#read(plan.table, plan, key) !== null) {
       const names = plan.rules.keyColumns.map(({ name }) => name);
       if (onConflict !== "ignore") throw takenAside(plan, names, "PRIMARYKEY");
@@ -240,30 +246,30 @@ class Following {
     }
   }
 
-  #follow(plan: TablePlan, was: Raw, row: MovingRow): void {
+  #runForeignKeyActions(plan: TablePlan, was: Raw, row: MovingRow): void {
     const now = row.key === null ? null : this.#read(asideOf(plan), plan, row.key);
     for (const reference of this.#references.to(plan)) {
       const values = reference.positions.map((position) => was[position] as SqlValue);
       if (values.includes(null)) continue;
       const next = now === null ? null : reference.positions.map((i) => now[i] as SqlValue);
       if (next?.every((value, i) => isSame(value, values[i] as SqlValue)) === true) continue;
-      // Who has the key by now has not had it before.
+      // If the key changed, any row that has the old key now is a different row.
       const isOwn = next !== null && reference.positions.every((i) => i < plan.keyNames.length);
-      if (isOwn || !this.#isThere(plan, reference, values)) {
-        this.#act(reference, values, next !== null);
+      if (isOwn || !this.#parentExists(plan, reference, values)) {
+        this.#runAction(reference, values, next !== null);
       }
     }
   }
 
-  /** Some row has the values that others refer to. */
-  #isThere(plan: TablePlan, { to }: Reference, values: Raw): boolean {
+  /** Whether any row, aside or not, has the referenced values. */
+  #parentExists(plan: TablePlan, { to }: Reference, values: Raw): boolean {
     const same = to.map((name) => `${name} = ?`).join(" AND ");
     return [plan.table, asideOf(plan)].some((table) => {
       return this.#get(`SELECT 1 FROM ${table} WHERE ${same}`, values) !== undefined;
     });
   }
 
-  #act(reference: Reference, values: Raw, changes: boolean): void {
+  #runAction(reference: Reference, values: Raw, changes: boolean): void {
     const { children, from, defaults, onUpdate, onDelete } = reference;
     const same = from.map((name) => `${name} = ?`).join(" AND ");
     const set = (to: readonly string[]) => from.map((name, i) => `${name} = ${to[i]}`).join(", ");
@@ -277,8 +283,8 @@ class Following {
     } else if (action === "CASCADE" && !changes) {
       each((child) => `DELETE FROM ${child} WHERE ${same}`);
     } else {
-      // SQLite lets no row refer to one that does not stand in its table: so none can follow its new key.
-      this.#held.push({ reference, values });
+      // SQLite allows no reference to a row outside its table, so children cannot follow to the new key.
+      this.#restricted.push({ reference, values });
     }
   }
 
@@ -289,7 +295,7 @@ class Following {
     });
   }
 
-  /** Holds a row that has changed where it stands aside to what the table asks of its rows. */
+  /** Checks a changed aside row against its table's constraints. */
   #check(changed: ChangedRow): void {
     const { plan, was } = changed;
     const { onConflict, left } = this.#statement;
@@ -302,53 +308,59 @@ class Following {
       }
       if (onConflict !== "replace" || rival === null) throw error;
       const into = foldCase(plan.schema.name);
-      this.#run(`DELETE FROM ${plan.table} WHERE ${isKey(plan)}`, rival, into);
+      this.#run(`DELETE FROM ${plan.table} WHERE ${whereKey(plan)}`, rival, into);
     }
   }
 
-  /** What keeps the row out of its table, and did not before the statement; null: nothing. */
+  /** A constraint that keeps the row out of its table and did not before the statement, or null. */
   #obstacle({ plan, was, row }: ChangedRow): Obstacle | null {
     const { key } = row;
     const now = key === null ? null : this.#read(asideOf(plan), plan, key);
     if (key === null || now === null) return null;
     const isTaken = this.#read(plan.table, plan, key) !== null;
     if (isTaken) return { error: takenKey(plan), rival: key, hasKey: true };
-    const { error, key: rival } = this.#try(plan, now);
+    const { error, key: rival } = this.#tryInsert(plan, now);
     if (error === null) return null;
-    let before = this.#try(plan, was);
+    let before = this.#tryInsert(plan, was);
     if (before.key !== null && textOf(plan, before.key) === textOf(plan, was)) {
-      // Another row has taken the key that it had.
-      before = this.#try(plan, [...key, ...was.slice(key.length)]);
+      // Another row has taken its old key.
+      before = this.#tryInsert(plan, [...key, ...was.slice(key.length)]);
     }
     if (rival === null)
       return before.error?.message === error.message ? null : { error, rival, hasKey: false };
     const own = textOf(plan, rival);
     if (before.key !== null && textOf(plan, before.key) === own) return null;
-    return this.#isTold(plan, own) ? null : { error, rival, hasKey: false };
+    return this.#wasChanged(plan, own) ? null : { error, rival, hasKey: false };
   }
 
-  /** The statement has changed the row of this key. */
-  #isTold(plan: TablePlan, own: string): boolean {
-    for (; this.#toldTo < this.#capture.length; this.#toldTo++) {
-      const { stream, args } = this.#capture.at(this.#toldTo);
-      const keys = this.#told.get(stream.plan) ?? new Set();
-      this.#told.set(stream.plan, keys);
+  /** Whether the statement has changed the row with this key. */
+  #wasChanged(plan: TablePlan, own: string): boolean {
+    for (; this.#changedKeysReadTo < this.#capture.length; this.#changedKeysReadTo++) {
+      const { stream, args } = this.#capture.at(this.#changedKeysReadTo);
+      const keys = this.#changedKeys.get(stream.plan) ?? new Set();
+      this.#changedKeys.set(stream.plan, keys);
       const width = stream.plan.keyNames.length + stream.plan.dataNames.length;
       const places = stream.kind === "rekey" ? [0, width] : [stream.kind === "update" ? 1 : 0];
       for (const from of places) {
         keys.add(encodeKeyText(readKey(stream.plan, args, from, stream.exact)));
       }
     }
-    return this.#told.get(plan)?.has(own) === true;
+    return this.#changedKeys.get(plan)?.has(own) === true;
   }
 
-  /** What SQLite has against the row in its table, and the key of the row that is in its way, if one is. */
-  #try(plan: TablePlan, row: Raw): { readonly error: Error | null; readonly key: Raw | null } {
+  /**
+   * Tries inserting the row into its table, and rolls back. Returns SQLite's error and the conflicting row's key, if
+   * any.
+   */
+  #tryInsert(
+    plan: TablePlan,
+    row: Raw,
+  ): { readonly error: Error | null; readonly key: Raw | null } {
     const { db, statements } = this.#engine;
     const names = [...plan.keyNames, ...plan.dataNames];
     const insert = `INSERT INTO ${plan.table} (${names.join(", ")}) VALUES (${names.map(() => "?").join(", ")})`;
     db.exec("SAVEPOINT patina_try");
-    // Nobody is told of it.
+    // The trial insert must not be captured.
     this.#capture.on = false;
     try {
       statements.get(insert).run([...row]);
@@ -356,7 +368,7 @@ class Following {
     } catch (error) {
       if (!isAboutRow(error)) throw error;
       const { code } = error as { code?: string };
-      // What it refers to was looked at where it stands.
+      // Its references were already checked in the aside table.
       if (code === "SQLITE_CONSTRAINT_FOREIGNKEY") return { error: null, key: null };
       if (!isUnique(code)) return { error: error as Error, key: null };
       const set = `${names.at(-1)} = ${names.at(-1)}`;
@@ -371,7 +383,7 @@ class Following {
   /** A whole row: the key, then the data columns. */
   #read(table: string, plan: TablePlan, key: Raw): Raw | null {
     const names = [...plan.keyNames, ...plan.dataNames].join(", ");
-    return this.#get(`SELECT ${names} FROM ${table} WHERE ${isKey(plan)}`, key) ?? null;
+    return this.#get(`SELECT ${names} FROM ${table} WHERE ${whereKey(plan)}`, key) ?? null;
   }
 
   #get(sql: string, values: Raw): Raw | undefined {
@@ -383,7 +395,7 @@ class Following {
     return found as Raw | undefined;
   }
 
-  /** @param into as `ExpectTriggers` has it. */
+  /** @param into as in `ExpectTriggers`. */
   #run(sql: string, values: Raw, into: string | null = null): void {
     this.#statement.expectTriggers(into);
     this.#engine.statements.get(sql).run([...values]);
@@ -392,9 +404,9 @@ class Following {
 
 interface Obstacle {
   readonly error: Error;
-  /** The key of the row of the table that is in the way; null: none is. */
+  /** The key of the conflicting row in the table, or null. */
   readonly rival: Raw | null;
-  /** It has the very key of this one. */
+  /** Whether the conflict is on the primary key. */
   readonly hasKey: boolean;
 }
 
@@ -404,7 +416,9 @@ function takenKey(plan: TablePlan): OpError {
   return new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what, countToo);
 }
 
-/** What conflict clauses are about; foreign keys, RAISE(ABORT) and all else undo the statement alone. */
+/**
+ * Whether a conflict clause applies to this error. Foreign keys, RAISE(ABORT) and all others undo only the statement.
+ */
 export function isConflict(error: Error): boolean {
   const { code } = error as { code?: string };
   return (
@@ -420,7 +434,7 @@ function asideOf({ schema }: TablePlan): string {
   return quoteName(asideNameOf(schema.name));
 }
 
-function isKey({ keyNames }: TablePlan): string {
+function whereKey({ keyNames }: TablePlan): string {
   return keyNames.map((name) => `${name} = ?`).join(" AND ");
 }
 
@@ -431,7 +445,7 @@ function isSame(a: SqlValue, b: SqlValue): boolean {
 
 const failed = "FOREIGN KEY constraint failed";
 
-function referred(): OpError {
+function foreignKeyError(): OpError {
   return new OpError("SQLITE_CONSTRAINT_FOREIGNKEY", failed, countToo);
 }
 

@@ -1,8 +1,7 @@
 /**
- * Two tables of Corrosion that its clients read to learn how far a node is: the last version of each
- * author, and what is missing before it. Here they are views of a reading connection alone, so that the file
- * stays as it is. What is held stands in two places, of which the log has what is not folded yet
- * (`engine/layout.ts`).
+ * Emulates two Corrosion tables that its clients read to check a node's progress: each author's last version, and the
+ * gaps before it. They are TEMP views on reading connections, so the file does not change. Held versions come from two
+ * places, since unfolded ones are only in the log (`engine/layout.ts`).
  */
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { Db } from "../file/db.ts";
@@ -34,7 +33,7 @@ const selects: Readonly<Record<string, string>> = {
     FROM (${holdings}), json_each(held, '$.gaps') AS gap`,
 };
 
-/** Where the schema has a table with such a name, that one is read. */
+/** A table of the same name in the schema takes precedence. */
 export function addCorrosionViews(db: Db): void {
   const taken = db.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = ? COLLATE NOCASE");
   db.function("patina_holdings", { deterministic: true }, holdingsOf);
@@ -44,7 +43,7 @@ export function addCorrosionViews(db: Db): void {
   }
 }
 
-/** @param log and parts: lists of versions; parts are here of those in the second. */
+/** @param log and parts: JSON lists of the unfolded versions and of the partly received ones. */
 function holdingsOf(held: unknown, log: unknown, parts: unknown): string {
   const whole = decodeRanges(held as Uint8Array);
   for (const version of versionsOf(log)) whole.add(version);

@@ -1,9 +1,8 @@
 /**
- * Rows that a transaction inserts one after the other by the same statement, carried out many to a
- * statement: most of what a statement of one row costs is its call, and the journal that SQLite
- * keeps of it. A row waits only where nothing can be said against it: its key is above all keys of
- * the table, and nothing else is asked of it. So whoever inserts it need not be told, and before any
- * other statement is run it is in the table.
+ * Batches a transaction's consecutive inserts by the same statement into multi-row statements: most of a one-row
+ * statement's cost is the call and SQLite's statement journal. A row is deferred only if it cannot be rejected: its key
+ * is above all keys in the table, and no other constraint can fail. So the caller needs no result yet, and the row is
+ * in the table before any other statement runs.
  */
 import { assert } from "../../../core/base/assert.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -14,19 +13,19 @@ import type { PlainInsert } from "./plain-insert.ts";
 import type { SqlValue } from "../file/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Rows of one statement; a power of two. */
+/** The most rows in one statement; a power of two. */
 const mostRows = 32;
-/** Statements of wider tables cost more than their calls. */
+/** For wider tables the statement costs more than the call, so batching gains nothing. */
 const mostColumns = 32;
-/** As do longer texts. */
+/** The same goes for rows with more text than this. */
 const mostUnits = 1024;
 
-/** Parameters are put together here: a list that grows is copied again and again. */
+/** A preallocated parameter buffer, since a growing array is copied again and again. */
 const room: SqlValue[] = Array.from({ length: mostRows * mostColumns }, () => null);
 
 const none: never[] = [];
 
-/** Counts them as they begin. */
+/** Counts transactions as they begin. */
 interface Transactions {
   readonly begun: number;
 }
@@ -34,15 +33,15 @@ interface Transactions {
 export class InsertBatch {
   readonly #statements: StatementCache;
   readonly #capture: Capture;
-  /** The statement that was run last, if rows of it may wait. */
+  /** The last statement run, if its rows may be deferred. */
   #insert: PlainInsert | null = null;
-  /** No key of its table is above, nor of those that wait; NaN: not asked for yet. */
+  /** The greatest key in the table or among the deferred rows; NaN if not read yet. */
   #greatest = Number.NaN;
   /** The greatest key that is in the table. */
   #stored = Number.NaN;
   #rows: SqlValue[][] = none;
   readonly #transactions: Transactions;
-  /** In which transaction that was known last; −1: in none. */
+  /** The transaction in which these keys were last valid; −1 for none. */
   #known = -1;
 
   constructor(statements: StatementCache, capture: Capture, transactions: Transactions) {
@@ -51,48 +50,51 @@ export class InsertBatch {
     this.#transactions = transactions;
   }
 
-  /** A transaction has begun; it may go on where the last one stopped, if none of another kind came between. */
+  /** Begins a transaction. It keeps the previous one's state, unless another kind of transaction came between. */
   begin(): void {
     if (this.#known !== this.#transactions.begun - 1) this.forget();
   }
 
-  /** Nothing waits, and nothing was run. */
+  /** Discards the deferred rows and the last statement. */
   forget(): void {
     this.#insert = null;
     this.#rows = none;
   }
 
-  /** A statement was run, and nothing after it. */
+  /** Records that `insert` was the last statement run. */
   ran(insert: PlainInsert): void {
     if (!insert.mayWait) return;
     this.#insert = insert;
     this.#greatest = Number.NaN;
   }
 
-  /** @returns whether the row waits now; else its statement is to be run. @throws what SQLite has against rows that waited */
+  /**
+   * @returns whether the row was deferred; if not, the caller must run the statement.
+   * @throws SQLite's error for rows deferred earlier
+   */
   take(insert: PlainInsert, given: readonly Value[]): boolean {
     if (insert !== this.#insert) return false;
     const { plan } = insert;
     const row = insert.rowOf(given);
-    if (row === null || !isHarmless(plan, row)) return false;
+    if (row === null || !canDefer(plan, row)) return false;
     if (Number.isNaN(this.#greatest)) this.#stored = this.#greatest = this.#greatestKey(plan);
     const key = row[0] as number;
     if (!(key > this.#greatest)) return false;
     this.#greatest = key;
-    // The last row is kept, since whoever comes next may ask what the last statement changed.
+    // The last row is always held back, since the next statement may ask what the previous one changed.
     if (this.#rows.length === mostRows) this.#run(insert, 0, mostRows);
     if (this.#rows.length === 0) this.#rows = [row];
     else this.#rows.push(row);
     return true;
   }
 
-  /** Brings into the table what waits, as if each row had been inserted alone. @throws what SQLite has against it */
+  /** Inserts the deferred rows, as if each had been inserted on its own. @throws SQLite's error for them */
   settle(): void {
     this.#runAll(1);
     this.forget();
   }
 
-  /** As `settle`, when no statement comes after it. */
+  /** Like `settle`, when no statement follows. */
   finish(): void {
     this.#runAll(0);
     this.#known = this.#transactions.begun;
@@ -112,18 +114,18 @@ export class InsertBatch {
     for (; from < count; from++) this.#run(insert, from, from + 1);
   }
 
-  /** Those from position `from` to before `to`. */
+  /** Inserts the deferred rows at positions `from` to `to` (exclusive). */
   #run(insert: PlainInsert, from: number, to: number): void {
     const count = to - from;
     const rows = count === this.#rows.length ? this.#rows : this.#rows.slice(from, to);
     if (to === this.#rows.length) this.#rows = none;
     const [first, last] = [rows[0]?.[0] as number, rows[count - 1]?.[0] as number];
     const { plan } = insert;
-    // SQLite numbers them so itself, and need not look whether they are there.
+    // SQLite assigns consecutive keys itself, and then skips the check for duplicates.
     const goesOn =
       first === this.#stored + 1 && last - first === count - 1 && plan.dataNames.length > 0;
     this.#capture.expectRows(plan, rows);
-    const parameters = together(rows, goesOn ? 1 : 0);
+    const parameters = flattenRows(rows, goesOn ? 1 : 0);
     const { lastInsertRowid } = runWith(this.#statementOf(insert, count, goesOn), parameters);
     assert(lastInsertRowid === last, "rows get the keys that they were inserted with");
     this.#stored = last;
@@ -147,8 +149,8 @@ export class InsertBatch {
   }
 }
 
-/** The rows without their first `left` values, end to end. */
-function together(rows: readonly SqlValue[][], left: number): SqlValue[] {
+/** Concatenates the rows, without the first `left` values of each. */
+function flattenRows(rows: readonly SqlValue[][], left: number): SqlValue[] {
   if (rows.length === 1) return (rows[0] as SqlValue[]).slice(left);
   let at = 0;
   for (let i = 0; i < rows.length; i++) {
@@ -159,8 +161,8 @@ function together(rows: readonly SqlValue[][], left: number): SqlValue[] {
 }
 
 /**
- * `count` rows as they are captured: the key, then the data columns. `goesOn`: without their keys. A
- * statement that can neither abort nor call a function keeps no journal; it is doomed when it fails.
+ * An INSERT of `count` rows in capture order: the key, then the data columns. `goesOn`: without the keys. A statement
+ * that can neither abort nor call a function keeps no journal, so its failure dooms the transaction.
  */
 function insertSql(plan: TablePlan, count: number, goesOn: boolean): string {
   const names = goesOn ? plan.dataNames : [...plan.keyNames, ...plan.dataNames];
@@ -168,8 +170,8 @@ function insertSql(plan: TablePlan, count: number, goesOn: boolean): string {
   return `INSERT${or} INTO ${plan.table} (${names.join(", ")}) VALUES ${placeholders(names.length, count)}`;
 }
 
-/** The row alone can break nothing that the table asks of it. */
-function isHarmless({ rules, keyNames }: TablePlan, row: readonly SqlValue[]): boolean {
+/** Whether the row has no NULL in a NOT NULL column, and is small enough to batch. */
+function canDefer({ rules, keyNames }: TablePlan, row: readonly SqlValue[]): boolean {
   let units = 0;
   for (let i = 0; i < row.length; i++) {
     const value = row[i];
@@ -181,8 +183,8 @@ function isHarmless({ rules, keyNames }: TablePlan, row: readonly SqlValue[]): b
 }
 
 /**
- * Whether rows of the table may wait: its key tells which of them are new, no row depends on what
- * others say, and no index works out anything, which may fail. There are no triggers.
+ * Whether the table's inserts may be deferred: the key alone shows which rows are new, no constraint depends on other
+ * rows, and no index computes anything that could fail. The table must have no triggers.
  */
 export function mayBatch(db: Db, { schema, uniques }: TablePlan): boolean {
   if (!schema.rowidKey || schema.constraints.length > 0 || uniques.length > 0) return false;

@@ -1,7 +1,7 @@
 /**
- * What OR IGNORE leaves as it is where rows stand aside. SQLite does not see that one of these is in the way
- * of another row, or may not become what the statement makes of it. Where that is found out afterwards, the
- * statement is taken back and run again, with triggers that pass over such rows.
+ * Implements OR IGNORE for tables with aside rows. SQLite cannot see that an aside row conflicts with another row, or
+ * that a change to it is invalid. When this is found out afterwards, the statement is rolled back and run again with
+ * triggers that skip such rows.
  */
 import type { Db } from "../file/db.ts";
 import type { SqlValue } from "../file/sql-value.ts";
@@ -13,10 +13,10 @@ const functionName = "patina_left_alone";
 
 export class LeftAlone {
   readonly #db: Db;
-  /** Rows that may not become what the statement makes of them, by table. */
+  /** The rows that the statement must skip, by table. */
   readonly #rows = new Map<TablePlan, Set<string>>();
 
-  /** How many tables and rows it is about. */
+  /** How many tables and rows are recorded. */
   size = 0;
   /** How often the statement was run again. */
   rounds = 0;
@@ -32,7 +32,7 @@ export class LeftAlone {
     });
   }
 
-  /** Rows of this table and those that stand aside are not to take keys of each other. */
+  /** Skips updates that would give a table row the key of an aside row, or the reverse. */
   keepKeys(plan: TablePlan): void {
     if (this.#rows.has(plan)) return;
     this.#rows.set(plan, new Set());
@@ -48,7 +48,7 @@ export class LeftAlone {
     this.size++;
   }
 
-  /** To be called within the savepoint that is taken back when the statement fails. */
+  /** Installs the triggers for a rerun. Call inside the savepoint that is rolled back if the statement fails. */
   begin(): void {
     this.rounds++;
     for (const plan of this.#rows.keys()) {
@@ -56,18 +56,18 @@ export class LeftAlone {
       const old = plan.keyNames.map((name) => `OLD.${name}`).join(", ");
       const isLeft = `${functionName}(${plan.n}, ${old})`;
       const table = `main.${plan.table}`;
-      this.#make(plan, "table", table, `${isLeft} OR ${hasKey(plan, aside)}`);
-      this.#make(plan, "new", table, isLeft.replaceAll("OLD.", "NEW."), "INSERT");
-      this.#make(plan, "aside", aside, `${isLeft} OR ${hasKey(plan, table)}`);
+      this.#createTrigger(plan, "table", table, `${isLeft} OR ${hasKey(plan, aside)}`);
+      this.#createTrigger(plan, "new", table, isLeft.replaceAll("OLD.", "NEW."), "INSERT");
+      this.#createTrigger(plan, "aside", aside, `${isLeft} OR ${hasKey(plan, table)}`);
     }
   }
 
-  #make(plan: TablePlan, what: string, on: string, when: string, event = "UPDATE"): void {
+  #createTrigger(plan: TablePlan, what: string, on: string, when: string, event = "UPDATE"): void {
     const sql = `BEFORE ${event} ON ${on} WHEN patina_is_local() AND (${when}) BEGIN SELECT RAISE(IGNORE); END`;
     this.#db.exec(`CREATE TEMP TRIGGER ${nameOf(plan, what)} ${sql}`);
   }
 
-  /** The statement is done. */
+  /** Drops the triggers once the statement has succeeded. */
   end(): void {
     if (this.rounds === 0) return;
     for (const plan of this.#rows.keys()) {
@@ -78,7 +78,7 @@ export class LeftAlone {
     this.forget();
   }
 
-  /** All that the statement did was taken back. */
+  /** Resets the state, as needed after the statement was rolled back. */
   forget(): void {
     this.#rows.clear();
     this.size = 0;
@@ -90,7 +90,7 @@ function nameOf({ n }: TablePlan, what: string): string {
   return `patina_left_alone_${n}_${what}`;
 }
 
-/** A row of `table` has the key that another one is to get. */
+/** SQL that is true if a row of `table` already has the new key. */
 function hasKey({ keyNames }: TablePlan, table: string): string {
   const same = keyNames.map((name) => `o.${name} = NEW.${name}`).join(" AND ");
   return `EXISTS (SELECT 1 FROM ${table} AS o WHERE ${same})`;

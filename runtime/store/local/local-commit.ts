@@ -1,8 +1,7 @@
 /**
- * Turns what a local transaction changed into a version, in the same transaction: its net effect,
- * stamped, merged into the metadata of the rows, encoded and logged. Row by row, so that a large
- * transaction takes little memory beside what was captured of it. The plainest rows, which are
- * most, take a fast path that leaves the same behind.
+ * Turns a local transaction's changes into a version, within that transaction: their net effect is stamped, merged into
+ * the rows' metadata, encoded and logged. It works row by row, so a large transaction needs little memory beyond its
+ * captured changes. The simplest rows, which are the majority, take fast paths with the same result.
  */
 import { assert } from "../../../core/base/assert.ts";
 import { emptyList } from "../../../core/base/room.ts";
@@ -52,12 +51,13 @@ import type { Affinity } from "../../../core/crdt/schema.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { maxClocksInLog } from "../engine/clock-buffer.ts";
 
-/** Rows whose clocks are read together: those of neighbours take two statements, however many they are. */
+/** Rows whose clocks are read together. Consecutive rows take two statements, however many they are. */
 const rowsInBatch = 256;
 
 /**
- * Inside the transaction, after its last statement. @returns the version's chunks; none when
- * nothing replicated changed. @throws OpError when it cannot be committed; memory must be read back.
+ * Call inside the transaction, after its last statement.
+ * @returns the version's chunks; none if nothing replicated changed.
+ * @throws OpError if it cannot be committed; the in-memory state must then be reloaded.
  */
 export function commitChanges(
   engine: Engine,
@@ -79,7 +79,7 @@ export function commitChanges(
   return commit.finish();
 }
 
-/** @throws OpError where not all of it can be one version, or the node is about to leave its region. */
+/** @throws OpError if the transaction mixes regional and other tables, or the node is about to leave its region. */
 function refuseRegional(
   { region }: Engine,
   wallMs: number,
@@ -129,8 +129,8 @@ function touchedTables(changes: CapturedChanges): RowChanges[] {
 
 const noCells: readonly (ClockCell | null)[] = [];
 
-/** Where nothing was ever deleted and nothing stands aside, what is inserted was never there. */
-function knowsNew(engine: Engine, plan: TablePlan): boolean {
+/** With no tombstones and no aside rows, an inserted row cannot have existed before. */
+function insertsAreNew(engine: Engine, plan: TablePlan): boolean {
   return plan.dead === 0 && engine.rows(plan).asideCount === 0;
 }
 
@@ -140,7 +140,7 @@ function clocksOf(
   rows: readonly RowChange[],
   ahead: ClocksAhead | null = null,
 ): readonly (ClockCell | null)[] {
-  const isNew = !plan.entangled && knowsNew(engine, plan);
+  const isNew = !plan.entangled && insertsAreNew(engine, plan);
   if (isNew && rows.every((row) => !row.aliveBefore)) return noCells;
   const rowids = plan.rowids === null ? null : rows.map((row) => row.rowidBefore);
   const cells = readClocks(
@@ -158,7 +158,7 @@ function clocksOf(
   return cells;
 }
 
-/** The data columns as far as UNIQUE constraints are about them, as they were; null: the transaction left them alone. */
+/** The row's previous values, at least in the columns of UNIQUE constraints; null if those did not change. */
 function uniqueValuesBefore(
   { uniqueColumns, uniques }: TablePlan,
   { alive, born, before, key }: RowChange,
@@ -167,13 +167,13 @@ function uniqueValuesBefore(
   const stays = alive && !born;
   if (uniques.length === 0) return null;
   if (stays && uniqueColumns.every((i) => before[i] === undefined)) return null;
-  // A copy: the row is merged into the values that it had.
+  // Copied, since the merge overwrites `before`.
   if (uniqueColumns.every((i) => before[i] !== undefined)) return before.slice();
   const now = rows.table.read([key])[0] ?? [];
   return now.map((value, i) => (before[i] === undefined ? value : (before[i] as Value)));
 }
 
-/** Who wrote the columns of the row at hand. */
+/** A scratch list for the origin of each column of the current row. */
 const heldColumns: (LogOrigin | null)[] = [];
 
 class LocalCommit {
@@ -182,13 +182,13 @@ class LocalCommit {
   readonly #changes: CapturedChanges;
   readonly #encoder: ChunkEncoder;
   readonly #author: ActorId;
-  /** The latest stamp that the transaction overwrites, where one may be above the clock. */
+  /** The latest stamp that the transaction overwrites; set only if a stamp may be ahead of the clock. */
   readonly #overwrites: Hlc | null;
-  /** Of the table at hand. */
+  /** The row store of the current table. */
   stored: RowStore | null = null;
-  /** The rows at hand are neighbours. */
+  /** Whether the rows of the current batch are neighbours. */
   dense = false;
-  /** Of the version about to be made; null until a row with a net effect is found. */
+  /** The origin of the new version; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
   /** Fingerprints of the rows that it inserts. */
   readonly #inserted: number[] = [];
@@ -205,17 +205,17 @@ class LocalCommit {
     this.#wallMs = wallMs;
     this.#changes = changes;
     this.#encoder = new ChunkEncoder(chunkBytes);
-    // Before any row is taken up: what that changes must not be looked at again.
+    // Computed before any row is processed, since that changes the clocks.
     this.#overwrites = engine.knowsFarStamps ? this.#latestOverwritten() : null;
   }
 
   /**
-   * Rows of which the transaction told no more than that they are new, a good deal faster than row
-   * by row. @returns false when they are not that plain.
+   * A fast path for a transaction of only plain inserts, much faster than row by row.
+   * @returns false if it does not apply.
    */
   insertTold(plan: TablePlan, rows: readonly ReportedRow[]): boolean {
     const engine = this.#engine;
-    if (plan.hasPolicies || !knowsNew(engine, plan)) return false;
+    if (plan.hasPolicies || !insertsAreNew(engine, plan)) return false;
     const origin = this.#version();
     if (plan.lastSince >= origin.id) return false;
     const values = plan.unknown.slice();
@@ -239,7 +239,7 @@ class LocalCommit {
     return true;
   }
 
-  /** The only row of the transaction. */
+  /** Commits a transaction's only row. */
   only(plan: TablePlan, pending: RowChange): void {
     const engine = this.#engine;
     const { aliveBefore, rowKey, key } = pending;
@@ -249,7 +249,7 @@ class LocalCommit {
       engine.waiting.placeBorn(plan);
       return;
     }
-    const isNew = !aliveBefore && knowsNew(engine, plan);
+    const isNew = !aliveBefore && insertsAreNew(engine, plan);
     if (isNew) this.row(plan, pending, null);
     else {
       const cell = readClock(engine.statements, plan, rowKey, key);
@@ -265,7 +265,7 @@ class LocalCommit {
       engine.putClock(plan, key, rowKey, cell, this.dense, isNew);
       return;
     }
-    // Where a clock stands under the key, it would hide what is said of the rowid.
+    // A clock stored by key stays there, since it would override one stored by rowid.
     const isByRowid = alive && (rowidBefore !== 0 || isNew);
     const at = isByRowid ? rowid : 0;
     const forgets = rowidBefore === at ? 0 : rowidBefore;
@@ -276,7 +276,7 @@ class LocalCommit {
     if (pending.untouched) return;
     const { stoodAside, standsAside } = pending;
     if (stoodAside || standsAside || (this.stored !== null && this.stored.asideCount > 0)) {
-      this.#besideAside(plan, pending);
+      this.#noteAsideChange(plan, pending);
     }
     if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
     if (pending.touches === 1 && !plan.hasPolicies) {
@@ -300,8 +300,11 @@ class LocalCommit {
     this.#merge(plan, pending, cell);
   }
 
-  /** Some rows of the table stand aside, or did: what this one does may give them their place, or it is one of them. */
-  #besideAside(plan: TablePlan, pending: RowChange): void {
+  /**
+   * For a table with aside rows: notes that this change may let one return to the table, or that this row is one of
+   * them.
+   */
+  #noteAsideChange(plan: TablePlan, pending: RowChange): void {
     const { key, stoodAside, standsAside, aliveBefore } = pending;
     const { freed } = this.#engine;
     const rows = this.#engine.rows(plan);
@@ -314,7 +317,7 @@ class LocalCommit {
     rows.moved(key, stoodAside, standsAside);
   }
 
-  /** A row that never was. @returns false when it is not that plain. */
+  /** A fast path for a row that never existed. @returns false if it does not apply. */
   #insertNew(plan: TablePlan, pending: RowChange): boolean {
     if (!pending.born || pending.aliveBefore) return false;
     const origin = this.#version();
@@ -332,7 +335,7 @@ class LocalCommit {
     this.#inserted.push(fingerprintOf(plan.idHash, key, causalLength, keyText));
   }
 
-  /** One column of a row that one version wrote. */
+  /** A fast path for updating one column of a row that one version wrote. */
   #updateOne(plan: TablePlan, pending: RowChange, cell: number): boolean {
     const { key, before, values, updated: i } = pending;
     if (i < 0 || pending.born || !pending.aliveBefore) return false;
@@ -358,7 +361,7 @@ class LocalCommit {
     return true;
   }
 
-  /** One column of a row that several versions wrote. @returns false when it is not that plain. */
+  /** A fast path for updating one column of a row that several versions wrote. @returns false if it does not apply. */
   #updateCell(plan: TablePlan, pending: RowChange, cell: string): boolean {
     const { key, before, values, updated: i } = pending;
     if (i < 0) return false;
@@ -380,7 +383,7 @@ class LocalCommit {
     return true;
   }
 
-  /** A row that several versions wrote. @returns false when it is not that plain. */
+  /** A fast path for deleting a row that several versions wrote. @returns false if it does not apply. */
   #delete(plan: TablePlan, pending: RowChange, cell: string): boolean {
     const { key, before } = pending;
     const { origins } = this.#engine;
@@ -405,7 +408,7 @@ class LocalCommit {
     return true;
   }
 
-  /** Any row, by the rules of the core. */
+  /** The general path, by the merge rules of the core. */
   #merge(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {
     const engine = this.#engine;
     const row = rowBefore(engine, plan, pending, cell);
@@ -413,7 +416,7 @@ class LocalCommit {
     const before = cell === null ? undefined : row;
     const net = netChange(plan.rules, before, pending, this.#author);
     if (net === null) {
-      // What is put in place of a row begins its next life; so a row with a new rowid gets a clock.
+      // A replaced row begins a new life, so a row with a new rowid always gets a clock.
       assert(!(pending.born && pending.alive), "a row that is inserted changes something");
       return;
     }
@@ -429,7 +432,7 @@ class LocalCommit {
     this.#putClock(plan, pending, packCell(plan, row), cell === null);
   }
 
-  /** The version about to be made: its number, its stamp and its place in the log. */
+  /** The origin of the new version: its number, stamp and log id. Created on first use. */
   #version(): LogOrigin {
     if (this.#origin !== null) return this.#origin;
     const engine = this.#engine;

@@ -1,7 +1,6 @@
 /**
- * What a statement of a local transaction is, told from its words before it is run. Transactions
- * are the store's to begin and end, tables are the schema files' to make, and what the store keeps
- * for itself is nobody else's to write.
+ * Classifies a local transaction's statement from its tokens, before it runs. Only the store may begin and end
+ * transactions or write its own tables, and only schema files may create tables.
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
@@ -13,8 +12,8 @@ import { ownName, ownPrefix } from "../sql/schema-source.ts";
 
 export type StatementKind =
   /**
-   * `mayFail`: what OR FAIL leaves behind must be taken back. `dooms`: when it fails the whole
-   * transaction does, as OR ROLLBACK says. `inserts`: rows may come by it.
+   * `mayFail`: it may use OR FAIL, whose partial changes must be rolled back. `dooms`: OR ROLLBACK, so its failure
+   * fails the whole transaction. `inserts`: it may insert rows.
    */
   | {
       readonly type: "statement";
@@ -43,11 +42,14 @@ const refusals: Readonly<Record<string, string>> = {
 
 export interface ClassifiedStatement {
   readonly kind: StatementKind;
-  /** What SQLite is given: OR ROLLBACK is carried out by the store, for it would end more than this transaction. */
+  /**
+   * The SQL for SQLite. The store implements OR ROLLBACK itself, since SQLite would roll back more than this
+   * transaction.
+   */
   readonly sql: string;
-  /** Of `sql`, without directives. */
+  /** The tokens of `sql`, without directives. */
   readonly tokens: readonly Token[];
-  /** Not null: it inserts one row, which its parameters tell. */
+  /** Set if the statement inserts one row that its parameters give. */
   readonly insert: InsertForm | null;
 }
 
@@ -69,7 +71,7 @@ export function classify(sql: string): ClassifiedStatement {
   if (!ordinary.includes(verb)) {
     throw refused(refusals[verb] ?? `${verb || "this"} is no statement of a transaction`);
   }
-  for (let i = 0; i < tokens.length; i++) refuseOwn(tokens, i, verb);
+  for (let i = 0; i < tokens.length; i++) refuseInternalName(tokens, i, verb);
   const mayFail = tokens.some((token) => isWord(token, "FAIL"));
   const inserts = tokens.some((token) => isWord(token, "INSERT") || isWord(token, "REPLACE"));
   const ending = tokens.find(
@@ -83,19 +85,22 @@ export function classify(sql: string): ClassifiedStatement {
   return { sql: text, tokens: tokensOf(text), insert, kind };
 }
 
-/** What only reads may be asked of a reader (`reader.ts`). @throws OpError with what to do instead. */
+/**
+ * Checks that a statement only reads, so that it may run on a reader (`reader.ts`).
+ * @throws OpError with what to do instead.
+ */
 export function checkRead(sql: string): void {
   const tokens = tokensOf(sql);
   const first = tokens[0];
   if (first === undefined) throw refused("the statement is empty");
   const verb = first.kind === "name" && first.quote === "" ? first.name.toUpperCase() : "";
   if (["SELECT", "VALUES", "WITH", "EXPLAIN"].includes(verb)) return;
-  if (verb === "PRAGMA" && tellsOnly(tokens)) return;
+  if (verb === "PRAGMA" && isReadOnlyPragma(tokens)) return;
   throw refused(`${verb || "this"} is no query; a query begins with SELECT, VALUES or WITH`);
 }
 
 /** PRAGMA [schema.]name [= argument | (argument)] */
-function tellsOnly(tokens: readonly Token[]): boolean {
+function isReadOnlyPragma(tokens: readonly Token[]): boolean {
   const at = isPunctuation(tokens[2], ".") ? 3 : 1;
   const [token, next] = [tokens[at], tokens[at + 1]];
   const argument = next !== undefined && !isPunctuation(next, ";");
@@ -123,7 +128,7 @@ function rollback(tokens: readonly Token[]): StatementKind {
   return { type: "rollbackTo", name: nameAt(tokens, at) };
 }
 
-/** SQLite's savepoints differ by more than the case of ASCII letters. */
+/** Savepoint names ignore the case of ASCII letters, as in SQLite. */
 function nameAt(tokens: readonly Token[], at: number): string {
   const token = tokens[at];
   if (token?.kind !== "name" && token?.kind !== "string") throw refused("a savepoint has a name");
@@ -135,7 +140,7 @@ function nameAt(tokens: readonly Token[], at: number): string {
 }
 
 /** The store's own tables may be read; its functions may not be called. */
-function refuseOwn(tokens: readonly Token[], i: number, verb: string): void {
+function refuseInternalName(tokens: readonly Token[], i: number, verb: string): void {
   const own = ownName(tokens, i);
   if (own === null) return;
   const reads = verb === "SELECT" || verb === "VALUES" || verb === "EXPLAIN";

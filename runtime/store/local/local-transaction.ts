@@ -1,6 +1,6 @@
 /**
- * What a local transaction may do in SQL. It keeps the record of captured changes in step
- * with what SQLite takes back: failed statements, and savepoints that are rolled back to.
+ * Runs the SQL of a local transaction. Keeps the captured changes in step with what SQLite undoes: failed statements,
+ * and rollbacks to savepoints.
  */
 import type { RunResult } from "better-sqlite3";
 import { OpError } from "../../../core/crdt/op-values.ts";
@@ -22,11 +22,14 @@ import { InsertBatch } from "./insert-batch.ts";
 /** Positional, or by name with the prefix left out. */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
 
-/** Is given the rows of a statement that answers with some. */
+/** Receives the result of a statement that returns rows. */
 export type TakeRows = (answer: AnsweredRows) => void;
 
 export interface LocalTransaction {
-  /** @returns how many rows it changed itself. @throws when it fails; the transaction may go on, unless it was OR ROLLBACK. */
+  /**
+   * @returns how many rows the statement changed directly.
+   * @throws if it fails; the transaction may continue, unless it was OR ROLLBACK.
+   */
   run(sql: string, parameters?: Parameters, take?: TakeRows): number;
   /** All rows, values exact. */
   all(sql: string, parameters?: Parameters): readonly (readonly Value[])[];
@@ -35,7 +38,7 @@ export interface LocalTransaction {
 export class SqlSession {
   readonly #engine: Engine;
   readonly #capture: Capture;
-  readonly #waiting: InsertBatch;
+  readonly #batch: InsertBatch;
   readonly #statements: UserStatements;
   readonly asides: AsideWrites;
   #triggersFail = false;
@@ -43,27 +46,27 @@ export class SqlSession {
   constructor(engine: Engine, capture: Capture) {
     this.#engine = engine;
     this.#capture = capture;
-    this.#waiting = new InsertBatch(engine.statements, capture, engine.waiting);
+    this.#batch = new InsertBatch(engine.statements, capture, engine.waiting);
     this.#statements = new UserStatements(engine);
     this.asides = new AsideWrites(engine, capture);
   }
 
-  /** Some trigger of the schema raises FAIL. */
+  /** Whether any trigger in the schema raises FAIL. */
   get triggersFail(): boolean {
     return this.#triggersFail;
   }
 
-  /** After a change of the schema. @param plans of tables into which no trigger inserts. */
+  /** Call after a schema change. @param plans the tables into which no trigger inserts. */
   adopt(plans: readonly TablePlan[], triggersFail: boolean): void {
     this.#statements.adopt(plans);
     this.asides.adopt();
     this.#triggersFail = triggersFail;
   }
 
-  /** For one transaction, which is under way. */
+  /** Returns the handle for a transaction that has just begun. */
   open(): OpenTransaction {
-    this.#waiting.begin();
-    return new OpenTransaction(this.#engine, this.#capture, this, this.#waiting);
+    this.#batch.begin();
+    return new OpenTransaction(this.#engine, this.#capture, this, this.#batch);
   }
 
   /** Before the store itself writes rows, which may fire triggers. */
@@ -89,14 +92,14 @@ export class OpenTransaction implements LocalTransaction {
   readonly #keys: KeyRuns;
   readonly #capture: Capture;
   readonly #session: SqlSession;
-  readonly #waiting: InsertBatch;
+  readonly #batch: InsertBatch;
   readonly #savepoints: Savepoint[] = [];
   readonly #answering = new Answering();
   /** The statement that was run last. */
   #last: Prepared | null = null;
-  /** What the statement at hand does can be taken back alone. */
+  /** Whether the current statement runs in a savepoint of its own. */
   #wrapped = false;
-  /** A statement has ended the transaction: nothing of it stays. */
+  /** The error that ended the transaction, which must then be rolled back entirely. */
   #doomedBy: Error | null = null;
 
   constructor({ db, keys }: Engine, capture: Capture, session: SqlSession, waiting: InsertBatch) {
@@ -104,13 +107,13 @@ export class OpenTransaction implements LocalTransaction {
     this.#keys = keys;
     this.#capture = capture;
     this.#session = session;
-    this.#waiting = waiting;
+    this.#batch = waiting;
   }
 
-  /** To be called once the last statement is run. @throws what has ended the transaction before. */
+  /** Call after the last statement. @throws the error that ended the transaction earlier, if any. */
   finish(): void {
     if (this.#doomedBy !== null) throw this.#doomedBy;
-    this.#waiting.finish();
+    this.#batch.finish();
   }
 
   run(sql: string, parameters: Parameters = [], take?: TakeRows): number {
@@ -127,21 +130,21 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   #run(prepared: Prepared, parameters: Parameters, take?: TakeRows): number {
-    if (this.#waits(prepared, parameters)) return 1;
-    const { changes, answer } = this.#carryOut(prepared, () => this.#once(prepared, parameters));
+    if (this.#deferInsert(prepared, parameters)) return 1;
+    const { changes, answer } = this.#execute(prepared, () => this.#runOnce(prepared, parameters));
     if (answer !== null) take?.(answer);
     return changes;
   }
 
-  #once(
+  #runOnce(
     prepared: Prepared,
     parameters: Parameters,
   ): { readonly changes: number; readonly answer: AnsweredRows | null } {
     const { statement } = prepared;
-    // First, so that it finds what the statement finds.
+    // Run on the aside rows first, so that both statements see the same data.
     const aside = this.#session.asides.statement(prepared.aside);
-    // It may ask for keys as well.
-    if (statement.reader || aside !== null) this.#lookForKeys(prepared);
+    // The aside statement may need generated keys too.
+    if (statement.reader || aside !== null) this.#prepareKeys(prepared);
     if (!statement.reader) {
       const changes = aside === null ? 0 : runBound(aside, parameters).changes;
       return { changes: changes + this.#change(prepared, parameters), answer: null };
@@ -158,9 +161,9 @@ export class OpenTransaction implements LocalTransaction {
   all(sql: string, parameters: Parameters = []): readonly (readonly Value[])[] {
     const prepared = this.#session.prepare(sql);
     this.#last = prepared;
-    const rows = this.#carryOut(prepared, () => {
+    const rows = this.#execute(prepared, () => {
       const found: unknown[][] = [];
-      this.#lookForKeys(prepared);
+      this.#prepareKeys(prepared);
       const all = (statement: Statement) => {
         if (!statement.reader) runBound(statement, parameters);
         else found.push(...(allBound(statement.raw().safeIntegers(), parameters) as unknown[][]));
@@ -173,8 +176,8 @@ export class OpenTransaction implements LocalTransaction {
     return rows.map((row) => row.map(fromSqlExact));
   }
 
-  /** @param work runs the statement; again, where OR IGNORE finds out too late what it leaves as it is. */
-  #carryOut<T>(prepared: Prepared, work: () => T): T {
+  /** @param work runs the statement. It is called again if OR IGNORE finds rows to skip only afterwards. */
+  #execute<T>(prepared: Prepared, work: () => T): T {
     const mark = this.#begin(prepared);
     const { room } = this.#answering;
     try {
@@ -193,12 +196,12 @@ export class OpenTransaction implements LocalTransaction {
     }
   }
 
-  /** @returns whether it inserts a row that may wait, and does now. */
-  #waits({ insert }: Prepared, parameters: Parameters): boolean {
+  /** @returns whether the statement's row was deferred to a batch. */
+  #deferInsert({ insert }: Prepared, parameters: Parameters): boolean {
     if (insert === null || !isList(parameters)) return false;
     if (insert.plan.hasAside && this.#session.asides.any) return false;
     try {
-      return this.#waiting.take(insert, parameters);
+      return this.#batch.take(insert, parameters);
     } catch (error) {
       throw this.#doom(error as Error);
     }
@@ -209,33 +212,33 @@ export class OpenTransaction implements LocalTransaction {
     const { insert, plain } = prepared;
     const row = insert !== null && isList(parameters) ? insert.rowOf(parameters) : null;
     if (insert === null || row === null) {
-      this.#lookForKeys(prepared);
+      this.#prepareKeys(prepared);
       return runBound(prepared.statement, parameters).changes;
     }
     const { plan } = insert;
     this.#capture.expectRow(plan, row);
     const { changes } = insert.inOrder ? runWith(plain, row) : runBound(plain, parameters);
-    this.#waiting.ran(insert);
+    this.#batch.ran(insert);
     return changes;
   }
 
   /** SQLite may have to choose keys for the rows that the statement inserts. */
-  #lookForKeys({ kind, statement, asks }: Prepared): void {
+  #prepareKeys({ kind, statement, asks }: Prepared): void {
     if (kind.type !== "statement" || statement.readonly) return;
     for (const plan of asks) this.#keys.look(plan);
   }
 
-  /** What OR FAIL had done before it failed would stay, and nobody could say what that was. */
-  #isWrapped({ kind }: Prepared): boolean {
+  /** Whether the statement needs a savepoint: OR FAIL would otherwise leave unknown partial changes. */
+  #needsSavepoint({ kind }: Prepared): boolean {
     return kind.type === "statement" && (kind.mayFail || this.#session.triggersFail);
   }
 
   #begin(prepared: Prepared): number {
-    // Outside the transaction it would be carried out all the same, and no version would tell of it.
+    // After a rollback the statement would still run, outside the transaction, and no version would record it.
     if (this.#doomedBy !== null) throw ended();
-    this.#settle();
+    this.#flushBatch();
     this.#announce(prepared);
-    this.#wrapped = this.#isWrapped(prepared) || this.#reachesAside(prepared);
+    this.#wrapped = this.#needsSavepoint(prepared) || this.#reachesAside(prepared);
     if (this.#wrapped) this.#db.exec("SAVEPOINT patina_statement");
     return this.#capture.length;
   }
@@ -245,20 +248,20 @@ export class OpenTransaction implements LocalTransaction {
     this.#capture.keysAside.begin(changes, aside?.insert ?? undefined);
   }
 
-  /** It may change rows that stand aside. */
+  /** Whether the statement may change aside rows. */
   #reachesAside({ kind, statement }: Prepared): boolean {
     return kind.type === "statement" && !statement.readonly && this.#session.asides.any;
   }
 
-  #settle(): void {
+  #flushBatch(): void {
     try {
-      this.#waiting.settle();
+      this.#batch.settle();
     } catch (error) {
       throw this.#doom(error as Error);
     }
   }
 
-  /** @returns false when it is to be taken back and run again. */
+  /** @returns false if the statement must be rolled back and run again. */
   #end(prepared: Prepared, mark: number): boolean {
     if (this.#reachesAside(prepared)) {
       const { asides } = this.#session;
@@ -267,14 +270,14 @@ export class OpenTransaction implements LocalTransaction {
       asides.left.end();
     }
     if (this.#wrapped) this.#db.exec("RELEASE patina_statement");
-    else if (prepared.kind.type !== "statement") this.#step(prepared.kind);
+    else if (prepared.kind.type !== "statement") this.#trackSavepoint(prepared.kind);
     return true;
   }
 
   /** @returns what to throw. */
   #failed(prepared: Prepared, mark: number, error: Error): Error {
     this.#session.asides.left.forget();
-    if (!this.#db.inTransaction || isDoom(prepared.kind, error)) return this.#doom(error);
+    if (!this.#db.inTransaction || endsTransaction(prepared.kind, error)) return this.#doom(error);
     if (this.#wrapped) {
       this.#db.exec("ROLLBACK TO patina_statement; RELEASE patina_statement");
     } else if (mayBeHalfDone(prepared, error)) return this.#doom(error);
@@ -285,15 +288,15 @@ export class OpenTransaction implements LocalTransaction {
     return told;
   }
 
-  /** Nothing of the transaction stays, and nothing more of it is run. */
+  /** Marks the transaction as failed: it is rolled back, and no more statements run. */
   #doom(error: Error): Error {
     this.#doomedBy ??= error;
-    this.#waiting.forget();
+    this.#batch.forget();
     return error;
   }
 
-  /** Follows SQLite's stack of savepoints; it has succeeded already, so the name is on it. */
-  #step({ name, type }: Exclude<StatementKind, { type: "statement" }>): void {
+  /** Mirrors SQLite's savepoint stack. The statement has already succeeded, so the name is on it. */
+  #trackSavepoint({ name, type }: Exclude<StatementKind, { type: "statement" }>): void {
     if (type === "savepoint") {
       this.#savepoints.push({ name, mark: this.#capture.length });
       return;
@@ -308,14 +311,14 @@ export class OpenTransaction implements LocalTransaction {
   }
 }
 
-function isDoom(kind: StatementKind, error: Error): boolean {
+function endsTransaction(kind: StatementKind, error: Error): boolean {
   return kind.type === "statement" && kind.dooms && isConflict(error);
 }
 
 /**
- * SQLite keeps a journal that undoes the half of a statement for constraints and functions alone.
- * What else ends one halfway (a value that grows too long, JSON that `json_each` cannot read)
- * leaves rows changed, and its code does not tell it from a function's failure.
+ * SQLite keeps a statement journal only for failures of constraints and functions. Other errors halfway through a
+ * statement (a value that grows too long, JSON that `json_each` cannot read) leave rows changed, and their codes are
+ * the same as for a failed function.
  */
 function mayBeHalfDone({ statement }: Prepared, error: Error): boolean {
   const { code = "" } = error as { code?: string };
@@ -355,7 +358,7 @@ function isList(parameters: Parameters): parameters is readonly Value[] {
 }
 
 function listed(parameters: readonly Value[]): SqlValue[] {
-  // A copy has exactly the room that it needs; what `push` makes room for is garbage soon.
+  // `slice` allocates the exact size; `push` would over-allocate and make garbage.
   const list = parameters.slice() as SqlValue[];
   for (let i = 0; i < list.length; i++) list[i] = toSqlExact(parameters[i] as Value);
   return list;

@@ -1,7 +1,7 @@
 /**
- * Local transactions, alone or many committed together. In a group each member is a transaction of
- * its own, with its version and its outcome; what one of them does is undone without touching the
- * others. All of them become durable by one commit, which costs as much as that of a single one.
+ * Commits local transactions, singly or as a group. Each member of a group is a transaction with its own version and
+ * outcome, and can be rolled back without affecting the others. One commit makes them all durable, at the cost of a
+ * single transaction's.
  */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
@@ -14,13 +14,13 @@ import { placeFreed } from "../merge/row-places.ts";
 import { classOfCode } from "../file/error-class.ts";
 import { isAboutRow, storeError } from "../file/store-error.ts";
 
-/** What came of one member of a group. `threw`: its body threw what is no error of SQL; rolled back. */
+/** The outcome of one member of a group. `threw`: its body threw a non-SQL error, and it was rolled back. */
 export type MemberOutcome = CommitOutcome | { readonly type: "threw"; readonly error: unknown };
 
 export interface LocalWriterOptions {
   /** For messages. */
   readonly path: string;
-  /** Payload at which a version is cut into chunks. */
+  /** The payload size at which a version is split into chunks. */
   readonly chunkBytes: number;
 }
 
@@ -37,13 +37,13 @@ export class LocalWriter {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** @throws what `body` throws if that is no error of SQL; and damage. */
+  /** @throws non-SQL errors from `body`, and errors about a damaged file. */
   one(wallMs: number, body: () => void): CommitOutcome {
     const engine = this.#engine;
     const freed = engine.freed.length;
     let inMemory = false;
     try {
-      this.#readyTriggers();
+      this.#prepareTriggers();
       engine.begin("local");
       this.#run(body);
       inMemory = true;
@@ -61,30 +61,33 @@ export class LocalWriter {
     }
   }
 
-  /** An outcome for each body, in their order; when the commit itself fails, each is run again by itself. @throws damage */
+  /**
+   * One outcome per body, in order. If the commit itself fails, each is run again on its own.
+   * @throws if the file is damaged
+   */
   group(wallMs: number, bodies: readonly (() => void)[]): MemberOutcome[] {
-    // A foreign key that is checked at the commit would be checked for all of them at once.
+    // A deferred foreign key would be checked for all members at once.
     if (bodies.length === 1 || this.#engine.deferred)
-      return bodies.map((body) => this.#alone(wallMs, body));
+      return bodies.map((body) => this.#commitAlone(wallMs, body));
     const outcomes: MemberOutcome[] = [];
     while (outcomes.length < bodies.length) {
-      outcomes.push(...this.#together(wallMs, bodies.slice(outcomes.length)));
+      outcomes.push(...this.#commitTogether(wallMs, bodies.slice(outcomes.length)));
     }
     return outcomes;
   }
 
-  /** Commits the first of them together: all, or up to one after which rows that stand aside may find a place. */
-  #together(wallMs: number, bodies: readonly (() => void)[]): MemberOutcome[] {
+  /** Commits the bodies as a group, stopping after the first one that may let aside rows return to their table. */
+  #commitTogether(wallMs: number, bodies: readonly (() => void)[]): MemberOutcome[] {
     const engine = this.#engine;
     const freed = engine.freed.length;
     const outcomes: MemberOutcome[] = [];
     let begun = false;
     try {
-      this.#readyTriggers();
+      this.#prepareTriggers();
       engine.begin("local");
       begun = true;
       for (const body of bodies) {
-        outcomes.push(this.#member(wallMs, body));
+        outcomes.push(this.#runMember(wallMs, body));
         if (engine.freed.length > freed) break;
       }
       engine.commitGroup();
@@ -95,16 +98,16 @@ export class LocalWriter {
       if (begun) engine.rollback();
       const failed = this.#failed(error);
       if (!begun) return bodies.map(() => failed);
-      // SQLite gives the whole group up where it finds no room or no memory for one of them.
-      return bodies.map((body) => this.#alone(wallMs, body));
+      // SQLite aborts the whole group if one member runs out of disk space or memory.
+      return bodies.map((body) => this.#commitAlone(wallMs, body));
     }
     this.#placeFreed();
     return outcomes;
   }
 
   /**
-   * Rows that stand aside for what was committed find their places, as merged rows do: in a transaction
-   * that is held to no constraint. When it fails, they find them after the next one.
+   * Moves aside rows back to their tables if the commit freed their values. Like a merge, this runs in a transaction
+   * with constraints off. If it fails, it is retried after the next commit.
    */
   #placeFreed(): void {
     const engine = this.#engine;
@@ -119,7 +122,7 @@ export class LocalWriter {
     }
   }
 
-  #alone(wallMs: number, body: () => void): MemberOutcome {
+  #commitAlone(wallMs: number, body: () => void): MemberOutcome {
     try {
       return this.one(wallMs, body);
     } catch (error) {
@@ -127,7 +130,7 @@ export class LocalWriter {
     }
   }
 
-  #member(wallMs: number, body: () => void): MemberOutcome {
+  #runMember(wallMs: number, body: () => void): MemberOutcome {
     const engine = this.#engine;
     const freed = engine.freed.length;
     engine.beginMember();
@@ -141,7 +144,7 @@ export class LocalWriter {
     } catch (error) {
       engine.freed.length = freed;
       this.#forget();
-      // SQLite itself has given the whole group up, as it does when a disk fails.
+      // SQLite has rolled back the whole group, as it does when a disk fails.
       if (!engine.db.inTransaction) throw error;
       engine.undoMember(inMemory);
       try {
@@ -152,8 +155,8 @@ export class LocalWriter {
     }
   }
 
-  /** Between two transactions. */
-  #readyTriggers(): void {
+  /** Installs the triggers for aside rows. Call between transactions. */
+  #prepareTriggers(): void {
     if (this.#engine.hasAsides) this.#capture.reachAside(this.#engine.plansAside());
     else this.#capture.keysAside.follow([]);
   }
@@ -163,7 +166,7 @@ export class LocalWriter {
     try {
       body();
     } catch (error) {
-      throw unfoundedAlarm(this.#engine.db, error) ?? error;
+      throw falseCorruptionError(this.#engine.db, error) ?? error;
     }
     this.#capture.on = false;
     this.#engine.keys.save();
@@ -182,13 +185,13 @@ export class LocalWriter {
     return { type: "committed", chunks, summary: engine.summary() };
   }
 
-  /** Damage is not one member's affair. @throws it */
+  /** Damage concerns the whole store, not one member. @throws `error` if the file is damaged */
   #threw(error: unknown): MemberOutcome {
     if (storeError(this.#path, error)?.damaged === true) throw error;
     return { type: "threw", error };
   }
 
-  /** Errors of the transaction itself are its outcome; damage, and what is not about SQL, is thrown on. */
+  /** Returns the transaction's own errors as its outcome. Rethrows damage and non-SQL errors. */
   #failed(error: unknown): CommitOutcome {
     const told = storeError(this.#path, error);
     if (told?.code === "SQLITE_FULL" && isSequenceSpent(this.#engine.db)) return lastKeyGiven;
@@ -205,11 +208,11 @@ export class LocalWriter {
 }
 
 /**
- * SQLite has faults too: a few valid statements make it say that the file is malformed, which it is not
- * (3.54.1: an upsert of several rows beside a generated column in a UNIQUE constraint). Then the statement
- * has failed and nothing else. @returns null where the alarm is real, or is none.
+ * Works around SQLite bugs: a few valid statements make it report an intact file as malformed (3.54.1: a multi-row
+ * upsert with a generated column in a UNIQUE constraint). Then only the statement fails.
+ * @returns null if the damage is real, or the error is not about damage.
  */
-function unfoundedAlarm(db: Db, error: unknown): OpError | null {
+function falseCorruptionError(db: Db, error: unknown): OpError | null {
   if (classOfCode((error as { code?: unknown }).code) !== "damaged") return null;
   if (quickCheck(db, 1).length > 0) return null;
   return new OpError(
@@ -226,7 +229,7 @@ const lastKeyGiven: CommitOutcome = {
   hint: "say which key the row is to have",
 };
 
-/** SQLite then says that the disk is full (sqlite.org/autoinc.html). */
+/** Whether an AUTOINCREMENT sequence is exhausted, which SQLite reports as a full disk (sqlite.org/autoinc.html). */
 function isSequenceSpent(db: Db): boolean {
   const has = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").get();
   if (has === undefined) return false;

@@ -1,6 +1,6 @@
 /**
- * Statements whose parameters tell a row but for its key: `INSERT INTO t (a) VALUES (?)`, or with NULL
- * for it. With a key given to them they are like any other that tells its row (`plain-insert.ts`).
+ * Inserts whose parameters give the whole row except its key: `INSERT INTO t (a) VALUES (?)`, or with NULL as the key.
+ * Once a key is supplied, they are plain inserts (`plain-insert.ts`).
  */
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -11,11 +11,11 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 export class MissingKey {
   readonly plan: TablePlan;
-  /** The statement that takes the key too. */
+  /** The statement with a parameter for the key. */
   readonly sql: string;
   /** Which parameter is the key. */
   readonly #place: number;
-  /** The statement has no parameter for it. */
+  /** Whether that parameter was added to the original statement. */
   readonly #isAdded: boolean;
 
   private constructor(plan: TablePlan, sql: string, place: number, isAdded: boolean) {
@@ -25,7 +25,7 @@ export class MissingKey {
     this.#isAdded = isAdded;
   }
 
-  /** @param written the statement itself. */
+  /** @param written the original SQL. */
   static of(
     plan: TablePlan,
     { key, columns: inOrder }: KeyedTable,

@@ -1,9 +1,9 @@
 /**
- * Sees to it that a table shows what will be replicated, and refuses what cannot be:
- * - text that is not UTF-8, and what a counter cannot count, fails the transaction;
+ * Makes a table hold exactly what will be replicated, and refuses what cannot be replicated:
+ * - text that is not UTF-8, or a value that a counter cannot count, fails the transaction;
  * - −0.0 in a column without affinity becomes 0.0;
- * - a REAL without a fraction becomes an INTEGER in a key that would keep it (`normaliseKey`);
- * - a write that does not exceed a maximum (or undercut a minimum) which somebody wrote is undone.
+ * - a REAL without a fraction becomes an INTEGER in a key column that would keep it as a REAL (`normaliseKey`);
+ * - a write to a max or min column that does not beat a value written earlier is undone.
  */
 import { isUtf8 } from "node:buffer";
 import { assert } from "../../../core/base/assert.ts";
@@ -47,13 +47,13 @@ export function normaliseRow(
   table.update([{ key, values: shown }], mended);
 }
 
-/** Where the row stands after the transaction. */
+/** The table that holds the row after the transaction: its own, or the aside table. */
 function tableOf(engine: Engine, plan: TablePlan, { standsAside }: RowChange): RowTable {
   const { table, aside } = engine.rows(plan);
   return standsAside && aside !== null ? aside : table;
 }
 
-/** U+FFFD also stands for bytes that are no UTF-8. @throws OpError */
+/** U+FFFD may stand for invalid UTF-8, so this checks the raw bytes. @throws OpError */
 function checkText(table: RowTable, plan: TablePlan, key: readonly Value[], i: number): void {
   const bytes = table.bytesOf(key, i);
   assert(bytes !== null, "a row that was written is there");
@@ -69,7 +69,7 @@ export function checkCounts({ rules }: TablePlan, values: readonly (Value | unde
   }
 }
 
-/** Columns whose maximum or minimum stays as it was, and what it is; null when there are none. */
+/** The max and min columns whose old value wins, with that value; null if there are none. */
 function heldExtremes(
   engine: Engine,
   plan: TablePlan,
@@ -96,7 +96,7 @@ function heldExtremes(
 
 const leastInteger = -(2n ** 63n);
 
-/** Some key column may have kept a REAL where an INTEGER is to stand; see `normaliseKey`. */
+/** Whether a key column may hold a REAL that must become an INTEGER; see `normaliseKey`. */
 function isKeyReal({ keyAffinities }: TablePlan, key: readonly Value[]): boolean {
   return key.some((value, i) => {
     if (typeof value !== "number" && typeof value !== "bigint") return false;

@@ -1,4 +1,6 @@
-/** Finds out where the rows that a local transaction touched stood before it, and where they stand now. */
+/**
+ * Determines, for each row that a local transaction touched, whether it was in its table or aside, before and after.
+ */
 import type { Value } from "../../../core/crdt/value.ts";
 import { causalLengthOf, type ClockCell } from "../clocks/clock-cell.ts";
 import type { RowChange } from "../capture/row-changes.ts";

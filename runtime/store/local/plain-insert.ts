@@ -1,7 +1,7 @@
 /**
- * Statements that tell in full which row they insert: `INSERT INTO t (a, b) VALUES (?, ?)`, with a
- * parameter for each column. SQLite need not hand such a row to the store once more, which is most
- * of what capturing it costs: it only says that the row is there.
+ * Inserts whose parameters give the whole row: `INSERT INTO t (a, b) VALUES (?, ?)`, with a parameter for each column.
+ * SQLite need not pass such a row back to the store, which is most of the cost of capturing it; it only confirms the
+ * insert.
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -12,16 +12,16 @@ import type { Statement } from "../file/db.ts";
 import type { SqlValue } from "../file/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** A statement of that form, as it is written. */
+/** The parsed form of such a statement. */
 export interface InsertForm {
   readonly table: string;
-  /** Null: those of the table, in its order. */
+  /** Null means all of the table's columns, in declared order. */
   readonly columns: readonly string[] | null;
-  /** Parameters. */
+  /** The number of parameters. */
   readonly count: number;
 }
 
-/** @param tokens of the whole statement. @returns null for any other. */
+/** @param tokens of the whole statement. @returns null for a statement of any other form. */
 export function insertFormOf(tokens: readonly Token[]): InsertForm | null {
   const table = tokens[2];
   if (!isWord(tokens[0], "INSERT") || !isWord(tokens[1], "INTO") || table?.kind !== "name") {
@@ -44,7 +44,7 @@ export function insertFormOf(tokens: readonly Token[]): InsertForm | null {
   return at === tokens.length ? { table: table.name, columns, count } : null;
 }
 
-/** What stands in the brackets that open at `at`, between commas; null: something else than `read` knows. */
+/** The comma-separated items in the parentheses that open at `at`; null if `read` rejects one. */
 function listed(
   tokens: readonly Token[],
   at: number,
@@ -62,13 +62,13 @@ function listed(
 
 export class PlainInsert {
   readonly plan: TablePlan;
-  /** Rows may wait, see `insert-batch.ts`. */
+  /** Whether rows may be deferred; see `insert-batch.ts`. */
   readonly mayWait: boolean;
-  /** Statements for rows that waited, by how many they are and whether they tell the keys. */
+  /** Cached batch statements, by row count and whether they include the keys. */
   readonly many: (Statement | undefined)[] = [];
-  /** The parameters are in the order of what is captured. */
+  /** Whether the parameters are already in capture order. */
   readonly inOrder: boolean;
-  /** Which parameter is which of the values that are captured: the key, then the data columns. */
+  /** The parameter index of each captured value: the key, then the data columns. */
   readonly #parameters: readonly number[];
   readonly #affinities: readonly Affinity[];
   readonly #keyColumns: number;
@@ -83,8 +83,8 @@ export class PlainInsert {
   }
 
   /**
-   * @param inOrder the columns of the table as `columnsInOrder` tells them.
-   * @returns null when the statement does not give every column of this table once.
+   * @param inOrder the table's columns, from `columnsInOrder`.
+   * @returns null unless the statement gives every column of this table once.
    */
   static of(
     plan: TablePlan,
@@ -103,29 +103,33 @@ export class PlainInsert {
   }
 
   /**
-   * The row as a trigger would hand it over (`capture.ts`), with INTEGERs as numbers, which may be
-   * bound as they are: the columns have affinities that make INTEGERs of them. Null when SQLite may
-   * store something else than it is given.
+   * The row as a trigger would report it (`capture.ts`), with INTEGERs as numbers. These can be bound as they are,
+   * since the columns' affinities turn them into INTEGERs. Null if SQLite might store a different value than it is
+   * given.
    */
   rowOf(given: readonly Value[]): SqlValue[] | null {
     const parameters = this.#parameters;
     if (given.length !== parameters.length) return null;
-    // A copy has exactly the room that it needs.
+    // `slice` allocates the exact size.
     const row = given.slice() as SqlValue[];
     for (let i = 0; i < row.length; i++) {
       const value = given[parameters[i] as number] as Value;
-      if (value === null ? i < this.#keyColumns : !isKept(value, this.#affinities[i] as Affinity)) {
+      if (
+        value === null
+          ? i < this.#keyColumns
+          : !isStoredUnchanged(value, this.#affinities[i] as Affinity)
+      ) {
         return null;
       }
-      // SQLite knows no −0.
+      // SQLite has no −0.
       row[i] = value === 0 ? 0 : (value as SqlValue);
     }
     return row;
   }
 }
 
-/** A column of this affinity keeps the value as it is, and the value alone tells what it is. */
-function isKept(value: Value, affinity: Affinity): boolean {
+/** Whether a column of this affinity stores the value unchanged, and the value is unambiguous. */
+function isStoredUnchanged(value: Value, affinity: Affinity): boolean {
   switch (typeof value) {
     case "number":
       if (affinity === "real") return Number.isFinite(value);

@@ -1,6 +1,6 @@
 /**
- * Connections that only read, for threads and processes beside the node's: they see every committed
- * transaction whole, wait for no writer, and no writer waits for them.
+ * Read-only connections for other threads and processes. They see only whole committed transactions, and neither wait
+ * for writers nor block them.
  */
 import Database from "better-sqlite3";
 import type { Db } from "../file/db.ts";
@@ -13,7 +13,7 @@ export interface ReaderOptions {
   readonly cacheKiB?: number;
 }
 
-/** Those that triggers in the file name. */
+/** The functions that triggers in the file call. */
 const ownFunctions = [
   "patina_writes_only_through_a_node",
   "patina_is_local",
@@ -24,8 +24,9 @@ const ownFunctions = [
 ];
 
 /**
- * A better-sqlite3 connection on which nothing can be written. Statements from strangers go through
- * `checkRead` first: ATTACH and VACUUM INTO reach other files even here. @throws StoreOpenError
+ * Opens a read-only better-sqlite3 connection. Untrusted statements must pass `checkRead` first: ATTACH and VACUUM INTO
+ * reach other files even here.
+ * @throws StoreOpenError
  */
 export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}): Db {
   refuseScrap(path);
@@ -33,9 +34,9 @@ export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}
   try {
     db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
     checkLayout(db, path);
-    // Triggers name them, and without them no plan of a write could be told.
+    // Triggers call these, so without stubs a write could not be explained.
     for (const name of ownFunctions) db.function(name, { varargs: true }, () => null);
-    // A sort may be larger than the memory. Whoever sets it loses the views that there are.
+    // A sort may be larger than memory. Setting this drops TEMP views, so it comes before they are added.
     db.pragma("temp_store = FILE");
     addCorrosionViews(db);
     db.pragma("query_only = ON");

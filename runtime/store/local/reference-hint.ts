@@ -1,4 +1,4 @@
-/** Says what rows that stand aside have to do with a foreign key that has failed; nothing where they have not. */
+/** Adds a hint to a foreign-key error if rows that stand aside are involved. */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -14,7 +14,7 @@ export const countToo =
 const notReferred =
   "the row referred to stands aside, and none can refer to it until it is in its table: SELECT * FROM patina_conflicts says why it is not";
 
-/** @param mark what was captured since then has been undone, and is not cut off yet. */
+/** @param mark changes captured since then are rolled back, but not truncated yet. */
 export function referenceHint(
   engine: Engine,
   capture: Capture,
@@ -53,7 +53,7 @@ export function referenceHint(
   return null;
 }
 
-/** RESTRICT ends a statement before it is told what that did. @param table to which it writes, folded */
+/** RESTRICT aborts a statement before its changes are captured. @param table the table that it writes, case-folded */
 export function restrictHint(
   { plans, statements }: Engine,
   references: References,
@@ -80,7 +80,7 @@ function valuesOf(plan: TablePlan, names: readonly string[], row: readonly unkno
   return names.map((name) => (row[all.indexOf(foldCase(name))] ?? null) as SqlValue);
 }
 
-/** Of an update one column is told. */
+/** A captured update has only one column. */
 function updated(
   plan: TablePlan,
   { from }: Reference,

@@ -6,15 +6,15 @@ import type { Engine } from "../engine/engine.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface Reference {
-  /** Where rows that refer may stand: their table, and the one beside it. Quoted. */
+  /** The tables that may hold child rows: the child table and its aside table. Quoted. */
   readonly children: readonly string[];
-  /** Their columns. Quoted. */
+  /** The child columns. Quoted. */
   readonly from: readonly string[];
-  /** What these become by SET DEFAULT, in SQL. */
+  /** Their values for SET DEFAULT, in SQL. */
   readonly defaults: readonly string[];
   /** The columns referred to. Quoted. */
   readonly to: readonly string[];
-  /** Their places in a whole row as it is captured: the key, then the data columns. */
+  /** Their positions in a captured row: the key, then the data columns. */
   readonly positions: readonly number[];
   readonly onUpdate: string;
   readonly onDelete: string;
@@ -46,7 +46,7 @@ export class References {
     this.#found.clear();
   }
 
-  /** What refers to stored columns of this table. */
+  /** The foreign keys that refer to stored columns of this table. */
   to(plan: TablePlan): readonly Reference[] {
     let found = this.#found.get(plan);
     if (found === undefined) {

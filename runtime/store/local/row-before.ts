@@ -1,4 +1,4 @@
-/** A row that a local transaction touched, with all that decides merges, as it was before. */
+/** Reconstructs a row that a local transaction touched as it was before, with its merge metadata. */
 import { CorruptionError } from "../file/store-error.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { netChange } from "../../../core/crdt/net-change.ts";
@@ -26,7 +26,7 @@ export function rowBefore(
   if (!row.alive) return row;
   takeValues(row, pending.before);
   if (plan.rules.hasCounters && pending.alive && !pending.born) {
-    // The values of counters are told by their clock, even where the transaction told nothing.
+    // Counter values come from the clock, even if the transaction did not capture them.
     pending.values = row.values.map((value, i) => {
       const told = pending.values[i];
       return told === undefined ? value : told;
@@ -35,7 +35,10 @@ export function rowBefore(
   return row;
 }
 
-/** The latest stamp that the row's changes overwrite; null: none. @throws OpError for what a counter cannot count. */
+/**
+ * The latest stamp that the row's changes overwrite, or null.
+ * @throws OpError for a value that a counter cannot count.
+ */
 export function overwrittenBy(
   engine: Engine,
   plan: TablePlan,
@@ -44,7 +47,7 @@ export function overwrittenBy(
 ): Hlc | null {
   if (cell === null) return null;
   const row = rowBefore(engine, plan, pending, cell);
-  // Stamps are looked for before any row is checked.
+  // This runs before rows are validated, so counters must be checked here.
   if (plan.hasPolicies && pending.alive) checkCounts(plan, pending.values);
   return netChange(plan.rules, row, pending, engine.authorOf(plan))?.overwrites ?? null;
 }

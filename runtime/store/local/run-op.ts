@@ -17,7 +17,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 type Columns = Readonly<Record<string, Value>>;
 
-/** @throws OpError, or what SQLite has against it. */
+/** @throws OpError, or a SQLite error. */
 export function runOp(engine: Engine, op: Op): void {
   const plan = engine.plans.get(op[1]);
   if (plan === undefined) throw new OpError("SQLITE_ERROR", `no such table: ${op[1]}`);
@@ -56,13 +56,13 @@ function insert(engine: Engine, plan: TablePlan, columns: Columns): void {
   const { rules } = plan;
   checkNames(rules, columns);
   const { key } = keyInRow(rules, columns);
-  // That the row is there is said before what is wrong with its values, as SQLite would not.
+  // Unlike SQLite, report a duplicate key before invalid values.
   if (placeOf(engine, plan, key) !== null) throw keyTaken(rules);
   const values = insertedValues(rules, columns);
   const names = [...plan.keyNames];
   const parameters = keyParameters(plan, key);
   rules.dataColumns.forEach(({ name, affinity, defaultExpression }, i) => {
-    // SQLite works it out.
+    // SQLite evaluates the default.
     if (defaultExpression !== undefined && columns[name] === undefined) return;
     names.push(quoteName(name));
     parameters.push(toSql(values[i] as Value, affinity));
@@ -89,14 +89,14 @@ function update(engine: Engine, plan: TablePlan, keyColumns: Columns, columns: C
   );
   const target = keyInRow(rules, moved as Columns);
   if (target.keyText === keyText) return;
-  if (isThere(engine, plan, target.key)) throw keyTaken(rules);
+  if (rowExists(engine, plan, target.key)) throw keyTaken(rules);
   const assignments = plan.keyNames.map((name) => `${name} = ?`).join(", ");
   engine.statements
     .get(`UPDATE ${place} SET ${assignments} WHERE ${whereKey(plan)}`)
     .run([...keyParameters(plan, target.key), ...keyParameters(plan, key)]);
 }
 
-/** Sets the data columns given; of a row that is in `table`. */
+/** Sets the given data columns of a row that is in `table`. */
 function set(
   engine: Engine,
   plan: TablePlan,
@@ -120,15 +120,15 @@ function set(
     .run([...parameters, ...keyParameters(plan, key)]);
 }
 
-/** The table in which the row stands: its own, or the one beside it. Null: in none. */
+/** The table that holds the row: its own or the aside table; null if neither does. */
 function placeOf(engine: Engine, plan: TablePlan, key: readonly Value[]): string | null {
-  if (isThere(engine, plan, key)) return plan.table;
+  if (rowExists(engine, plan, key)) return plan.table;
   const { aside, asideCount } = engine.rows(plan);
   if (aside === null || asideCount === 0) return null;
-  return isThere(engine, plan, key, aside.name) ? aside.name : null;
+  return rowExists(engine, plan, key, aside.name) ? aside.name : null;
 }
 
-function isThere(
+function rowExists(
   engine: Engine,
   plan: TablePlan,
   key: readonly Value[],

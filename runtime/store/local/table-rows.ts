@@ -1,4 +1,4 @@
-/** The living rows of a table as people want them: whole, in primary-key order, values exact. */
+/** Reads a table's live rows: whole, in primary-key order, with exact values. */
 import { quoteName } from "../sql/quoting.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";

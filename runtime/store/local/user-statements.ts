@@ -1,4 +1,4 @@
-/** Statements of users, prepared once each, with what is to be known before one is run. */
+/** Prepares and caches user statements, each with what the store must know before running it. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
@@ -23,29 +23,29 @@ import { mayBatch } from "./insert-batch.ts";
 export interface Prepared {
   readonly kind: StatementKind;
   readonly statement: Statement;
-  /** The table into which it inserts, or which it updates, folded; null: it does neither. */
+  /** The table that it inserts into or updates, case-folded; null if it does neither. */
   readonly changes: string | null;
-  /** The table that it writes to, folded; null: none. */
+  /** The table that it writes, case-folded, or null. */
   readonly writes: string | null;
-  /** Not null: its parameters may tell what it does. */
+  /** Set if its parameters may give the whole inserted row. */
   readonly insert: PlainInsert | null;
-  /** What is run where `insert` tells a row: the statement as it is written. */
+  /** The statement as written, which runs when `insert` gives the row. */
   readonly plain: Statement;
-  /** Not null: its parameters may tell the row but for its key. */
+  /** Set if its parameters may give the whole row except the key. */
   readonly missing: MissingKey | null;
-  /** Tables of which it may ask for keys (`key-runs.ts`). */
+  /** The tables for which it may request generated keys (`key-runs.ts`). */
   readonly asks: readonly TablePlan[];
-  /** The same for rows that stand aside; null: it is about none. */
+  /** The same statement for aside rows; null if it cannot affect any. */
   readonly aside: AsideStatement | null;
 }
 
-/** Enough to tell what it writes to. */
+/** Enough tokens to identify the table that it writes. */
 function firstWords(tokens: readonly Token[]): readonly Token[] {
   const from = mainVerb(tokens);
   return tokens.slice(from, from + 8);
 }
 
-/** Kept prepared; past it the one used longest ago goes. */
+/** The most statements kept prepared; beyond it the one prepared first is evicted. */
 const maxPrepared = 256;
 
 const none: readonly TablePlan[] = [];
@@ -56,11 +56,11 @@ export class UserStatements {
   readonly #prepared = new Map<string, Prepared>();
   #lastSql = "";
   #last: Prepared | null = null;
-  /** Tables into which nothing but a statement itself inserts, by folded name. */
-  #plain: ReadonlyMap<string, TablePlan> = new Map();
+  /** The tables into which no trigger inserts, by case-folded name. */
+  #plainInsertTables: ReadonlyMap<string, TablePlan> = new Map();
   #tables: ReadonlyMap<string, TablePlan> = new Map();
   #find: FindTable = () => null;
-  /** Tables of which triggers may ask for keys. */
+  /** The tables for which triggers may request generated keys. */
   #asked = none;
 
   constructor(engine: Engine) {
@@ -68,16 +68,16 @@ export class UserStatements {
     this.#db = engine.db;
   }
 
-  /** Tables of which any write may ask for keys, by the triggers that it fires. */
+  /** The tables for which any write may request generated keys, through the triggers that it fires. */
   get asked(): readonly TablePlan[] {
     return this.#asked;
   }
 
-  /** After a change of the schema. @param plans of tables into which no trigger inserts. */
+  /** Call after a schema change. @param plans the tables into which no trigger inserts. */
   adopt(plans: readonly TablePlan[]): void {
     const all = [...this.#engine.plans.values()];
     this.#tables = new Map(all.map((plan) => [foldCase(plan.schema.name), plan]));
-    this.#plain = new Map(plans.map((plan) => [foldCase(plan.schema.name), plan]));
+    this.#plainInsertTables = new Map(plans.map((plan) => [foldCase(plan.schema.name), plan]));
     this.#find = keyedTables(
       this.#db,
       all.map(({ schema }) => schema),
@@ -94,17 +94,17 @@ export class UserStatements {
     this.#last = null;
   }
 
-  /** @throws OpError, and what SQLite has against the statement. */
+  /** @throws OpError, or SQLite's error for the statement. */
   prepare(sql: string): Prepared {
     // Programs often run one statement many times in a row.
     if (sql === this.#lastSql && this.#last !== null) return this.#last;
-    const prepared = this.#prepared.get(sql) ?? this.#keep(sql, this.#make(classify(sql)));
+    const prepared = this.#prepared.get(sql) ?? this.#cache(sql, this.#make(classify(sql)));
     this.#lastSql = sql;
     this.#last = prepared;
     return prepared;
   }
 
-  #keep(sql: string, prepared: Prepared): Prepared {
+  #cache(sql: string, prepared: Prepared): Prepared {
     this.#prepared.set(sql, prepared);
     if (this.#prepared.size > maxPrepared) {
       for (const oldest of this.#prepared.keys()) {
@@ -117,7 +117,7 @@ export class UserStatements {
 
   #make({ kind, sql, tokens, insert: form }: ClassifiedStatement): Prepared {
     const prepare = (text: string) => this.#db.prepare(text) as Statement;
-    const plan = form === null ? undefined : this.#plain.get(foldCase(form.table));
+    const plan = form === null ? undefined : this.#plainInsertTables.get(foldCase(form.table));
     const insert =
       form === null || plan === undefined
         ? null
@@ -152,7 +152,7 @@ export class UserStatements {
     try {
       return this.#db.prepare(asking) as Statement;
     } catch {
-      // What is wrong is said in the words of the statement as it is written.
+      // Report errors in terms of the original statement.
       this.#db.prepare(written);
       throw new OpError(
         "SQLITE_ERROR",

@@ -1,7 +1,7 @@
 /**
- * Holds what local statements write to the unique values of rows that stand aside. SQLite does not see them;
- * and as soon as the row goes for which one of them waits, it comes back, and whoever had taken its value in
- * the meantime would stand aside in its place.
+ * Checks local writes against the unique values of rows that stand aside, which SQLite cannot see. An aside row returns
+ * as soon as the row that it lost to is gone, and a row that had taken one of its values meanwhile would then stand
+ * aside instead.
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -23,23 +23,23 @@ type Key = readonly Value[];
 /** A row of a table that a statement has written. */
 interface Written {
   readonly key: Key;
-  /** The key that it had; null: it was not there. */
+  /** Its previous key; null for a new row. */
   readonly was: Key | null;
-  /** Data columns as they were, as far as they have changed. */
+  /** The previous values of the data columns that changed. */
   readonly before: (Value | undefined)[];
 }
 
 interface Waiting {
   readonly key: Key;
-  /** The row that has had its values all the time; null: none has. Undefined: it has changed itself. */
+  /** The row that has held its values throughout; null if none has. Undefined if the aside row itself changed. */
   rival: string | null | undefined;
 }
 
-/** A row that stands aside, of which some row of the table has come to have unique values. */
+/** An aside row whose unique values a row of the table has taken. */
 interface Taken {
   readonly key: Key;
   readonly columns: readonly string[];
-  /** The key that this one had before, or that it has since it came. */
+  /** The previous key of the row that took them, or its key if it is new. */
   readonly by: Key;
   readonly isNew: boolean;
 }
@@ -47,9 +47,9 @@ interface Taken {
 /** What a statement did to one table. */
 class Writes {
   readonly rows = new Map<string, Written>();
-  /** Keys of rows aside that it has changed. */
+  /** The keys of the aside rows that it changed. */
   readonly aside = new Set<string>();
-  /** What is done with new rows. */
+  /** The conflict action for new rows. */
   readonly or: OnConflict;
 
   constructor(or: OnConflict) {
@@ -60,7 +60,7 @@ class Writes {
 export class ValuesAside {
   readonly #engine: Engine;
   readonly #capture: Capture;
-  /** Where SQLite alone tells whose values are equal: rows that may have a place since the transaction began. */
+  /** For indexes that only SQLite can evaluate: aside rows that this transaction may have freed to return. */
   readonly #waiting = new Map<TablePlan, Map<string, Waiting>>();
 
   constructor(engine: Engine, capture: Capture) {
@@ -69,8 +69,10 @@ export class ValuesAside {
   }
 
   /**
-   * Looks at what was captured since `mark`. @param remove takes away a row aside, as REPLACE does. @param left
-   * is told of rows that OR IGNORE leaves as they are, or out. @throws where a value is taken
+   * Checks the changes captured since `mark`.
+   * @param remove deletes an aside row, as REPLACE does.
+   * @param left receives the rows that OR IGNORE must skip.
+   * @throws if a value is taken
    */
   check(
     mark: number,
@@ -79,7 +81,7 @@ export class ValuesAside {
   ): void {
     if (mark === 0) this.#waiting.clear();
     for (const [plan, writes] of this.#writesSince(mark, onConflict)) {
-      for (const { key, columns, by, isNew } of this.#taken(plan, writes)) {
+      for (const { key, columns, by, isNew } of this.#findTaken(plan, writes)) {
         const or = isNew ? writes.or : onConflict;
         if (or === "replace") remove(plan, key);
         else if (this.#isRefused(plan, key)) continue;
@@ -119,24 +121,24 @@ export class ValuesAside {
     } else if (kind === "rekey") {
       const was = keyAt(0);
       const key = keyAt(width + plan.dataNames.length);
-      this.#left(plan, was);
-      this.#renamed(plan, encodeKeyText(was), encodeKeyText(key));
+      this.#noteFreed(plan, was);
+      this.#noteKeyChange(plan, encodeKeyText(was), encodeKeyText(key));
       const before = plan.dataNames.map((_, i) => valueAt(width + i, i));
       writes.rows.set(encodeKeyText(key), { key, was, before });
     } else if (kind === "update") {
       const i = Number(args[0]);
       if (!plan.uniqueColumns.includes(i)) return;
       const key = keyAt(1);
-      this.#left(plan, key);
+      this.#noteFreed(plan, key);
       const text = encodeKeyText(key);
       const row = writes.rows.get(text) ?? { key, was: key, before: [] };
       if (row.before[i] === undefined) row.before[i] = valueAt(1 + width, i);
       writes.rows.set(text, row);
-    } else if (kind === "delete") this.#left(plan, keyAt(0));
+    } else if (kind === "delete") this.#noteFreed(plan, keyAt(0));
   }
 
-  /** Who waits for this row may have a place. */
-  #left(plan: TablePlan, rival: Key): void {
+  /** Aside rows that lost to this row may now be able to return. */
+  #noteFreed(plan: TablePlan, rival: Key): void {
     if (!plan.worksOut) return;
     const text = encodeKeyText(rival);
     for (const key of waitingFor(this.#engine.statements, plan, rival)) {
@@ -152,15 +154,15 @@ export class ValuesAside {
     return rows;
   }
 
-  /** Who waited for a row waits for it under its new key. */
-  #renamed(plan: TablePlan, was: string, now: string): void {
+  /** Updates the aside rows that lost to a row whose key changed. */
+  #noteKeyChange(plan: TablePlan, was: string, now: string): void {
     for (const [text, { key, rival }] of this.#waiting.get(plan) ?? []) {
       if (rival === was) this.#waiting.get(plan)?.set(text, { key, rival: now });
     }
   }
 
-  /** Rows aside whose values some row of the table has come to have. */
-  *#taken(plan: TablePlan, writes: Writes): Iterable<Taken> {
+  /** The aside rows whose values a row of the table has taken. */
+  *#findTaken(plan: TablePlan, writes: Writes): Iterable<Taken> {
     const { table } = this.#engine.rows(plan);
     for (const [own, { key, was, before }] of writes.rows) {
       const [values] = table.read([key]);
@@ -170,16 +172,16 @@ export class ValuesAside {
       );
       for (const index of plan.uniques) {
         if (index.workedOut) continue;
-        const rivals = this.#equal(plan, index, key, values);
+        const rivals = this.#equalAsideRows(plan, index, key, values);
         if (rivals.length === 0) continue;
         const had = new Set(
           was === null
             ? []
-            : this.#equal(plan, index, was, old).map((rival) => encodeKeyText(rival)),
+            : this.#equalAsideRows(plan, index, was, old).map((rival) => encodeKeyText(rival)),
         );
         for (const rival of rivals) {
           const text = encodeKeyText(rival);
-          // It was so before, or both have become so together.
+          // The values were equal before, or the statement changed both rows.
           if (text === own || had.has(text) || (was !== null && writes.aside.has(text))) continue;
           yield { key: rival, columns: index.columns, by: was ?? key, isNew: was === null };
         }
@@ -188,7 +190,7 @@ export class ValuesAside {
     for (const [text, waiting] of this.#waiting.get(plan) ?? []) {
       const { key, rival } = waiting;
       const holder = this.#holderOf(plan, key);
-      // Should that one come back, it takes the value like any other.
+      // If the old holder returns, it takes the value like any other row.
       if (holder !== rival) waiting.rival = rival === undefined ? holder : null;
       const row = holder === null ? undefined : writes.rows.get(holder);
       if (row === undefined) continue;
@@ -198,27 +200,32 @@ export class ValuesAside {
     }
   }
 
-  /** Until it is whole again, such a row gives way. */
+  /** Whether SQLite rejects the aside row itself. Until it is valid again, it does not hold its unique values. */
   #isRefused(plan: TablePlan, key: Key): boolean {
     const { aside } = this.#engine.rows(plan);
     if (aside === null) return false;
     return isRefused(this.#engine.statements, plan, aside.name, plan.keyToSql(key));
   }
 
-  #equal(plan: TablePlan, index: TablePlan["uniques"][number], key: Key, values: Key): Value[][] {
+  #equalAsideRows(
+    plan: TablePlan,
+    index: TablePlan["uniques"][number],
+    key: Key,
+    values: Key,
+  ): Value[][] {
     const { aside } = this.#engine.rows(plan);
     if (aside === null) return [];
     return equalRows(this.#engine.statements, plan, aside.name, index, key, values);
   }
 
-  /** The row of the table that has the unique values of this one, which stands aside; null: none has. */
+  /** The table row that has this aside row's unique values, or null. */
   #holderOf(plan: TablePlan, key: Key): string | null {
     const { db } = this.#engine;
     const { table, aside } = this.#engine.rows(plan);
     const values = aside?.read([key])[0] ?? null;
     if (values === null) return null;
     db.exec("SAVEPOINT patina_try");
-    // Nobody is told of it.
+    // The trial insert must not be captured.
     this.#capture.on = false;
     try {
       const holder = table.claim({ key, values });

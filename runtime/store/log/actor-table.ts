@@ -1,7 +1,7 @@
 /**
- * What is held of each author, in memory: ranges of versions held whole and parts of others. Few
- * authors and few ranges, so this stays small whatever the size of the database. Authors have
- * small numbers in the database; the first is this node itself.
+ * Tracks in memory which versions of each author this node holds: ranges of complete versions, and parts of others.
+ * There are few authors and few ranges, so this stays small for any database size. The database refers to authors by
+ * small numbers; the first is this node itself.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { type ActorId, isHexId } from "../../../core/base/ids.ts";
@@ -14,7 +14,7 @@ import type { ActorHoldings, PartialHolding } from "../../../core/node/store.ts"
 import { Reader } from "../../../core/wire/reader.ts";
 import { Writer } from "../../../core/wire/writer.ts";
 
-/** A version of which chunks are missing; its chunks stand in `patina_part`. */
+/** A version with chunks missing. The received ones are in `patina_part`. */
 export interface PartialVersion {
   readonly version: number;
   readonly count: number;
@@ -25,12 +25,12 @@ export interface PartialVersion {
 export class ActorLog {
   readonly n: number;
   readonly actor: ActorId;
-  /** Held whole, as content or as marker. */
+  /** Versions held in full, as content or as a marker. */
   readonly held: IntervalSet;
   readonly partials = new Map<number, PartialVersion>();
-  /** `patina_actor` has a row for it. */
+  /** Whether `patina_actor` has a row for this author. */
   stored: boolean;
-  /** That row says something else about what is held. */
+  /** Whether that row is out of date. */
   changed: boolean;
 
   constructor(n: number, actor: ActorId, held: IntervalSet, stored: boolean) {
@@ -60,14 +60,14 @@ export class ActorLog {
     this.changed = true;
   }
 
-  /** Nothing of it is held any more. */
+  /** Forgets all versions of this author. */
   forget(): void {
     this.held.clear();
     this.partials.clear();
     this.changed = true;
   }
 
-  /** A chunk that is kept. @returns the version's part so far. */
+  /** Records a received chunk. @returns the partial version so far. */
   addPart(version: number, count: number, hlc: Hlc, index: number): PartialVersion {
     let partial = this.partials.get(version);
     if (partial === undefined) {
@@ -97,7 +97,7 @@ export class ActorLog {
 export class ActorTable {
   readonly #byId = new Map<ActorId, ActorLog>();
   readonly #byNumber: (ActorLog | undefined)[] = [];
-  /** `patina_actor` has a row for each. */
+  /** Whether `patina_actor` has a row for every author. */
   allStored = true;
 
   get logs(): Iterable<ActorLog> {
@@ -115,7 +115,7 @@ export class ActorTable {
     );
   }
 
-  /** An author as `patina_actor` has it. */
+  /** Adds an author from its `patina_actor` row. */
   load(n: number, actor: ActorId, held: Uint8Array): void {
     this.#add(new ActorLog(n, actor, decodeRanges(held), true));
   }
@@ -170,7 +170,7 @@ export function decodeRanges(bytes: Uint8Array): IntervalSet {
   return ranges;
 }
 
-/** Fills `actors` with what the file says, and nothing else. */
+/** Replaces the content of `actors` with the authors in the file. */
 export function loadActors(statements: StatementCache, actors: ActorTable): void {
   actors.clear();
   const rows = statements.get("SELECT n, actor, held, sum FROM patina_actor ORDER BY n");
@@ -190,7 +190,7 @@ export function loadActors(statements: StatementCache, actors: ActorTable): void
   }
 }
 
-/** Writes what is held of an author, if that has changed. */
+/** Saves which versions of an author are held, if that has changed. */
 export function saveActor(statements: StatementCache, log: ActorLog): void {
   if (!log.changed) return;
   const held = encodeRanges(log.held);

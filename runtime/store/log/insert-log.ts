@@ -1,10 +1,10 @@
 /**
- * Which rows this node's own versions have inserted. Versions do not tell: an update of all columns looks like an insert,
- * and an insert that was overwritten has lost its content. A node that was left behind has to know, to tell its new rows
- * from those that the others have deleted and forgotten (`core/node/write-unseen.ts`).
+ * Records which rows this node's own versions inserted. The versions do not show it: an update of all columns looks
+ * like an insert, and an overwritten insert has lost its content. A node that was left behind needs this to distinguish
+ * its new rows from those that the others have deleted and collected (`core/node/write-unseen.ts`).
  *
- * A row is kept as a fingerprint: one byte where integer keys follow each other, else seven. It goes when all members
- * have agreed that they hold its version.
+ * Each row is stored as a fingerprint: one byte for consecutive integer keys, otherwise seven. It is deleted once all
+ * members have agreed that they hold its version.
  */
 import { hashText, mix32 } from "../../../core/base/hash.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
@@ -22,10 +22,14 @@ export const insertLogTable = `CREATE TABLE IF NOT EXISTS patina_inserted (
   PRIMARY KEY (actor, last)
 );`;
 
-/** Integer keys within such a range have neighbouring fingerprints. */
+/** Integer keys in one block of this size get consecutive fingerprints. */
 const neighbours = 2 ** 16;
 
-/** 48 bits for one life of a row. @param table a hash of its id. @param keyText where it is at hand */
+/**
+ * A 48-bit fingerprint of one life of a row.
+ * @param table a hash of the table's id.
+ * @param keyText the encoded key, if already known
+ */
 export function fingerprintOf(
   table: number,
   key: readonly Value[],
@@ -43,7 +47,7 @@ export function fingerprintOf(
   return (hash >>> 0) * neighbours + (only - range * neighbours);
 }
 
-/** Each as its difference from the one before, with the sign in the lowest bit. */
+/** Writes each fingerprint as its difference from the previous one, with the sign in the lowest bit. */
 export function writeFingerprints(w: Writer, fingerprints: readonly number[], before = 0): void {
   w.varint(fingerprints.length);
   for (let i = 0; i < fingerprints.length; i++) {
@@ -63,9 +67,12 @@ export function readFingerprints(r: Reader, before = 0): number[] {
 
 export class InsertLog {
   readonly #statements: StatementCache;
-  /** What is not in the table yet, but in redo records: for each version that inserted, its distance and its rows. */
+  /**
+   * Inserts that are only in redo records so far: for each inserting version, its distance from the previous one and
+   * its fingerprints.
+   */
   readonly #waiting = new Writer();
-  /** Of what waits: the first version, the last one that inserted, and its last row. */
+  /** In the buffer: the first version, the last version that inserted, and the last fingerprint. */
   #first = 0;
   #last = 0;
   #lastFingerprint = 0;
@@ -74,7 +81,7 @@ export class InsertLog {
     this.#statements = statements;
   }
 
-  /** Is told of every version that this node commits, in their order. */
+  /** Must be called for every version that this node commits, in order. */
   add(version: number, fingerprints: readonly number[]): void {
     if (this.#first === 0) this.#first = this.#last = version;
     if (fingerprints.length === 0) return;
@@ -84,7 +91,7 @@ export class InsertLog {
     this.#lastFingerprint = fingerprints.at(-1) as number;
   }
 
-  /** Writes what waits. Inside a transaction. @param actor number of this node's author */
+  /** Writes the buffer to the table. Call inside a transaction. @param actor the number of this node's author */
   fold(actor: number): void {
     if (this.#first === 0) return;
     this.markOwn(actor, this.#first);
@@ -96,7 +103,10 @@ export class InsertLog {
     this.clear();
   }
 
-  /** This node has written as this author. @param first version from which on inserts are recorded, unless one is known */
+  /**
+   * Records that this node has written as this author.
+   * @param first the first version whose inserts are recorded; ignored if already set
+   */
   markOwn(actor: number, first: number): void {
     this.#statements
       .get("INSERT OR IGNORE INTO patina_inserted VALUES (?, 0, ?, x'')")
@@ -114,7 +124,7 @@ export class InsertLog {
     return (this.#statements.pluck(sql).get(actor) as number | undefined) ?? null;
   }
 
-  /** The rows that these versions inserted, as far as they are folded. */
+  /** Fingerprints of the rows that these versions inserted. Covers only folded versions. */
   *read(actor: number, from: number, to: number): Generator<number> {
     const sql =
       "SELECT first, fingerprints FROM patina_inserted WHERE actor = ? AND last >= ? AND first <= ?";
@@ -130,14 +140,14 @@ export class InsertLog {
     }
   }
 
-  /** All members hold the versions of this author up to `version`. */
+  /** Deletes this author's records up to `version`, once all members hold those versions. */
   forget(actor: number, version: number): void {
     this.#statements
       .get("DELETE FROM patina_inserted WHERE actor = ? AND last BETWEEN 1 AND ?")
       .run(actor, version);
   }
 
-  /** The file is another node's from now on. */
+  /** Call when the file becomes another node's. */
   forgetAll(): void {
     this.#statements.get("DELETE FROM patina_inserted").run();
   }

@@ -1,7 +1,7 @@
 /**
- * Origins of the SQLite store: each has an id in `patina_log`, by which clocks refer to it. How many
- * pieces of state stem from a version is kept elsewhere (`ref-counts.ts`); here only what the
- * transaction under way adds and takes.
+ * The SQLite store's origins: each has an id in `patina_log`, by which clocks refer to it. Reference counts (the pieces
+ * of state that stem from a version) are in `ref-counts.ts`; this file tracks only the current transaction's changes to
+ * them.
  */
 import { assert } from "../../../core/base/assert.ts";
 import { emptyList } from "../../../core/base/room.ts";
@@ -13,16 +13,19 @@ import type { Db, Statement } from "../file/db.ts";
 import { VersionCache } from "./version-cache.ts";
 import type { PackedLog } from "./packed-log.ts";
 
-/** Origins kept as objects, a power of two. More would outlive the young generation, and be copied by the collector. */
+/**
+ * How many origins are cached as objects; a power of two. More would outlive the young generation and be copied by the
+ * garbage collector.
+ */
 const cachedOrigins = 2048;
 
 export class LogOrigin extends Origin {
   readonly id: number;
-  /** Change of the number of living pieces in this transaction. */
+  /** The change of the reference count in this transaction. */
   delta = 0;
   readonly #touched: LogOrigin[];
   #listed = false;
-  /** When it was asked for last, as `Origins` counts. */
+  /** When it was last used, by the counter in `Origins`. */
   asked = 0;
 
   constructor(id: number, actor: ActorId, hlc: Hlc, version: number, touched: LogOrigin[]) {
@@ -34,15 +37,15 @@ export class LogOrigin extends Origin {
 
   override retain(pieces = 1): void {
     this.delta += pieces;
-    this.#list();
+    this.#markTouched();
   }
 
   override release(pieces = 1): void {
     this.delta -= pieces;
-    this.#list();
+    this.#markTouched();
   }
 
-  /** Takes the transaction's change off, to be recorded. */
+  /** Returns the transaction's change of the count, and resets it. */
   settle(): number {
     const { delta } = this;
     this.delta = 0;
@@ -50,19 +53,19 @@ export class LogOrigin extends Origin {
     return delta;
   }
 
-  #list(): void {
+  #markTouched(): void {
     if (this.#listed) return;
     this.#listed = true;
     this.#touched.push(this);
   }
 }
 
-/** How many pieces of state versions won or lost: log id, change, log id, change, … */
+/** Reference count changes as a flat list: log id, change, log id, change, … */
 export type RefChanges = readonly number[];
 
 const noChanges: number[] = [];
 
-/** By log id. */
+/** Sums the changes by log id. */
 export function livePieces(changes: RefChanges): Map<number, number> {
   const pieces = new Map<number, number>();
   for (let i = 0; i < changes.length; i += 2) {
@@ -76,15 +79,15 @@ export class Origins {
   readonly #actors: ActorTable;
   readonly #packs: PackedLog;
   readonly #select: Statement;
-  /** By the lowest bits of the id: one takes another's place, unless a row at hand may refer to that. */
+  /** Indexed by the id's low bits. A new entry evicts the old one, unless a row in use may refer to it. */
   #cache: (LogOrigin | undefined)[] = [];
-  /** Those whose place is taken by another that is needed now. */
+  /** Origins whose cache slot is held by another origin in use. */
   readonly #displaced = new Map<number, LogOrigin>();
-  /** Rises whenever no row at hand refers to any. */
+  /** Incremented whenever no row in use refers to any origin. */
   #now = 1;
-  /** Whose number of living pieces the transaction under way has changed. */
+  /** Origins whose reference count the current transaction has changed. */
   readonly #touched: LogOrigin[] = [];
-  /** Those that had a place lately. */
+  /** A larger second-level cache of recently used origins. */
   readonly #known = new VersionCache();
 
   constructor(db: Db, actors: ActorTable, packs: PackedLog) {
@@ -96,7 +99,7 @@ export class Origins {
     this.#cache = emptyCache();
   }
 
-  /** A version that the log is about to get. */
+  /** Creates and caches the origin of log row `id`, which may not be written yet. */
   add(id: number, actor: ActorId, hlc: Hlc, version: number): LogOrigin {
     const origin = new LogOrigin(id, actor, hlc, version, this.#touched);
     origin.asked = this.#now;
@@ -133,12 +136,12 @@ export class Origins {
     return this.add(id, this.#actors.idOf(actor), { ms, counter }, version);
   }
 
-  /** Ends a transaction: the changes of living pieces, zeros left out. */
+  /** Ends a transaction, and returns its non-zero reference count changes. */
   settle(): RefChanges {
     let changes = noChanges;
     for (const origin of this.#touched) {
       const delta = origin.settle();
-      // Most transactions have one or two: as a literal they take a third of the room that `push` would make.
+      // Most transactions have one or two: an array literal takes a third of the memory that `push` allocates.
       if (delta === 0) continue;
       if (changes.length === 0) changes = [origin.id, delta];
       else changes.push(origin.id, delta);
@@ -156,15 +159,15 @@ export class Origins {
     this.#touched.length = 0;
   }
 
-  /** No row at hand refers to any: each may give way to others now, and is read again when it is asked for. */
+  /** Call when no row in use refers to any origin. All may then be evicted, and are reloaded on demand. */
   trim(): void {
     this.#now++;
-    // An empty map that is cleared makes itself a new table all the same.
+    // Clearing a Map allocates a new table even if the Map is empty.
     if (this.#displaced.size > 0) this.#displaced.clear();
   }
 }
 
-/** A place for each from the beginning: an array that grows is copied again and again. */
+/** Preallocated, since a growing array is copied again and again. */
 function emptyCache(): (LogOrigin | undefined)[] {
   return Array.from({ length: cachedOrigins }, () => undefined);
 }

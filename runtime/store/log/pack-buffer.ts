@@ -1,15 +1,15 @@
 /**
- * Versions that wait for their pack, as rows of a table of numbers: thousands wait, and objects
- * that live for so long cost the garbage collector more than all else here.
+ * Versions waiting to be packed, as rows in one numeric array. Thousands wait, and as long-lived objects they would
+ * cost more in garbage collection than everything else here.
  */
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { HeadWriter } from "./version-pack.ts";
 
-/** Numbers kept of each. */
+/** Numbers stored per version. */
 const width = 7;
 
 export class PackBuffer {
-  #told = new Float64Array(64 * width);
+  #fields = new Float64Array(64 * width);
   length = 0;
 
   push(
@@ -21,12 +21,12 @@ export class PackBuffer {
     sealSize: number,
   ): void {
     let at = this.length++ * width;
-    if (at === this.#told.length) {
+    if (at === this.#fields.length) {
       const grown = new Float64Array(2 * at);
-      grown.set(this.#told);
-      this.#told = grown;
+      grown.set(this.#fields);
+      this.#fields = grown;
     }
-    const told = this.#told;
+    const told = this.#fields;
     told[at++] = id;
     told[at++] = actor;
     told[at++] = version;
@@ -37,19 +37,19 @@ export class PackBuffer {
   }
 
   idOf(i: number): number {
-    return this.#told[i * width] as number;
+    return this.#fields[i * width] as number;
   }
 
-  /** Bytes of its payload and seal. */
+  /** The size of version `i`'s payload and seal, in bytes. */
   bytesOf(i: number): number {
     const at = i * width;
-    return (this.#told[at + 5] as number) + (this.#told[at + 6] as number);
+    return (this.#fields[at + 5] as number) + (this.#fields[at + 6] as number);
   }
 
-  /** The list of those from position `from` to before `to`, whose contents lie end to end. */
+  /** Encodes the pack head for positions `from` to `to` (exclusive), whose contents are contiguous. */
   headOf(from: number, to: number, contentSize: number): Uint8Array {
     const head = new HeadWriter(contentSize, to - from);
-    const told = this.#told;
+    const told = this.#fields;
     let begin = 0;
     for (let i = from; i < to; i++) {
       const at = i * width;
@@ -75,7 +75,7 @@ export class PackBuffer {
     for (let i = 0; i < this.length; i++) {
       if (!keep(i)) continue;
       const from = i * width;
-      this.#told.copyWithin(kept++ * width, from, from + width);
+      this.#fields.copyWithin(kept++ * width, from, from + width);
     }
     this.length = kept;
   }

@@ -1,6 +1,6 @@
 /**
- * What packs tell of their versions, kept in memory as the file has it: a few bytes a version, of
- * which a lookup reads some dozens. As objects, the versions of as many packs would take ten times the room.
+ * Caches pack heads in their encoded form: a few bytes per version, of which a lookup decodes a few dozen. As objects,
+ * the same versions would take ten times the memory.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -9,10 +9,10 @@ import { HeadReader, markSize, type PackedVersion } from "./version-pack.ts";
 /** Versions from one mark to the next. */
 const markEvery = 16;
 
-/** Bytes of all heads that are kept, marks included: of some 200,000 versions that changed one row each. */
+/** The cache limit in bytes, marks included: enough for about 200,000 versions that changed one row each. */
 const mostBytes = 2 * 1024 * 1024;
 
-/** Numbers of one mark, for the version that may turn out to be the one looked for. */
+/** A scratch mark, to step back to a version once the reader has passed the one wanted. */
 const here = new Float64Array(markSize);
 
 export class PackEntry {
@@ -20,10 +20,10 @@ export class PackEntry {
   readonly first: number;
   readonly last: number;
   readonly bytes: number;
-  /** When it was asked for last, as `PackIndex` counts. */
+  /** When it was last used, by the counter in `PackIndex`. */
   asked = 0;
   readonly #reader: HeadReader;
-  /** Where the reader stood at every 16th version, as far as it has come. */
+  /** The reader's state at every 16th version, as far as it has read. */
   readonly #marks: Float64Array;
   #marked = 0;
 
@@ -38,12 +38,12 @@ export class PackEntry {
     this.#markAt(0);
   }
 
-  /** Of the pack's content. */
+  /** The size of the pack's content. */
   get contentSize(): number {
     return this.#reader.contentSize;
   }
 
-  /** The version of log row `id`, if it is one of them. */
+  /** The version with log id `id`, if it is in this pack. */
   find(id: number): PackedVersion | null {
     const reader = this.#reader;
     let at = this.#resume(id);
@@ -68,7 +68,7 @@ export class PackEntry {
     return reader.entry();
   }
 
-  /** All of them, by id. */
+  /** All versions in the pack, by id. */
   versions(): PackedVersion[] {
     const reader = this.#reader;
     reader.resume(this.#marks, 0);
@@ -77,7 +77,10 @@ export class PackEntry {
     return versions;
   }
 
-  /** Stands at a mark before `id`, or at the first version. @returns which version it is; −1: the first, behind `id`. */
+  /**
+   * Seeks to the last mark at or before `id`, or to the first version.
+   * @returns that version's index; −1 if even the first is after `id`.
+   */
   #resume(id: number): number {
     let mark = this.#marked - 1;
     while (mark > 0 && (this.#marks[mark * markSize] as number) > id) mark--;
@@ -85,13 +88,13 @@ export class PackEntry {
     return this.#reader.id > id ? -1 : mark * markEvery;
   }
 
-  /** The reader has come to the version that has so many before it. */
+  /** Records a mark if one is due at index `at`, where the reader now is. */
   #markAt(at: number): void {
     if (at === this.#marked * markEvery) this.#reader.mark(this.#marks, this.#marked++ * markSize);
   }
 }
 
-/** The heads that were asked for lately. */
+/** An LRU cache of pack heads. */
 export class PackIndex {
   /** By their first log row. */
   #heads: PackEntry[] = [];
@@ -103,27 +106,27 @@ export class PackIndex {
     this.#mostBytes = most;
   }
 
-  /** The one whose pack spans log row `id`. */
+  /** The head of the pack that spans log row `id`. */
   find(id: number): PackEntry | null {
-    const head = this.#heads[this.#after(id) - 1];
+    const head = this.#heads[this.#indexAfter(id) - 1];
     if (head === undefined || head.last < id) return null;
     head.asked = ++this.#now;
     return head;
   }
 
-  /** Keeps one that is not kept yet. */
+  /** Adds a head that is not cached yet. */
   add(head: PackEntry): void {
     head.asked = ++this.#now;
-    const at = this.#after(head.first);
+    const at = this.#indexAfter(head.first);
     assert(this.#heads[at - 1]?.first !== head.first, "a head is kept once");
     this.#heads.splice(at, 0, head);
     this.#bytes += head.bytes;
     if (this.#bytes > this.#mostBytes) this.#dropHalf();
   }
 
-  /** The pack has changed. */
+  /** Evicts the head of a pack that has changed. */
   forget({ first }: PackEntry): void {
-    const at = this.#after(first) - 1;
+    const at = this.#indexAfter(first) - 1;
     if (this.#heads[at]?.first !== first) return;
     const [gone] = this.#heads.splice(at, 1);
     this.#bytes -= (gone as PackEntry).bytes;
@@ -134,7 +137,7 @@ export class PackIndex {
     this.#bytes = 0;
   }
 
-  /** Lets those go that nobody has asked for for longest. */
+  /** Evicts the least recently used heads, down to half the limit. */
   #dropHalf(): void {
     const byAge = [...this.#heads].sort((a, b) => b.asked - a.asked);
     let bytes = 0;
@@ -146,8 +149,8 @@ export class PackIndex {
     this.#bytes = kept.reduce((sum, head) => sum + head.bytes, 0);
   }
 
-  /** Where the heads of packs begin that lie wholly after log row `id`. */
-  #after(id: number): number {
+  /** The index of the first head whose pack begins after log row `id`. */
+  #indexAfter(id: number): number {
     let [low, high] = [0, this.#heads.length];
     while (low < high) {
       const middle = (low + high) >> 1;

@@ -1,7 +1,6 @@
 /**
- * Small versions of the log, many to a row of `patina_pack`. A version is written as a row of
- * `patina_log` first, which is what its commit waits for, and comes into a pack with its neighbours
- * when these are many enough and what it did is folded.
+ * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves
+ * into a pack with its neighbours once there are enough of them and its effects are folded.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -13,17 +12,20 @@ import { compressFromBytes, isWholePlain, loadPayload, storePayload } from "./pa
 import { PackBuffer } from "./pack-buffer.ts";
 import { encodeHead, HeadReader, type PackedVersion } from "./version-pack.ts";
 
-/** Payloads from this size on stand by themselves: they compress as well alone. */
+/** Payloads of this size or more are not packed: they compress as well on their own. */
 export const packBelowBytes = 16_384;
 
-/** A pack is full with so many versions or bytes: more hardly compresses better, and is all read for one version. */
+/**
+ * A pack is full at this many versions or bytes. More hardly compresses better, and reading one version reads the whole
+ * pack.
+ */
 export const versionsPerPack = 512;
 const bytesPerPack = 32 * 1024;
 
-/** Content of dead versions in a pack is given back when it is more than this part. */
+/** A pack is compacted when more than this fraction of its content belongs to dead versions. */
 const wasteOfPack = 0.5;
 
-/** Packs looked at in one step. */
+/** Packs examined in one step of `join`. */
 const joinedAtOnce = 64;
 
 type PackRow = readonly [first: number, last: number, head: Uint8Array];
@@ -35,10 +37,10 @@ export class PackedLog {
   readonly #waiting = new PackBuffer();
   /** Their payloads and seals, end to end. */
   readonly #content = new Writer(bytesPerPack);
-  /** Log rows up to this id are in packs or stay where they are. */
+  /** Log rows up to this id are already packed, or will never be. */
   #packed = 0;
   readonly #heads = new PackIndex();
-  /** The content that was asked for last: contents are large, and asked for in a row. */
+  /** The last pack content read: contents are large, and versions are usually read in sequence. */
   #unpacked: { readonly of: PackEntry; readonly bytes: Uint8Array } | null = null;
 
   constructor(statements: StatementCache, perPack: number) {
@@ -47,17 +49,17 @@ export class PackedLog {
     this.#versionsPerPack = perPack;
   }
 
-  /** Log rows up to this id are in packs or stay where they are. */
+  /** Log rows up to this id are already packed, or will never be. */
   get packed(): number {
     return this.#packed;
   }
 
-  /** Bytes of what waits. */
+  /** Bytes waiting to be packed. */
   get waitingBytes(): number {
     return this.#content.length;
   }
 
-  /** A version that was written as a row of the log, as its author made it. */
+  /** Queues a version that was written as a log row, with its original payload. */
   add(
     { id, version, hlc }: { readonly id: number; readonly version: number; readonly hlc: Hlc },
     actor: number,
@@ -69,7 +71,7 @@ export class PackedLog {
     if (seal !== null) this.#content.raw(seal);
   }
 
-  /** Begins with what the file says. @param packed as `patina_state` has it. */
+  /** Reloads the queue from the file. @param packed as stored in `patina_state`. */
   load(packed: number): void {
     this.#packed = packed;
     this.#forgetHeads();
@@ -85,14 +87,17 @@ export class PackedLog {
       [number, number, number, number, number, number, Uint8Array, Uint8Array | null]
     >;
     for (const [id, actor, version, ms, counter, sum, payload, seal] of rows) {
-      // What is damaged stays where it is, and is told of when somebody asks for it.
+      // A damaged row is not packed; the damage is reported when the row is read.
       const head = { author: actor, version, index: 0, count: 1, ms, counter, seal };
       if (payload.length >= packBelowBytes || !isWholePlain(sum, payload, head)) continue;
       this.add({ id, version, hlc: { ms, counter } }, actor, payload, seal);
     }
   }
 
-  /** Packs what fills packs. Everything is folded; inside its transaction. @param lastId the last log row. */
+  /**
+   * Writes as many full packs as possible. Call at the end of a fold, in its transaction.
+   * @param lastId the last log row.
+   */
   pack(lastId: number): void {
     const waiting = this.#waiting;
     const content = this.#content.finish();
@@ -111,7 +116,7 @@ export class PackedLog {
     this.#packed = waiting.length === 0 ? lastId : waiting.idOf(0) - 1;
   }
 
-  /** Those that wait from position `from` to before `to`. */
+  /** Packs the waiting versions at positions `from` to `to` (exclusive). */
   #writePack(from: number, to: number, content: Uint8Array): void {
     const waiting = this.#waiting;
     const head = waiting.headOf(from, to, content.length);
@@ -185,7 +190,7 @@ export class PackedLog {
     return loadPayload(sum, bytes, null, nameOfPack(first));
   }
 
-  /** Of the pack that has log row `id`, if any has; else of the one before it. @throws CorruptionError */
+  /** The head of the pack that spans log row `id`, or else of the pack before it. @throws CorruptionError */
   #headAt(id: number): PackEntry | null {
     const known = this.#heads.find(id);
     if (known !== null) return known;
@@ -212,7 +217,7 @@ export class PackedLog {
     return row ?? null;
   }
 
-  /** All that is packed, by id. @throws CorruptionError */
+  /** All packed versions, by id. @throws CorruptionError */
   *all(): Generator<PackedVersion> {
     const heads = this.#statements
       .get("SELECT id, last, head FROM patina_pack WHERE id > ? ORDER BY id LIMIT 1")
@@ -235,7 +240,7 @@ export class PackedLog {
       .all(first, last) as number[];
   }
 
-  /** Log rows in the pack that begins with log row `first`, as the file has it. @throws CorruptionError */
+  /** The log ids in the pack that begins with log row `first`, read from the file. @throws CorruptionError */
   idsIn(first: number): readonly number[] {
     const row = this.#rowAt(first);
     assert(row?.[0] === first, "a pack is asked for by its first log row");
@@ -245,7 +250,7 @@ export class PackedLog {
     return ids;
   }
 
-  /** Reads a pack's content from the file, if the pack is still there. @throws CorruptionError */
+  /** Verifies a pack's content in the file, if the pack still exists. @throws CorruptionError */
   checkContent(first: number): void {
     if (this.#rowAt(first)?.[0] === first) this.#contentOf(first);
   }
@@ -270,7 +275,7 @@ export class PackedLog {
     return removed;
   }
 
-  /** Rows of the log that are gone wait no more. */
+  /** Removes deleted log rows from the queue. */
   forget(ids: ReadonlySet<number>): void {
     const waiting = this.#waiting;
     const content = this.#content.finish();
@@ -286,8 +291,8 @@ export class PackedLog {
   }
 
   /**
-   * Puts neighbouring packs together of which little is left; looks at some behind log row `after`.
-   * @returns the log row to go on from; null: there are no more packs
+   * Merges neighbouring packs that have become small. Examines one batch of packs after log row `after`.
+   * @returns the log row to continue from; null if there are no more packs
    */
   join(after: number): number | null {
     const rows = this.#statements

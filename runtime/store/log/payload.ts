@@ -1,13 +1,12 @@
 /**
- * Chunks as they are stored: large payloads compressed, and for each a checksum over the payload and
- * over all that is said of it in other columns. What was damaged on the disk is found when it is
- * read, and never handed to anybody.
+ * The stored form of chunks. Large payloads are compressed, and each chunk has a checksum over its payload and its
+ * metadata columns. Damage on disk is detected on reading, so it is never passed on.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { constants, crc32, inflateRawSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { inHeapBytes } from "../../../core/base/slab.ts";
 
-/** From this size on compressing is worth its time where nothing else is compressed with it. */
+/** A payload compressed on its own is worth the time from this size on. */
 export const compressFromBytes = 2048;
 
 /** The fastest level that still cuts typical rows to a fifth. */
@@ -15,10 +14,10 @@ const zstdOptions = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 const plain = 0;
 const zstd = 1;
-/** As older versions of this program wrote it. */
+/** Written by older releases. */
 const deflate = 2;
 
-/** All that is said of a chunk beside its payload, as other columns have it. */
+/** A chunk's metadata, stored in the columns next to its payload. */
 export interface ChunkHead {
   /** The author's number. */
   readonly author: number;
@@ -32,15 +31,18 @@ export interface ChunkHead {
 
 export interface StoredPayload {
   /**
-   * −1 − (four times the CRC-32 of `bytes` and the head, and how they are packed). Before layout 4:
-   * four times the CRC-32 of `bytes` alone, and how they are packed.
+   * −1 − (4 × the CRC-32 of `bytes` and the head + the compression code). Before layout 4: 4 × the CRC-32 of `bytes`
+   * alone + the compression code.
    */
   readonly sum: number;
-  /** Good until the next is stored. */
+  /** Valid until the next payload is stored. */
   readonly bytes: Uint8Array;
 }
 
-/** @param fromBytes what is smaller is not compressed. @param head null: of a pack, whose own has a checksum. */
+/**
+ * @param fromBytes smaller payloads are not compressed.
+ * @param head null for a pack, whose head has its own checksum.
+ */
 export function storePayload(
   payload: Uint8Array,
   fromBytes: number,
@@ -55,14 +57,14 @@ export function storePayload(
 
 function stored(bytes: Uint8Array, how: number, head: ChunkHead | null): StoredPayload {
   const sum = -1 - (4 * crcOf(head, bytes, how) + how);
-  // To reach bytes that stand in V8's own heap, SQLite's binding has V8 make a buffer for them first.
+  // For bytes on V8's own heap the SQLite binding must first have a buffer allocated, so use the copy made by `crcOf`.
   const isInHeap = head !== null && bytes.length <= inHeapBytes;
   return { sum, bytes: isInHeap ? (beginnings[bytes.length] as Uint8Array) : bytes };
 }
 
-/** It was not compressed, and nothing has damaged it or its head. */
+/** Whether the payload is uncompressed, and both it and its head are intact. */
 export function isWholePlain(sum: number, bytes: Uint8Array, head: ChunkHead): boolean {
-  return isWhole(sum, bytes, head) && howOf(sum) === plain;
+  return isIntact(sum, bytes, head) && compressionOf(sum) === plain;
 }
 
 /** @param what for the message. @throws CorruptionError */
@@ -72,26 +74,26 @@ export function loadPayload(
   head: ChunkHead | null,
   what: string,
 ): Uint8Array {
-  if (!isWhole(sum, bytes, head)) {
+  if (!isIntact(sum, bytes, head)) {
     throw new CorruptionError(`the content of ${what} is damaged`);
   }
-  const how = howOf(sum);
+  const how = compressionOf(sum);
   if (how === plain) return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const { buffer, byteOffset, byteLength } =
     how === deflate ? inflateRawSync(bytes) : zstdDecompressSync(bytes);
   return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
-function howOf(sum: number): number {
+function compressionOf(sum: number): number {
   return (sum < 0 ? -1 - sum : sum) % 4;
 }
 
-function isWhole(sum: number, bytes: Uint8Array, head: ChunkHead | null): boolean {
+function isIntact(sum: number, bytes: Uint8Array, head: ChunkHead | null): boolean {
   try {
-    if (sum >= 0) return howOf(sum) <= deflate && Math.floor(sum / 4) === crc32(bytes);
-    return Math.floor((-1 - sum) / 4) === crcOf(head, bytes, howOf(sum));
+    if (sum >= 0) return compressionOf(sum) <= deflate && Math.floor(sum / 4) === crc32(bytes);
+    return Math.floor((-1 - sum) / 4) === crcOf(head, bytes, compressionOf(sum));
   } catch {
-    // A column of another type than was written.
+    // A column no longer has the type that was written.
     return false;
   }
 }
@@ -102,7 +104,7 @@ const headSize = 7 * 8;
 const mostCopied = 200;
 const copied = new Uint8Array(mostCopied + headSize);
 const copiedView = new DataView(copied.buffer);
-/** The beginning of `copied`, by length. */
+/** Prefixes of `copied`, by length. */
 const beginnings = Array.from({ length: copied.length + 1 }, (_, n) => copied.subarray(0, n));
 
 function crcOf(head: ChunkHead | null, bytes: Uint8Array, how: number): number {
@@ -129,7 +131,7 @@ function putNumber(at: number, number: number): void {
   copiedView.setFloat64(at, number, true);
 }
 
-/** Of what is held of an author, as it is stored. */
+/** The checksum of an author's stored ranges of held versions. */
 export function sumOfHeld(actor: string, held: Uint8Array): number {
   return crc32(held, crc32(Buffer.from(actor, "latin1")));
 }

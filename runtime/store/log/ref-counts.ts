@@ -1,7 +1,7 @@
 /**
- * How many pieces of state stem from each version: when none does any more, nobody needs its
- * content. One transaction overwrites pieces of many versions, which lie far apart in the log; their
- * counts stand close together, in blocks of `patina_live`, so that few pages change.
+ * Reference counts: how many pieces of state stem from each version. At zero, nobody needs its content any more. One
+ * transaction overwrites pieces of many versions that are far apart in the log, so the counts are stored densely, in
+ * blocks of `patina_live`, and few pages change.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -10,10 +10,10 @@ import type { StatementCache } from "../file/db.ts";
 /** Counts of one block; log row `id` is in block `floor(id / 256)`. */
 const idsPerBlock = 256;
 
-/** Room for changes that is kept from one folding to the next; a large transaction takes more. */
+/** The change buffer's capacity between folds; a large transaction grows it temporarily. */
 const mostKept = 16_384;
 
-/** The codes of the block at hand. */
+/** A scratch buffer for the codes of the current block. */
 const atHand = new Float64Array(idsPerBlock);
 
 /** Bytes a count may take; the first byte of a block says which. */
@@ -21,14 +21,14 @@ const widths = [1, 2, 4] as const;
 
 export class RefCounts {
   readonly #statements: StatementCache;
-  /** What is to be added to rows that are counted: log ids and pieces side by side, as they came. */
+  /** Pending changes to existing counts: parallel arrays of log ids and deltas, in arrival order. */
   #changedIds: Float64Array = new Float64Array(mostKept);
   #changedPieces: Float64Array = new Float64Array(mostKept);
   #changes = 0;
-  /** The block that is added to, −1: none, and its codes. */
+  /** The block being updated (−1: none), and its codes. */
   #block = -1;
   #codes: Float64Array = atHand;
-  /** Rows that are counted from now on, and what stems from them at first, side by side. */
+  /** Newly counted log rows and their initial counts, as parallel arrays. */
   #bornIds: number[] = [];
   #bornPieces: number[] = [];
 
@@ -40,13 +40,13 @@ export class RefCounts {
     return this.#changes === 0 && this.#bornIds.length === 0;
   }
 
-  /** Log row `id` is counted from now on. */
+  /** Starts counting log row `id`. */
   begin(id: number, pieces: number): void {
     this.#bornIds.push(id);
     this.#bornPieces.push(pieces);
   }
 
-  /** Counts `pieces` more of a row that is counted. */
+  /** Adds `pieces` to the count of a log row that is already counted. */
   add(id: number, pieces: number): void {
     const at = this.#changes++;
     if (at === this.#changedIds.length) {
@@ -57,7 +57,7 @@ export class RefCounts {
     this.#changedPieces[at] = pieces;
   }
 
-  /** Forgets what is not folded. */
+  /** Discards unfolded changes. */
   clear(): void {
     this.#changes = 0;
     this.#block = -1;
@@ -71,24 +71,24 @@ export class RefCounts {
 
   fold(): void {
     if (this.isEmpty) return;
-    // Versions follow each other as a rule, and fill one block after the other.
+    // New versions are usually consecutive, and fill one block after another.
     for (let i = 0; i < this.#bornIds.length; i++) {
       this.#add(this.#bornIds[i] as number, this.#bornPieces[i] as number);
     }
     const count = this.#changes;
-    for (const place of this.#placesByBlock()) {
+    for (const place of this.#sortByBlock()) {
       const i = place % count;
       this.#add(this.#changedIds[i] as number, this.#changedPieces[i] as number);
     }
-    this.#put();
+    this.#flushBlock();
     this.clear();
   }
 
-  /** `pieces` more of row `id`; those of one block follow each other. */
+  /** Adds `pieces` to row `id`. Calls should be grouped by block. */
   #add(id: number, pieces: number): void {
     const block = Math.floor(id / idsPerBlock);
     if (block !== this.#block) {
-      this.#put();
+      this.#flushBlock();
       this.#block = block;
       this.#codes = this.#read(block);
     }
@@ -98,14 +98,14 @@ export class RefCounts {
     this.#codes[at] = code;
   }
 
-  /** Writes the block that was added to last. */
-  #put(): void {
+  /** Writes the block being updated. */
+  #flushBlock(): void {
     if (this.#block >= 0) this.#write(this.#block, this.#codes);
     this.#block = -1;
   }
 
-  /** Of each change its block × the number of changes + its position, ascending: numbers alone are sorted fast. */
-  #placesByBlock(): Float64Array {
+  /** Sorts the changes by block, each encoded as block × number of changes + index, since plain numbers sort fast. */
+  #sortByBlock(): Float64Array {
     const count = this.#changes;
     const places = new Float64Array(count);
     for (let i = 0; i < count; i++) {
@@ -116,7 +116,7 @@ export class RefCounts {
     return places;
   }
 
-  /** Log rows from which nothing stems any more, ascending. */
+  /** Log rows whose count is zero, ascending. */
   dead(): number[] {
     const blocks = this.#statements
       .get("SELECT block FROM patina_live WHERE dead > 0 ORDER BY block")
@@ -131,7 +131,7 @@ export class RefCounts {
     return ids;
   }
 
-  /** These log rows are gone, and are not counted any more. */
+  /** Stops counting these log rows, which were deleted. */
   forget(ids: readonly number[]): void {
     for (let from = 0; from < ids.length; ) {
       const block = Math.floor((ids[from] as number) / idsPerBlock);
@@ -145,7 +145,7 @@ export class RefCounts {
     }
   }
 
-  /** All rows that are counted, with their counts. Nothing may wait to be folded. */
+  /** All counted rows with their counts. Everything must be folded first. */
   *all(): Generator<readonly [id: number, count: number]> {
     assert(this.isEmpty, "counts are read when they are folded");
     const blocks = this.#statements.get("SELECT block, counts FROM patina_live").raw().all();
@@ -158,7 +158,10 @@ export class RefCounts {
     }
   }
 
-  /** The rows counted in the next block after `block`, as they were last folded; null: it was the last. @throws CorruptionError */
+  /**
+   * The counted rows of the next block after `block`, as last folded; null if there is no next block.
+   * @throws CorruptionError
+   */
   blockAfter(block: number): { readonly block: number; readonly ids: readonly number[] } | null {
     const row = this.#statements
       .get("SELECT block, counts FROM patina_live WHERE block > ? ORDER BY block LIMIT 1")
@@ -172,7 +175,7 @@ export class RefCounts {
     return { block: row[0], ids };
   }
 
-  /** Codes of one block, until the next is read. */
+  /** The codes of one block, valid until the next read. */
   #read(block: number): Float64Array {
     const found = this.#statements
       .pluck("SELECT counts FROM patina_live WHERE block = ?")
@@ -201,7 +204,7 @@ function grown(numbers: Float64Array): Float64Array {
   return more;
 }
 
-/** A code is 0 where no row is counted, else the count and one. Zeros at the end are left out. */
+/** A code is 0 for a row that is not counted, otherwise the count + 1. Trailing zeros are omitted. */
 function encodeBlock(codes: Float64Array): Uint8Array {
   let [most, size] = [0, 0];
   for (let i = 0; i < codes.length; i++) {

@@ -1,14 +1,13 @@
 /**
- * Who wrote which log row and when, of those met lately, as columns of numbers: tens of thousands
- * are known, and objects that live for so long cost the garbage collector more than making one of
- * these numbers again.
+ * Caches the author, version and stamp of recently seen log rows in numeric arrays. There are tens of thousands, and
+ * keeping them as objects would cost more in garbage collection than recreating one from these numbers.
  */
 
-/** A power of two; each takes 36 bytes. */
+/** The number of slots, a power of two. Each takes 36 bytes. */
 const places = 65_536;
 
 export class VersionCache {
-  /** By the lowest bits of the id; 0: nobody. One takes another's place. */
+  /** Indexed by the id's low bits; 0 is an empty slot. A new entry evicts the old one. */
   readonly #ids = new Float64Array(places);
   /** The author's number. */
   readonly #actors = new Int32Array(places);
@@ -25,7 +24,7 @@ export class VersionCache {
     this.#counters[at] = counter;
   }
 
-  /** Where log row `id` stands, for the four below; −1: it is not known. */
+  /** The slot of log row `id`, for the four getters below; −1 if it is not cached. */
   at(id: number): number {
     const at = id & (places - 1);
     return this.#ids[at] === id ? at : -1;

@@ -17,9 +17,9 @@ import {
 } from "./payload.ts";
 import type { PackedVersion } from "./version-pack.ts";
 
-/** Effects up to this size stand in the version's row for good: writing another page costs more. */
+/** Effects up to this size stay in the version's row permanently: writing another page costs more. */
 const maxEffectsInRow = 64;
-/** Where the row goes into a pack soon, which takes the effects' room back. */
+/** The limit for a row that will be packed soon, which frees the space of its effects. */
 const maxEffectsUntilPacked = 4096;
 
 /** A version of the log, without its payloads. */
@@ -30,7 +30,7 @@ export interface LoggedVersion {
   readonly count: number;
 }
 
-/** Versions of one author in a row, with log ids in a row. */
+/** Consecutive versions of one author, with consecutive log ids. */
 interface Run {
   readonly actor: number;
   readonly version: number;
@@ -45,10 +45,12 @@ export class VersionLog {
   /** Runs that `patina_run` does not have yet, in order of ids. */
   #tail: Run[] = [];
   #tailSize = 0;
-  /** Write the row of a plain version of author `#plainOf`; the second one the first of its millisecond. */
-  #plain: Statement | null = null;
-  #plainInMs: Statement | null = null;
-  #plainOf = -1;
+  /**
+   * Fast inserts for unsigned one-chunk versions of author `#preparedAuthor`. The second is for a stamp with counter 0.
+   */
+  #insertUnsigned: Statement | null = null;
+  #insertZeroCounter: Statement | null = null;
+  #preparedAuthor = -1;
 
   constructor(statements: StatementCache, packs: PackedLog, live: RefCounts) {
     this.#statements = statements;
@@ -75,7 +77,7 @@ export class VersionLog {
     assert(chunks.length >= 1, "a version has a chunk");
     const { id, version, hlc } = origin;
     const { payload, seal = null } = chunks[0] as Chunk;
-    // What is quarantined may wait for long, and is not packed.
+    // A quarantined version may wait a long time, and is not packed.
     const small = chunks.length === 1 && live !== null && payload.length < packBelowBytes;
     const single =
       chunks.length === 1
@@ -89,11 +91,12 @@ export class VersionLog {
     const inRow = effects !== null && effects.length <= most;
     const told = inRow ? effects : null;
     if (single !== null && seal === null && live !== null) {
-      // Most versions are such, and each parameter takes its time.
-      if (this.#plainOf !== log.n) this.#preparePlain(log.n);
+      // The common case gets a statement with fewer parameters, since binding each takes time.
+      if (this.#preparedAuthor !== log.n) this.#prepareInserts(log.n);
       const { sum, bytes } = single;
-      if (hlc.counter === 0) this.#plainInMs?.run(id, version, hlc.ms, live, sum, told, bytes);
-      else this.#plain?.run(id, version, hlc.ms, hlc.counter, live, sum, told, bytes);
+      if (hlc.counter === 0)
+        this.#insertZeroCounter?.run(id, version, hlc.ms, live, sum, told, bytes);
+      else this.#insertUnsigned?.run(id, version, hlc.ms, hlc.counter, live, sum, told, bytes);
     } else {
       const insert = this.#statements.get(
         "INSERT INTO patina_log VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -121,12 +124,12 @@ export class VersionLog {
     if (small) this.#packs.add(origin, log.n, payload, seal);
   }
 
-  #preparePlain(author: number): void {
+  #prepareInserts(author: number): void {
     const sql = (counter: string) =>
       `INSERT INTO patina_log VALUES (?, ${author}, ?, ?, ${counter}, 1, ?, ?, ?, ?, NULL)`;
-    this.#plain = this.#statements.get(sql("?"));
-    this.#plainInMs = this.#statements.get(sql("0"));
-    this.#plainOf = author;
+    this.#insertUnsigned = this.#statements.get(sql("?"));
+    this.#insertZeroCounter = this.#statements.get(sql("0"));
+    this.#preparedAuthor = author;
   }
 
   #appendChunks(id: number, author: number, chunks: readonly Chunk[]): void {
@@ -138,7 +141,7 @@ export class VersionLog {
     }
   }
 
-  /** A row that stands for a stamp alone: `live` pieces of state that came by repair stem from it. */
+  /** Writes a row with only a stamp, from which `live` pieces of state stem that came by repair. */
   appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
     assert(origin.version === 0 && live > 0, "a stamp alone is of no version, and is needed");
     this.#statements
@@ -166,7 +169,7 @@ export class VersionLog {
     this.#tailSize = 0;
   }
 
-  /** Lists in `patina_run` what is not listed there yet. */
+  /** Writes the pending runs to `patina_run`. */
   fold(): void {
     if (this.#tailSize === 0) return;
     const insert = this.#statements.get("INSERT INTO patina_run VALUES (?, ?, ?, ?)");
@@ -188,7 +191,7 @@ export class VersionLog {
     this.#statements.get("DELETE FROM patina_effects").run();
   }
 
-  /** The highest version from `from` to `to` of which the content is here. */
+  /** The highest version from `from` to `to` whose content is held. */
   highest(actor: number, from: number, to: number): LoggedVersion | null {
     let best: LoggedVersion | null = null;
     for (const run of this.#tail) {
@@ -214,7 +217,7 @@ export class VersionLog {
     return best;
   }
 
-  /** The highest version of the run, from `from` to `to`, that has not shrunk. */
+  /** The run's highest version from `from` to `to` whose content has not been dropped. */
   #highestIn({ version, id, count }: Run, from: number, to: number): LoggedVersion | null {
     const low = Math.max(from, version);
     const high = Math.min(to, version + count - 1);
@@ -242,7 +245,7 @@ export class VersionLog {
     return { id, version, hlc: { ms, counter }, count };
   }
 
-  /** Chunks of log row `id`. */
+  /** The number of chunks of log row `id`. */
   countOf(id: number): number {
     const count = this.#statements.get("SELECT count FROM patina_log WHERE id = ?").pluck().get(id);
     assert(typeof count === "number", "the version is in the log");
@@ -296,10 +299,10 @@ export class VersionLog {
   }
 
   /**
-   * Drops the content of versions that nobody can ask for any more, though state stems from them: what is
-   * left of each stands for its stamp. Looks at rows from `after` on that are in no pack, up to `last`.
-   * @param but authors whose versions stay
-   * @returns the last one, or null where there are no more.
+   * Drops the content of versions that nobody can request any more, though state still stems from them. Only each one's
+   * stamp is kept. Covers unpacked rows after `after`, up to `last`.
+   * @param but authors whose versions are kept
+   * @returns the last log row stripped, or null if there are no more.
    */
   strip(after: number, last: number, maxRows: number, but: readonly number[]): number | null {
     const rows = this.#statements
@@ -337,7 +340,7 @@ export class VersionLog {
     return { actor, version };
   }
 
-  /** Takes out the runs of which nothing is left, now that these versions are gone. */
+  /** Deletes the runs that are empty now that these versions are gone. */
   #forgetRuns(gone: readonly { readonly actor: number; readonly version: number }[]): void {
     const runOf = this.#statements
       .get(
@@ -346,11 +349,11 @@ export class VersionLog {
       .raw();
     let seen = { actor: -1, from: 0, to: 0 };
     for (const { actor, version } of gone) {
-      // A stamp that came by repair is of no version.
+      // A stamp that came by repair belongs to no version.
       if (version === 0) continue;
       if (seen.actor === actor && version >= seen.from && version <= seen.to) continue;
       const run = runOf.get(actor, version) as [number, number, number] | undefined;
-      // Taken out already, for another of its versions, before one of another author came between.
+      // The run was already deleted for an earlier version in `gone`, with another author's in between.
       if (run === undefined) continue;
       const [first, id, count] = run;
       const last = first + count - 1;
@@ -374,7 +377,7 @@ export function headOf(
   return { author, version, index, count, ms, counter, seal: seal ?? null };
 }
 
-/** @param seal as a column has it. */
+/** @param seal as read from a column. */
 export function withSeal(chunk: Chunk, seal: Uint8Array | null): Chunk {
   if (seal === null) return chunk;
   return { ...chunk, seal: new Uint8Array(seal.buffer, seal.byteOffset, seal.byteLength) };

@@ -1,6 +1,6 @@
 /**
- * Many small versions as one row: what is told of them, and their contents end to end, compressed
- * together. A row of its own costs a small version several times what it holds.
+ * The format of a pack, which stores many small versions in one row: a head that lists them, and their contents
+ * concatenated and compressed together. A row of its own would cost a small version several times its size.
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { crc32 } from "node:zlib";
@@ -16,22 +16,22 @@ export interface PackedVersion {
   readonly version: number;
   readonly ms: number;
   readonly counter: number;
-  /** Where its payload begins in the pack's content, its size, and that of the seal behind it; 0: none. */
+  /** The payload's offset in the pack's content, its size, and the size of the seal after it (0: none). */
   readonly at: number;
   readonly size: number;
   readonly sealSize: number;
 }
 
 /**
- * What each entry's first byte says. `follows`: it is the version after the one before, in the next
- * log row; `leaps`: some versions later, in the log row as many rows later; `zero`: its counter is 0;
- * `sized`: it is as large as the one before.
+ * Flags in each entry's first byte. `follows`: the next version after the previous entry, in the next log row. `leaps`:
+ * the version and the log row advance by the same larger step. `zero`: its counter is 0. `sized`: it has the same size
+ * as the previous entry.
  */
 const flags = { follows: 1, sealed: 2, gap: 4, leaps: 8, zero: 16, sized: 32 };
 
 const writer = new Writer(4096);
 
-/** @param versions by id, as their contents lie. @param contentSize of the whole pack. */
+/** @param versions in id order, which is also content order. @param contentSize of the whole pack. */
 export function encodeHead(versions: readonly PackedVersion[], contentSize: number): Uint8Array {
   const head = new HeadWriter(contentSize, versions.length);
   for (const { id, actor, version, ms, counter, at, size, sealSize } of versions) {
@@ -40,7 +40,7 @@ export function encodeHead(versions: readonly PackedVersion[], contentSize: numb
   return head.finish();
 }
 
-/** Tells of versions one by one, by id, as their contents lie. One at a time. */
+/** Encodes a head entry by entry, in id and content order. Only one may be in use at a time. */
 export class HeadWriter {
   #id = 0;
   #actor = 0;
@@ -104,10 +104,10 @@ export class HeadWriter {
   }
 }
 
-/** Numbers that tell where a reader stands. */
+/** How many numbers a saved reader position takes. */
 export const markSize = 10;
 
-/** Goes along the versions that a head tells of. */
+/** Iterates over the versions listed in a head. */
 export class HeadReader implements PackedVersion {
   readonly #bytes: Uint8Array;
   readonly #reader: Reader;
@@ -139,7 +139,7 @@ export class HeadReader implements PackedVersion {
     this.#left = this.#reader.varint();
   }
 
-  /** Versions that come yet. */
+  /** How many versions remain. */
   get left(): number {
     return this.#left;
   }
@@ -166,7 +166,7 @@ export class HeadReader implements PackedVersion {
     return true;
   }
 
-  /** Notes where it stands: `markSize` numbers from position `to` on. */
+  /** Saves the reader's position as `markSize` numbers, from index `to` on. */
   mark(marks: Float64Array, to: number): void {
     marks[to] = this.id;
     marks[to + 1] = this.actor;
@@ -180,7 +180,7 @@ export class HeadReader implements PackedVersion {
     marks[to + 9] = this.#reader.remaining;
   }
 
-  /** Goes back, or ahead, to where `mark` noted it. */
+  /** Seeks back or forward to a position saved by `mark`. */
   resume(marks: Float64Array, from: number): void {
     this.id = marks[from] as number;
     this.actor = marks[from + 1] as number;

@@ -1,6 +1,6 @@
 /**
- * Drops tombstones of stable versions (`engine/collected.ts`) from the clock tables, a few thousand clocks at a time.
- * Which they are is told by their log rows alone: all up to `lastId` are of stable versions.
+ * Drops the tombstones of stable versions (`engine/collected.ts`) from the clock tables, a few thousand clocks at a
+ * time. The log id alone identifies them: all log rows up to `lastId` belong to stable versions.
  */
 import type { Engine } from "../engine/engine.ts";
 import { tombstoneOf, type ClockCell } from "../clocks/clock-cell.ts";
@@ -18,37 +18,37 @@ import { placeholders, stepOf } from "../file/db.ts";
 import type { SqlValue } from "../file/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Contents may be long. */
+/** Kept small because the content of a version may be large. */
 const strippedAtOnce = 64;
 
 type Key = readonly SqlValue[];
 
 export class DeadRows {
   readonly #engine: Engine;
-  /** The era whose tombstones are dropped; 0: none is. */
+  /** The era whose tombstones are being dropped; 0 if none. */
   #era = 0;
   /** Log rows up to this one are of stable versions. */
   #lastId = 0;
-  /** Stamps that came by repair: nobody knows of which version they are. */
+  /** Log ids of stamps that came by repair. Their versions are unknown, so they may not be stable. */
   #unknown = new Set<number>();
-  /** Tables that are not looked through yet, by number. */
-  #left: number[] = [];
-  /** The last key looked at of the first of them; null: none. */
+  /** Numbers of the tables still to scan. */
+  #tablesLeft: number[] = [];
+  /** The last key scanned in the first of those tables; null before the first batch. */
   #after: Key | null = null;
-  /** Tombstones dropped in the table at hand. */
+  /** Tombstones dropped from the current table in this step. */
   #count = 0;
-  /** The last log row whose content was looked at, and the last in packs; null: that is done, too. */
+  /** Progress of the log cleanup: the last log id handled by stripping, and by joining packs; null when done. */
   #stripped: number | null = null;
   #joined: number | null = null;
 
   constructor(engine: Engine) {
     this.#engine = engine;
     engine.db.function("patina_is_over", { directOnly: true }, (cell) =>
-      Number(this.#over(cell as ClockCell) !== 0),
+      Number(this.#droppableId(cell as ClockCell) !== 0),
     );
   }
 
-  /** Looks at up to `maxRows` clocks. @returns whether there are more to look at. */
+  /** Scans up to `maxRows` clocks. @returns whether there are more to scan. */
   forgetSome(maxRows: number): boolean {
     const engine = this.#engine;
     const { era, free } = engine.collected.collection;
@@ -57,14 +57,14 @@ export class DeadRows {
     engine.inTransaction(() => {
       engine.fold();
       if (this.#era !== era) this.#begin(era);
-      this.#look(Math.max(1, maxRows));
+      this.#scan(Math.max(1, maxRows));
       engine.fold();
     });
     return !this.#isDone;
   }
 
   get #isDone(): boolean {
-    return this.#left.length === 0 && this.#joined === null;
+    return this.#tablesLeft.length === 0 && this.#joined === null;
   }
 
   #begin(era: number): void {
@@ -73,15 +73,15 @@ export class DeadRows {
     this.#lastId = this.#lastStable();
     const stamps = db.prepare("SELECT id FROM patina_log WHERE version = 0").pluck().all();
     this.#unknown = new Set(stamps as number[]);
-    // What a region alone shares nobody has agreed on.
-    this.#left = [...plans.values()]
+    // Skips regional tables: the members' agreement does not cover them.
+    this.#tablesLeft = [...plans.values()]
       .filter(({ dead, schema }) => dead > 0 && schema.regional !== true)
       .map(({ n }) => n);
     this.#after = null;
     [this.#stripped, this.#joined] = [0, 0];
   }
 
-  /** The log row before the first of a version that is not stable. */
+  /** The log id just before the first version that is not stable. */
   #lastStable(): number {
     const { actors, collected, lastId, db, region } = this.#engine;
     const firstOf = db
@@ -103,21 +103,21 @@ export class DeadRows {
     return last;
   }
 
-  /** The log row from which a tombstone stems that may go; 0: it is none, or stays. */
-  #over(cell: ClockCell): number {
+  /** The log id of the version that wrote this tombstone, if it may be dropped. Otherwise 0. */
+  #droppableId(cell: ClockCell): number {
     const id = tombstoneOf(cell);
     return id > 0 && id <= this.#lastId && !this.#unknown.has(id) ? id : 0;
   }
 
-  #look(maxRows: number): void {
-    const [n] = this.#left;
+  #scan(maxRows: number): void {
+    const [n] = this.#tablesLeft;
     if (n === undefined) {
-      this.#lookAtLog(maxRows);
+      this.#compactLog(maxRows);
       return;
     }
     const plan = [...this.#engine.plans.values()].find((one) => one.n === n);
     if (plan === undefined || plan.dead === 0) {
-      this.#next();
+      this.#nextTable();
       return;
     }
     this.#count = 0;
@@ -125,19 +125,22 @@ export class DeadRows {
     const last = plan.byInteger
       ? this.#dropByInteger(plan, maxRows)
       : this.#dropByKey(plan, maxRows);
-    // Last: no span may have more rows than are known.
+    // Updated last, because no span may cover more rows than `plan.known`.
     plan.dead -= this.#count;
-    if (last === null) this.#next();
+    if (last === null) this.#nextTable();
     else this.#after = last;
   }
 
-  /** Every member holds what is stable, and whoever comes starts from a snapshot: nobody asks for the contents. */
-  #lookAtLog(maxRows: number): void {
+  /**
+   * Drops the contents of stable versions. Nobody will ask for them: every member holds them, and new nodes start from
+   * a snapshot.
+   */
+  #compactLog(maxRows: number): void {
     const { log, packs, actors, region } = this.#engine;
     if (this.#stripped !== null) {
-      // What the tombstones were the last of goes first.
+      // First removes the versions that only the dropped tombstones still referred to.
       if (this.#stripped === 0) log.shrink();
-      // Signed ones prove whose the rows are, to whoever starts from a snapshot of them.
+      // Signed contents are kept: they prove to a node that starts from a snapshot who wrote the rows.
       const kept = [...actors.logs].filter(({ actor }) => region.has(actor)).map(({ n }) => n);
       const most = Math.min(maxRows, strippedAtOnce);
       this.#stripped =
@@ -147,17 +150,17 @@ export class DeadRows {
     }
   }
 
-  #next(): void {
-    this.#left.shift();
+  #nextTable(): void {
+    this.#tablesLeft.shift();
     this.#after = null;
   }
 
-  #dropped(id: number, rows: number): void {
+  #countDropped(id: number, rows: number): void {
     this.#engine.live.add(id, -rows);
     this.#count += rows;
   }
 
-  /** @returns the last key looked at; null: there are no more. */
+  /** @returns the last key scanned; null at the end of the table. */
   #dropByKey(plan: TablePlan, maxRows: number): Key | null {
     const { statements } = this.#engine;
     const { clock, clockKeys } = plan;
@@ -176,11 +179,11 @@ export class DeadRows {
       .pluck()
       .safeIntegers(false)
       .all(...after, ...(last ?? [])) as ClockCell[];
-    for (const cell of cells) this.#dropped(tombstoneOf(cell), 1);
+    for (const cell of cells) this.#countDropped(tombstoneOf(cell), 1);
     return last ?? null;
   }
 
-  /** Neighbours that died together. What stands alone hides what a span says of its row. */
+  /** Drops spans of adjacent deleted rows. A row's own clock overrides the span, so such rows are not counted. */
   #dropSpans(plan: TablePlan): void {
     const { statements } = this.#engine;
     const spans = statements
@@ -189,23 +192,23 @@ export class DeadRows {
       .all(plan.n) as [number, number, number, number][];
     for (const [first, last, cell, step] of spans) {
       const span = { first, last, cell, step };
-      if (this.#over(cell) === 0 || this.#over(cellAt(span, last)) === 0) continue;
+      if (this.#droppableId(cell) === 0 || this.#droppableId(cellAt(span, last)) === 0) continue;
       const hidden = statements
         .get(`SELECT k0 FROM ${plan.clock} WHERE k0 BETWEEN ? AND ?`)
         .pluck()
         .all(first, last) as number[];
-      if (step === 0) this.#dropped(-cell, last - first + 1 - hidden.length);
+      if (step === 0) this.#countDropped(-cell, last - first + 1 - hidden.length);
       else {
         const others = new Set(hidden);
         for (let key = first; key <= last; key++) {
-          if (!others.has(key)) this.#dropped(-cellAt(span, key), 1);
+          if (!others.has(key)) this.#countDropped(-cellAt(span, key), 1);
         }
       }
       removeRange(statements, plan, span);
     }
   }
 
-  /** @returns the last key looked at; null: there are no more. */
+  /** @returns the last key scanned; null at the end of the table. */
   #dropByInteger(plan: TablePlan, maxRows: number): Key | null {
     const { statements } = this.#engine;
     const { clock } = plan;
@@ -222,9 +225,9 @@ export class DeadRows {
     const holes: number[] = [];
     for (const [key, stored, inSpan] of found) {
       const cell = typeof stored === "bigint" ? Number(stored) : stored;
-      const id = this.#over(cell);
+      const id = this.#droppableId(cell);
       if (id === 0) continue;
-      this.#dropped(id, 1);
+      this.#countDropped(id, 1);
       gone.push(key);
       if (inSpan === 1n) holes.push(Number(key));
     }
@@ -241,7 +244,7 @@ export class DeadRows {
     return last === undefined ? null : [last[0]];
   }
 
-  /** Takes these keys, which ascend, out of the spans that have them. */
+  /** Cuts these keys, in ascending order, out of the spans that cover them. */
   #cut(plan: TablePlan, holes: readonly number[]): void {
     const { statements } = this.#engine;
     const [first, last] = [holes[0] as number, holes.at(-1) as number];

@@ -1,6 +1,6 @@
 /**
- * Merges into a table anew what the log says of it. Two operators may have made one table under two keys at once, or one
- * column that is merged in two ways: where the word of one counts no more, his rows cannot go over as they are.
+ * Replays the log into a table. Two operators may concurrently create one table with different keys, or one column with
+ * different merge policies. The rows written under the losing definition cannot be carried over as they are.
  */
 import type { PreparedChange } from "../../../core/crdt/merge.ts";
 import { prepareChange } from "../../../core/crdt/prepare.ts";
@@ -19,7 +19,10 @@ interface Logged {
   readonly count: number;
 }
 
-/** Inside a transaction in which everything is folded. @param columns only these cells, of rows that are there; null: all */
+/**
+ * Call inside a transaction, with everything folded.
+ * @param columns replay only these columns, and only into existing rows; null: all
+ */
 export function mergeFromLog(
   engine: Engine,
   plan: TablePlan,
@@ -40,7 +43,7 @@ export function mergeFromLog(
     batch.flush();
     gathered = [];
   };
-  // Whole, as what is merged writes to where it comes from.
+  // Read in full first, because merging writes to the log being read.
   const versions = Array.from(versionsIn(engine));
   for (const version of versions) {
     const origin = engine.origins.get(version.id);
@@ -52,7 +55,7 @@ export function mergeFromLog(
   merge();
 }
 
-/** Those that are applied. */
+/** The applied versions in the log. */
 function* versionsIn(engine: Engine): Generator<Logged> {
   for (const { id, actor } of engine.packs.all()) yield { id, actor, count: 1 };
   const rows = engine.db.prepare(
@@ -61,7 +64,10 @@ function* versionsIn(engine: Engine): Generator<Logged> {
   yield* rows.all() as Logged[];
 }
 
-/** None where the schema knows some of it no more: it would wait. */
+/**
+ * The version's changes to this table. Empty if the schema cannot apply one of them: such a version would be
+ * quarantined.
+ */
 function changesOf(
   engine: Engine,
   { id, actor, count }: Logged,
@@ -70,7 +76,7 @@ function changesOf(
   columns: ReadonlySet<string> | null,
 ): readonly PreparedChange[] {
   const changes: PreparedChange[] = [];
-  // The table that was set aside is still there, under the same id.
+  // The old table, which was set aside, still exists under the same id.
   const rules = new Map([[plan.id, plan.rules]]);
   const author = engine.actors.byNumber(actor);
   for (let index = 0; index < count; index++) {

@@ -15,13 +15,13 @@ import { hasNoKeyedClockSql, rowidClockSql } from "../tables/rowid-clocks.ts";
 import { describeKey } from "../tables/row-table.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** What a row state takes in a message beside key and cells, about. */
+/** Approximate size of a row state in a message, without its key and cells. */
 const rowOverheadBytes = 32;
 
 /** Rows read at once. */
 const batchRows = 512;
 
-/** Keys in the order of their bytes, from `from` on, with their clocks. Nothing may wait to be folded. */
+/** Iterates over keys and their clocks in byte order, starting at `from`. All buffered clocks must be folded first. */
 export class KeyRange {
   readonly #engine: Engine;
   readonly #plan: TablePlan;
@@ -36,7 +36,7 @@ export class KeyRange {
     this.#to = keyText(to);
   }
 
-  /** Batches of rows, tombstones included; values of the living are read when `values` says so. */
+  /** Batches of rows, tombstones included. Also reads the values of live rows if `values` is set. */
   *batches(values: boolean): Generator<Row[]> {
     let after: readonly Value[] | null = null;
     for (;;) {
@@ -81,7 +81,7 @@ export class KeyRange {
     return withRanges(this.#engine.statements, this.#plan, found, from, batchRows);
   }
 
-  /** @param keyed clocks under keys: those under rowids come between them. */
+  /** Merges the clocks stored by rowid into `keyed`, in key order. @param keyed the clocks stored by key. */
   #withRowids(
     keyed: readonly ClockOfKey[],
     begin: readonly Value[] | null,
@@ -92,7 +92,7 @@ export class KeyRange {
     const conditions = [hasNoKeyedClockSql(plan)];
     const parameters = [...(begin ?? [])];
     if (begin !== null) conditions.push(beyond(names, isAfter));
-    // Else the walk might go on far beyond what is taken of it.
+    // Without an upper bound the scan could run far past the end of this batch.
     const last = keyed.length < batchRows ? undefined : keyed.at(-1);
     if (last !== undefined) {
       conditions.push(`(${names.join(", ")}) < (${names.map(() => "?").join(", ")})`);
@@ -146,7 +146,7 @@ export class KeyRange {
     });
   }
 
-  /** Where to begin in the index; null: at its beginning, since `from` is no key's bytes. */
+  /** The key to start the index scan at. Null to scan from the beginning, if `from` is not the encoding of a key. */
   #firstKey(): readonly Value[] | null {
     if (this.#from === "") return null;
     const key = decodeKey(keyBytes(this.#from), this.#plan.keyAffinities);

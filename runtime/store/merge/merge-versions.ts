@@ -22,24 +22,25 @@ import { assert } from "../../../core/base/assert.ts";
 /** Changes gathered before rows are read and written. More would outlive V8's young generation, and be copied. */
 const maxGathered = 1000;
 
-/** From so many changes on in a transaction SQLite need not tell of the rows. */
+/** From this many changes in a transaction on, capture is switched off for the merged tables. */
 const manyChanges = 4096;
 
 /** A version with more payload than this is decoded once to check it and once more to merge it. */
 const maxKeptBytes = 1024 * 1024;
 
 export type PreparedVersion =
-  /** `changes` is null where the version is too large to keep them. */
+  /** `changes` is null if the version is too large to keep them in memory. */
   | { readonly type: "applicable"; readonly changes: readonly PreparedChange[] | null }
   | { readonly type: "quarantined"; readonly why: string }
   | { readonly type: "rejected"; readonly why: string };
 
-/** Decides what a complete version is, whole. */
+/** Decides whether a complete version is applied, quarantined or rejected, always as a whole. */
 export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): PreparedVersion {
   const { rules, gone, region, held, nowMs } = engine;
   const first = chunks[0] as Chunk;
   const isRegional = region.isKept && region.has(first.actor);
-  // A store that is made from a snapshot applies what its giver has applied: later nobody knows which rows of it are dead.
+  // A store built from a snapshot holds back nothing that the donor has applied: later it could not tell which of those
+  // rows were deleted.
   const mayBeHeld = held.size > 0 && engine.roots === null && !engine.isOwn(first);
   let bytes = 0;
   for (const { payload } of chunks) bytes += payload.length;
@@ -91,17 +92,17 @@ export class VersionMerge {
   readonly #engine: Engine;
   #gathered: Gathered[] = [];
   #count = 0;
-  /** Those merged before them. */
+  /** Changes merged in earlier batches. */
   #merged = 0;
   readonly #tallies: Tally[] = [];
-  /** Which of the changes gathered count, table by table in their order; null: all do. */
+  /** Which of the gathered changes to merge, per table and in order; null means all. */
   #roots: Map<TableRules, { readonly has: RowRoots; at: number }> | null = null;
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
-  /** @param done is told how many pieces won and lost, at the latest when `flush` returns. */
+  /** @param done receives how many pieces won and lost, at the latest when `flush` returns. */
   add(
     origin: LogOrigin,
     prepared: { readonly changes: readonly PreparedChange[] | null },
@@ -146,7 +147,7 @@ export class VersionMerge {
       for (const change of changes) {
         const rows = sets.get(change.rules);
         assert(rows !== undefined, "the rows of each change were read");
-        if (this.#counts(change, origin)) tally.won += rows.merge(change, origin);
+        if (this.#shouldMerge(change, origin)) tally.won += rows.merge(change, origin);
         tally.pieces += piecesOf(change);
       }
     }
@@ -158,7 +159,7 @@ export class VersionMerge {
     this.#count = 0;
   }
 
-  #counts({ rules }: PreparedChange, origin: LogOrigin): boolean {
+  #shouldMerge({ rules }: PreparedChange, origin: LogOrigin): boolean {
     if (this.#roots === null) return true;
     const roots = this.#roots.get(rules);
     assert(roots !== undefined, "the roots of each row were read");

@@ -20,14 +20,14 @@ export function quarantinedVersions(engine: Engine): HeldVersion[] {
   });
 }
 
-/** What they lack, the most frequent first: "no column c in table t here". */
+/** What quarantined versions need from the schema, most frequent first: "no column c in table t here". */
 export function missingInSchema(engine: Engine): string[] {
   const most =
     "SELECT why FROM patina_quarantine WHERE why NOT GLOB ? GROUP BY why ORDER BY count(*) DESC, why LIMIT 8";
   return engine.statements.get(most).pluck().all(heldPattern) as string[];
 }
 
-/** How many are held back, by canary table. */
+/** How many versions each canary table holds back. */
 export function heldVersions(engine: Engine): ReadonlyMap<string, number> {
   const all = "SELECT why, count(*) FROM patina_quarantine WHERE why GLOB ? GROUP BY why";
   const counts = engine.statements.get(all).raw().all(heldPattern) as [string, number][];
@@ -38,10 +38,10 @@ function waitingIds(engine: Engine): number[] {
   return engine.statements.get("SELECT id FROM patina_quarantine").pluck().all() as number[];
 }
 
-/** Of those looked at for whether their time has come. */
+/** How many versions per canary table `isSomeDue` checks. */
 const lookedAt = 256;
 
-/** Some version is held back no longer by its table: time has gone by. */
+/** Whether enough time has passed for a canary table to release one of its versions. */
 export function isSomeDue(engine: Engine): boolean {
   const first = `SELECT id FROM patina_quarantine WHERE why = ? ORDER BY id LIMIT ${lookedAt}`;
   return [...engine.held.keys()].some((table) => {
@@ -51,9 +51,9 @@ export function isSomeDue(engine: Engine): boolean {
 }
 
 /**
- * Applies those that nothing keeps waiting any more, by author and version.
- * @param wallMs null where the time is not known; their stamps were observed when they came.
- * @param only those that a canary table holds back no longer
+ * Applies the quarantined versions that no longer need to wait, ordered by author and version.
+ * @param wallMs null if the time is unknown; their stamps were already observed on arrival.
+ * @param only try only the versions that a canary table no longer holds back
  */
 export function releaseQuarantined(
   engine: Engine,
@@ -79,14 +79,14 @@ export function releaseQuarantined(
   }
 }
 
-/** Applies rows that were copied for a change of the schema, inside the transaction that makes their tables. */
+/** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
 export function releaseCopies(engine: Engine): VersionOutcome[] {
   const nowMs = engine.clock.last.ms;
   const ids = waitingIds(engine).filter((id) => isCopyStamp(engine.origins.get(id).hlc, nowMs));
   return ids.length === 0 ? [] : releaseSome(engine, null, ids);
 }
 
-/** Changes of the schema that wait for the rows which were copied for them. */
+/** Schema changes that are still waiting for their copied rows. */
 export function lackingCopies(engine: Engine): HeldVersion[] {
   const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why = ?");
   return (waiting.all(whyCopiesLack) as number[]).map((id) => engine.origins.get(id));
@@ -103,7 +103,7 @@ function releaseSome(
   const released = waiting.filter((origin) => release(engine, wallMs, origin, merging, versions));
   merging.flush();
   engine.settle();
-  // From now on pieces of state are counted; those that it won are added when this is folded.
+  // Starts reference counting for these versions. The pieces they won are added at the next fold.
   const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
   for (const { id } of released) {
     count.run(id);

@@ -1,7 +1,7 @@
 /**
- * Takes in versions of other authors: keeps what is not complete yet, merges what is, many
- * versions in one transaction, each row read and written once. What happens to each version is
- * decided from memory before any row is read, so duplicates cost no reads.
+ * Receives versions from other authors: buffers incomplete ones and merges complete ones, many in one transaction,
+ * reading and writing each row once. The outcome of each version is decided from memory before any row is read, so
+ * duplicates cost no reads.
  */
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
@@ -20,7 +20,7 @@ import { headOf, withSeal } from "../log/version-log.ts";
 import { compressFromBytes, loadPayload, storePayload } from "../log/payload.ts";
 import { VersionMerge, type PreparedVersion, prepareVersion } from "./merge-versions.ts";
 
-/** What came of one version of this call. */
+/** A version that this call applied or quarantined. */
 interface Accepted {
   readonly log: ActorLog;
   readonly origin: LogOrigin;
@@ -56,9 +56,9 @@ class Receiving {
   readonly #wallMs: number;
   readonly #outcomes: (VersionOutcome | null)[] = [];
   readonly #accepted: Accepted[] = [];
-  /** Parts that this call brought or added to, in order of their first chunk. */
+  /** Partial versions that this call started or extended, in order of their first chunk. */
   readonly #touched = new Map<PartialVersion, ActorLog>();
-  /** Chunks of those, not written yet. */
+  /** Their new chunks, not written yet. */
   readonly #fresh = new Map<PartialVersion, Chunk[]>();
   #farFuture = 0;
   #marked = false;
@@ -69,14 +69,14 @@ class Receiving {
     this.#wallMs = wallMs;
   }
 
-  /** Takes the whole call for done when it brings nothing. */
+  /** Whether all chunks belong to versions already held. If so, the outcome is complete. */
   allKnown(chunks: readonly Chunk[]): boolean {
     for (const { actor, version } of chunks) {
       if (this.#engine.actors.find(actor)?.held.has(version) !== true) {
         this.#outcomes.length = 0;
         return false;
       }
-      this.#known(actor, version);
+      this.#reportKnown(actor, version);
     }
     return true;
   }
@@ -90,7 +90,7 @@ class Receiving {
     const { actor, version, index, count } = chunk;
     const log = this.#engine.actors.findOrAdd(actor);
     if (log.held.has(version)) {
-      this.#known(actor, version);
+      this.#reportKnown(actor, version);
       return;
     }
     if (index >= count || count < 1 || count > maxChunksPerVersion) {
@@ -108,8 +108,8 @@ class Receiving {
     this.#complete(log, whole);
   }
 
-  /** Said once for a version, however many of its chunks come. */
-  #known(actor: ActorId, version: number): void {
+  /** Reports "known" once per version, however many of its chunks arrive. */
+  #reportKnown(actor: ActorId, version: number): void {
     // A version accepted in this call has no outcome yet.
     const last = this.#outcomes.at(-1) ?? this.#accepted.at(-1)?.origin;
     if (last?.actor === actor && last.version === version) return;
@@ -120,7 +120,9 @@ class Receiving {
     this.#outcomes.push({ type: "rejected", actor, version, why });
   }
 
-  /** Null when the chunk contradicts those held: nobody can tell which is right, so all are dropped. */
+  /**
+   * Null if the chunk contradicts those already buffered. There is no way to know which is right, so all are dropped.
+   */
   #buffer(log: ActorLog, chunk: Chunk): PartialVersion | null {
     const { version, index, count, hlc } = chunk;
     const held = log.partials.get(version);
@@ -190,18 +192,19 @@ class Receiving {
       return;
     }
     const at = this.#outcomes.push(null) - 1;
-    // At once: what many versions say would outlive the young generation, and be copied by the collector.
+    // Merged right away: the changes of many versions would outlive V8's young generation and be copied by the
+    // collector.
     this.#merging.add(origin, prepared, chunks, (won, lost) => {
       this.#outcomes[at] = { type: "applied", actor, version, won, lost };
     });
   }
 
-  /** Merges what waits for others to be merged with. */
+  /** Merges the changes that are still batched. */
   merge(): void {
     this.#merging.flush();
   }
 
-  /** Versions of the range that are not held count as held from now on, their content gone. */
+  /** Records the missing versions of the range as held, without content. */
   mark({ actor, from, to }: VersionRange): void {
     if (from < 1 || to < from) return;
     const log = this.#engine.actors.findOrAdd(actor);

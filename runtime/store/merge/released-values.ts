@@ -1,7 +1,7 @@
 /**
- * Values that the released program stored and a write refuses or changes today: counters that are no
- * integers, and keys that stand as a REAL here and as the equal INTEGER on peers. They take the form
- * that peers give them when such a file is opened.
+ * Normalises values that the released program stored but that a write now refuses or changes: counters that are not
+ * integers, and keys stored as a REAL here but as the equal INTEGER on peers. When such a file is opened, they get the
+ * form they have on peers.
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { countOf, isCount } from "../../../core/crdt/policies.ts";
@@ -23,7 +23,7 @@ export function normaliseStored(engine: Engine): void {
   try {
     engine.fold();
     for (const plan of engine.plans.values()) {
-      // First, while no clocks wait.
+      // Keys first, while no clocks are buffered.
       if (!plan.schema.rowidKey) normaliseKeys(engine, plan);
       if (plan.rules.hasCounters) normaliseCounters(engine, plan);
     }
@@ -39,7 +39,7 @@ export function normaliseStored(engine: Engine): void {
 function normaliseCounters(engine: Engine, plan: TablePlan): void {
   const { rules } = plan;
   const counters = rules.policies.flatMap((policy, i) => (policy === "counter" ? [i] : []));
-  const keys = oddCounts(engine, plan, counters);
+  const keys = keysWithBadCounters(engine, plan, counters);
   if (keys.length === 0) return;
   const texts = keys.map((key) => encodeKeyText(key));
   const set = new RowBatch(engine, plan);
@@ -56,8 +56,8 @@ function normaliseCounters(engine: Engine, plan: TablePlan): void {
   set.flush();
 }
 
-/** Keys of rows that show such a value, or whose counters began with one before they were added to. */
-function oddCounts(
+/** Keys of rows with a non-integer counter, or a counter that had a non-integer base before it was added to. */
+function keysWithBadCounters(
   engine: Engine,
   plan: TablePlan,
   counters: readonly number[],
@@ -80,7 +80,9 @@ function oddCounts(
   return keys;
 }
 
-/** Keys of columns that keep a REAL where it equals an INTEGER; only the least of all is counted in the digest as it stands. */
+/**
+ * Converts REAL keys to the equal INTEGER. Of these, only the smallest (-2^63) enters the digest in its stored form.
+ */
 function normaliseKeys(engine: Engine, plan: TablePlan): void {
   const { table, aside } = engine.rows(plan);
   const limit = "9223372036854775808.0";
@@ -98,10 +100,10 @@ function normaliseKeys(engine: Engine, plan: TablePlan): void {
         .run().changes;
     }
   });
-  if (changes > 0) countAnew(engine, plan);
+  if (changes > 0) recomputeDigest(engine, plan);
 }
 
-function countAnew(engine: Engine, plan: TablePlan): void {
+function recomputeDigest(engine: Engine, plan: TablePlan): void {
   const sum = new StateSum();
   for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {
     for (const row of rows) if (row.alive) addRow(plan.rules, row, sum);

@@ -12,7 +12,7 @@ import { livePieces, type LogOrigin } from "../log/log-origin.ts";
 import { RowBatch } from "./row-batch.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** @returns how many rows changed. States that no row can have are passed over. */
+/** @returns how many rows changed. Invalid states are skipped. */
 export function mergeRowStates(
   engine: Engine,
   wallMs: number,
@@ -50,13 +50,13 @@ export function mergeRowStates(
   }
 }
 
-/** Of a tombstone: whether it was not forgotten here. */
+/** Whether this node still remembers the row, so that a dropped tombstone is not brought back. */
 function knows(rows: RowBatch, plan: TablePlan, { key }: RowState): boolean {
   const values = decodeKey(key, plan.keyAffinities);
   return values !== null && rows.knows(values, encodeKeyText(values));
 }
 
-/** False for a state that no row can have, which was refused before anything changed. */
+/** False for an invalid state, which is refused before anything changes. */
 function tryMerge(merge: () => boolean): boolean {
   try {
     return merge();
@@ -71,7 +71,7 @@ function loadRows(engine: Engine, states: readonly RowState[]): Map<string, RowB
   for (const { table, key: bytes } of states) {
     const plan = engine.byId.get(table);
     const key = plan === undefined ? null : decodeKey(bytes, plan.keyAffinities);
-    // Bytes that are no key are refused when their turn comes.
+    // An invalid key is refused later, when its state is merged.
     if (plan === undefined || key === null) continue;
     const list = keys.get(plan);
     if (list === undefined) keys.set(plan, [key]);
@@ -122,7 +122,7 @@ class Stamps {
     }
   }
 
-  /** The version here that has this stamp; if its content is gone, an origin of its own. */
+  /** The local version with this stamp, or a new stamp-only origin if its content is gone. */
   origin(stamp: Stamp): Origin {
     const name = nameOf(stamp);
     const known = this.#found.get(name);
@@ -139,7 +139,7 @@ class Stamps {
     return origin;
   }
 
-  /** Writes the stamps from which state stems that no version here has. */
+  /** Logs the stamp-only origins that some row state refers to. */
   keep(live: ReadonlyMap<number, number>): void {
     for (const origin of this.#made) {
       const pieces = live.get(origin.id) ?? 0;

@@ -1,8 +1,8 @@
 /**
- * The rows of one table that a transaction merges into: read many at once, merged in memory by the
- * rules of the core, written back once each however many versions touched them. Most changes insert a
- * row whole, delete one that one version wrote, or set a column of it: such rows stay as they are
- * stored, as their clock and their values, and never become objects of their own.
+ * The rows of one table that a transaction merges into. They are read in bulk, merged in memory by the core's rules,
+ * and written back once each, however many versions touched them. Most changes insert a whole row, or delete or set one
+ * column of a row that a single version wrote. Such rows stay in their stored form, a clock and values, and never
+ * become `Row` objects.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -30,25 +30,25 @@ import { RowPlaces } from "./row-places.ts";
 import { isAboutRow } from "../file/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** A row as the transaction has it. */
+/** A row's state within the transaction. */
 class HeldRow {
   readonly key: readonly Value[];
   readonly keyText: string;
   readonly rowKey: RowKey;
-  /** Null: it never was. */
+  /** Null if the row never existed. */
   clockBefore: ClockCell | null = null;
-  /** With all that decides merges, once that was asked for; until then `clock` and `values` say it. */
+  /** The full merge state, built on demand. Until then `clock` and `values` describe the row. */
   row: Row | null = null;
   clock: ClockCell | null = null;
-  /** Of a living row. */
+  /** Empty unless the row is alive. */
   values: readonly Value[] = none;
-  /** Where the clock stands: under this rowid; 0: under the key. */
+  /** The rowid under which the clock is stored; 0 if it is stored under the key. */
   rowid = 0;
-  /** What the table shows; null: the row does not stand there. */
+  /** The values now in the table; null if the row is not there. */
   shown: readonly Value[] | null = null;
-  /** The rowid with which it was put into the table. */
+  /** The rowid it got when this batch inserted it. */
   bornAs = 0;
-  /** It stands aside. */
+  /** Whether the row stands aside. */
   aside = false;
   dirty = false;
 
@@ -70,7 +70,7 @@ export class RowBatch {
   readonly #engine: Engine;
   readonly #stored: RowStore;
   readonly #rows = new Map<RowKey, HeldRow>();
-  /** The same, in the order in which they came: going through a list leaves no garbage. */
+  /** The same rows in load order: iterating over an array creates no garbage. */
   readonly #list: HeldRow[] = [];
 
   constructor(engine: Engine, plan: TablePlan) {
@@ -79,7 +79,7 @@ export class RowBatch {
     this.#stored = engine.rows(plan);
   }
 
-  /** Reads the rows of these keys that are not here yet. */
+  /** Reads the rows of these keys that are not loaded yet. */
   load(keys: readonly (readonly Value[])[], keyTexts: readonly string[]): void {
     const { plan } = this;
     const newKeys: (readonly Value[])[] = [];
@@ -120,8 +120,8 @@ export class RowBatch {
   }
 
   /**
-   * The row of this key, which was loaded, as an object to merge into.
-   * @param causalLength of what is merged; left out: nothing is
+   * The loaded row of this key, as an object to merge into.
+   * @param causalLength of the change to be merged; omit it if there is none
    */
   row(key: readonly Value[], keyText: string, causalLength = Infinity): Row {
     const held = this.#held(key, keyText);
@@ -130,8 +130,8 @@ export class RowBatch {
   }
 
   /**
-   * Where a row is dead to everybody, what is said of a life that is not later is of one that began
-   * anew: the tombstone counts no more.
+   * Once every member has the tombstone, a change whose causal length is not greater must belong to a row that was
+   * created again. The tombstone is then ignored.
    */
   #forgetDead(held: HeldRow, causalLength: number): void {
     const { collected, origins } = this.#engine;
@@ -146,13 +146,13 @@ export class RowBatch {
     held.clock = null;
   }
 
-  /** Whether anything is remembered of the row of this key, which was loaded. */
+  /** Whether the loaded row of this key exists or has a tombstone. */
   knows(key: readonly Value[], keyText: string): boolean {
     const { row, clock } = this.#held(key, keyText);
     return row === null ? clock !== null : row.causalLength > 0;
   }
 
-  /** What `row` gave was changed. */
+  /** Marks the object returned by `row` as changed. */
   changed(key: readonly Value[], keyText: string): void {
     this.#held(key, keyText).dirty = true;
   }
@@ -188,7 +188,10 @@ export class RowBatch {
     return won;
   }
 
-  /** @returns false when the change, or the row, is not that plain; then nothing is done. */
+  /**
+   * Fast path on the stored form.
+   * @returns false, having done nothing, if the change or the row is not simple enough.
+   */
   #mergeStored(held: HeldRow, change: PreparedChange, origin: LogOrigin): boolean {
     const { plan } = this;
     const { rules, sum } = plan;
@@ -220,7 +223,7 @@ export class RowBatch {
     return true;
   }
 
-  /** An insert of a first life, every column in its place. */
+  /** Whether the change is the row's first insert, with every column in order. */
   #isWhole({ causalLength, columns }: PreparedChange, origin: LogOrigin): boolean {
     const { plan } = this;
     const count = plan.columns.length;
@@ -230,7 +233,7 @@ export class RowBatch {
     return true;
   }
 
-  /** The changed rows are neighbours in the table. */
+  /** Whether the changed rows are close together in the table. */
   #isDense(): boolean {
     if (!this.plan.schema.rowidKey) return false;
     let count = 0;
@@ -256,7 +259,7 @@ export class RowBatch {
     if (plan.rowids !== null) {
       this.#write();
       this.#placeClocks();
-      this.#forget();
+      this.#clear();
       return;
     }
     for (const held of this.#list) {
@@ -267,10 +270,10 @@ export class RowBatch {
     this.#engine.waiting.flush();
     if (plan.hasAside) this.#place();
     else this.#write();
-    this.#forget();
+    this.#clear();
   }
 
-  #forget(): void {
+  #clear(): void {
     this.#rows.clear();
     this.#list.length = 0;
   }
@@ -279,13 +282,13 @@ export class RowBatch {
     return row === null ? (clock as ClockCell) : packCell(this.plan, row);
   }
 
-  /** The clocks of rows that are written, in a table with clocks under rowids. */
+  /** Writes the clocks of changed rows, in a table that stores clocks by rowid. */
   #placeClocks(): void {
     const { plan } = this;
     for (const held of this.#list) {
       if (!held.dirty) continue;
       const { rowKey, key, rowid, clockBefore, bornAs } = held;
-      // Where a clock stands under the key, it would hide what is said of the rowid.
+      // A clock that is under the key stays there: it would hide one stored under the rowid.
       const at = !held.alive ? 0 : clockBefore === null ? bornAs : rowid;
       const forgets = rowid === at ? 0 : rowid;
       this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, forgets, bornAs !== 0);
@@ -327,7 +330,7 @@ export class RowBatch {
     if (this.plan.checks.length > 0) for (const { key } of rows) table.verify(key);
   }
 
-  /** Rows that stand in the table and stay there; those of which the same columns changed together. */
+  /** Updates rows that stay in the table, grouped by which columns changed. */
   #update(rows: readonly HeldRow[]): void {
     const { table } = this.#stored;
     const groups = new Map<string, { readonly columns: number[]; readonly rows: NewRow[] }>();
@@ -346,7 +349,7 @@ export class RowBatch {
     }
   }
 
-  /** @returns those of which SQLite has something against the new values. */
+  /** @returns the rows whose new values SQLite rejects. */
   #tryUpdate(rows: readonly HeldRow[]): readonly HeldRow[] {
     const { statements } = this.#engine;
     const isOne = rows.length <= 1;
@@ -364,7 +367,7 @@ export class RowBatch {
     }
   }
 
-  /** As `#write`, where rows may have to stand aside. */
+  /** Like `#write`, for a table whose rows may have to stand aside. */
   #place(): void {
     const places = new RowPlaces(this.#engine, this.plan, (rowKey) => {
       const held = this.#rows.get(rowKey);
@@ -379,14 +382,14 @@ export class RowBatch {
       (stays ? staying : moving).push(held);
     }
     moving.push(...this.#tryUpdate(staying));
-    // All of them are taken away before any seeks its place, so that none is found where it was.
+    // Removes all of them before placing any, so that none is found at its old place.
     for (const { aside, key } of moving) if (aside) places.liftAside(key);
     places.lift(moving);
     for (const held of moving) if (held.alive) places.seek(this.#rowOf(held));
     places.settle();
   }
 
-  /** A change of its unique cells may cost a row its place, or give others theirs. */
+  /** Whether the change may force the row aside or free a unique value for other rows. */
   #mayMove(shown: readonly Value[], { values }: NewRow): boolean {
     if (this.plan.uniques.length === 0) return false;
     if (this.#stored.asideCount > 0) return true;

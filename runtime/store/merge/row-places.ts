@@ -1,12 +1,11 @@
 /**
- * Where the living rows of a table stand when merges brought them together: the same on every node that
- * holds the same rows under the same schema, whatever the order in which they came. A row stands in the
- * table where SQLite can store it there, with all that the table works out of its values (generated
- * columns, entries of indexes, CHECKs), and where no row before it has its unique values. Else it stands
- * aside, whole, alive and merged like any other, until that has changed.
+ * Decides which live rows are in the table after a merge and which stand aside. The result is the same on every node
+ * with the same rows and schema, whatever the order of arrival. A row is in the table if SQLite can store it, with
+ * everything computed from its values (generated columns, index entries, CHECKs), and if no row that ranks before it
+ * has its unique values. Otherwise it stands aside until that changes: complete, alive, and merged like any other.
  *
- * Which of several rows comes first is told by the stamps of their unique cells, the earliest first, so
- * that who had a name first keeps it; then by their keys.
+ * Rows rank by the stamps of their unique cells, earliest first, so the row that had a value first keeps it. Keys break
+ * ties.
  */
 import { rowsAtOnce } from "../file/db.ts";
 import { type RowKey } from "../clocks/clock-index.ts";
@@ -31,19 +30,19 @@ import type { UniqueIndex } from "../tables/unique-index.ts";
 /** Rows that a transaction has merged, by key: newer than what the clock table says. */
 export type KnownRows = (rowKey: RowKey) => Row | null;
 
-/** A row with what the table shows of it; null: it does not stand there. */
+/** A row's key and its values in the table; `shown` is null if it is not there. */
 export interface Shown {
   readonly key: readonly Value[];
   readonly shown: readonly Value[] | null;
 }
 
-/** A row that is to find its place. It stands nowhere meanwhile. */
+/** A row waiting to be placed. Meanwhile it is neither in the table nor aside. */
 interface Seeker {
   readonly row: Row;
   readonly rank: Origin | null;
 }
 
-/** Rows that stand aside and are tried again together. */
+/** How many rows are retried in one batch. */
 const rowsTried = 1024;
 
 export class RowPlaces {
@@ -53,7 +52,7 @@ export class RowPlaces {
   readonly #aside: RowTable;
   readonly #known: KnownRows;
   readonly #seekers = new Heap(compareSeekers);
-  /** Rows whose values SQLite did not take: nothing that others do changes that. */
+  /** Rows whose values SQLite rejected. No change to other rows can fix that. */
   readonly #refused = new Set<string>();
 
   constructor(engine: Engine, plan: TablePlan, known: KnownRows) {
@@ -66,14 +65,14 @@ export class RowPlaces {
     this.#known = known;
   }
 
-  /** Takes rows out of the table; those that stood aside because of their values seek a place again. */
+  /** Removes rows from the table, and requeues the rows that stood aside because of their values. */
   lift(rows: readonly Shown[]): void {
     const there = rows.filter(({ shown }) => shown !== null);
     this.#rows.table.removeAll(there.map(({ key }) => key));
     for (const { key, shown } of there) this.callRivals(key, shown as readonly Value[]);
   }
 
-  /** Rows that stand aside and have the unique values of this one seek a place again. */
+  /** Requeues the rows that stand aside and have this row's unique values. */
   callRivals(key: readonly Value[], values: readonly Value[]): void {
     if (this.#rows.asideCount === 0) return;
     if (this.#plan.worksOut) {
@@ -83,35 +82,35 @@ export class RowPlaces {
       return;
     }
     for (const index of this.#plan.uniques) {
-      for (const rival of this.#rivals(this.#aside, index, key, values)) this.#call(rival);
+      for (const rival of this.#rivals(this.#aside, index, key, values)) this.#requeue(rival);
     }
   }
 
-  /** A row that stands aside has changed: it seeks a place again, unless it does already. */
+  /** Requeues a changed row that stands aside, unless it is queued already. */
   callAside(key: readonly Value[]): void {
-    if (this.#aside.read([key])[0]) this.#call(key);
+    if (this.#aside.read([key])[0]) this.#requeue(key);
   }
 
-  /** Takes a row that stands aside away from there. */
+  /** Removes a row from the aside table. */
   liftAside(key: readonly Value[]): void {
     this.#rows.takeAside(key);
   }
 
-  /** A living row that stands nowhere. */
+  /** Queues a live row that is neither in the table nor aside. */
   seek(row: Row): void {
     assert(row.alive, "a deleted row cannot hold a UNIQUE value");
     this.#seekers.push({ row, rank: rankOf(this.#plan, row) });
   }
 
-  /** Every row that stands aside seeks a place again, and finds it or goes back. */
+  /** Retries every row that stands aside. Each enters the table or goes back aside. */
   settleAll(): void {
-    this.#each(this.#aside, (key) => this.#call(key));
+    this.#forEachKey(this.#aside, (key) => this.#requeue(key));
   }
 
-  /** Rows of the table of which SQLite cannot work out a CHECK go aside. */
+  /** Moves rows aside for which SQLite cannot evaluate a CHECK. */
   verifyAll(): void {
     const { table } = this.#rows;
-    this.#each(table, (key) => {
+    this.#forEachKey(table, (key) => {
       try {
         table.verify(key);
       } catch (error) {
@@ -123,8 +122,8 @@ export class RowPlaces {
     });
   }
 
-  /** Hands out the keys of all rows that `table` has, some at a time; after them those that seek a place find it. */
-  #each(table: RowTable, take: (key: Value[]) => void): void {
+  /** Calls `take` with every key of `table`, in batches, and places the queued rows after each batch. */
+  #forEachKey(table: RowTable, take: (key: Value[]) => void): void {
     const { keyNames, keyAffinities } = this.#plan;
     const keys = keyNames.join(", ");
     const from = `SELECT ${keys} FROM ${table.name}`;
@@ -145,7 +144,7 @@ export class RowPlaces {
     }
   }
 
-  /** Gives each seeker its place, the first in order first; who loses its place for it seeks again. */
+  /** Places the queued rows in rank order. A row that is displaced is queued again. */
   settle(): void {
     if (this.#plan.uniques.length === 0) {
       this.#insertAll();
@@ -157,7 +156,7 @@ export class RowPlaces {
         continue;
       }
       const { row } = seeker;
-      const rivals = this.#rivalsShown(row);
+      const rivals = this.#rivalsInTable(row);
       if (rivals.some((rival) => compareSeekers(rival, seeker) < 0)) {
         const why = this.#whyRefused(row, rivals);
         this.#rows.putAside(row, why);
@@ -165,25 +164,25 @@ export class RowPlaces {
         continue;
       }
       this.#rows.table.removeAll(rivals.map((rival) => rival.row.key));
-      this.#replace(rivals, this.#insert(row) ? row : null);
+      this.#requeueDisplaced(rivals, this.#insert(row) ? row : null);
     }
   }
 
-  /** Rows that were taken out of the table seek a place again. @param heir has theirs now; null: nobody has. */
-  #replace(rivals: readonly Seeker[], heir: Row | null): void {
+  /** Requeues rows that were removed from the table. @param heir the row that took their place; null if none did. */
+  #requeueDisplaced(rivals: readonly Seeker[], heir: Row | null): void {
     const { worksOut, uniques } = this.#plan;
     for (const rival of rivals) {
       const { key, values } = rival.row;
       this.#seekers.push(rival);
-      // By a single index, whoever is equal to one of them is equal to the other, and comes later.
+      // With a single unique index, rows that conflicted with the rival also conflict with the heir, and rank after it.
       if (heir === null || uniques.length > 1) this.callRivals(key, values);
       else if (worksOut) inheritRivals(this.#engine.statements, this.#plan, key, heir.key);
     }
   }
 
   /**
-   * As `settle` does with a seeker, where SQLite alone tells who has its unique values: each such row makes
-   * room until the seeker stands, and all that is taken back when it may not stay.
+   * Places one row like `settle`, for tables where only SQLite can detect unique conflicts. Removes conflicting rows
+   * until the insert succeeds, and rolls all of it back if the row may not stay.
    */
   #claim(seeker: Seeker): void {
     const { statements } = this.#engine;
@@ -208,14 +207,14 @@ export class RowPlaces {
     if (!stands) statements.get("ROLLBACK TO patina_claim").run();
     statements.get("RELEASE patina_claim").run();
     if (stands) {
-      this.#replace(rivals, row);
+      this.#requeueDisplaced(rivals, row);
       return;
     }
     this.#rows.putAside(row, why, first?.row.key);
     if (why !== null) this.#refused.add(row.keyText);
   }
 
-  /** Rows that are in nobody's way. */
+  /** Inserts the queued rows of a table without unique constraints. */
   #insertAll(): void {
     const rows: Row[] = [];
     for (let seeker = this.#seekers.pop(); seeker !== undefined; seeker = this.#seekers.pop()) {
@@ -228,7 +227,7 @@ export class RowPlaces {
     }
   }
 
-  /** @returns false when SQLite has something against one of them; then none is there. */
+  /** @returns false if SQLite rejects any of the rows; then none is inserted. */
   #insertTogether(rows: readonly Row[]): boolean {
     const { statements } = this.#engine;
     const { table } = this.#rows;
@@ -246,7 +245,7 @@ export class RowPlaces {
     return done;
   }
 
-  /** Into the table, or aside where SQLite has something against its values. @returns whether it is in the table */
+  /** Inserts the row, or puts it aside if SQLite rejects its values. @returns whether it is in the table */
   #insert(row: Row): boolean {
     const { table } = this.#rows;
     let isThere = false;
@@ -265,8 +264,8 @@ export class RowPlaces {
   }
 
   /**
-   * What SQLite has against the row by itself, as if its rivals were not there; null: nothing. Whether they
-   * came before it must not decide what is told of it.
+   * Why SQLite would reject the row even without its rivals; null if it would not. The reported reason must not depend
+   * on whether the rivals arrived first.
    */
   #whyRefused(row: Row, rivals: readonly Seeker[]): string | null {
     const { statements } = this.#engine;
@@ -286,7 +285,7 @@ export class RowPlaces {
     return why;
   }
 
-  #rivalsShown(row: Row): Seeker[] {
+  #rivalsInTable(row: Row): Seeker[] {
     const rivals = new Map<string, Seeker>();
     for (const index of this.#plan.uniques) {
       for (const key of this.#rivals(this.#rows.table, index, row.key, row.values)) {
@@ -297,7 +296,7 @@ export class RowPlaces {
     return [...rivals.values()];
   }
 
-  #call(key: readonly Value[]): void {
+  #requeue(key: readonly Value[]): void {
     if (this.#refused.size > 0 && this.#refused.has(encodeKeyText(key))) return;
     const row = this.#load(key);
     this.liftAside(key);
@@ -320,7 +319,7 @@ export class RowPlaces {
     return row;
   }
 
-  /** Keys of the rows of `table` that have the same values in the columns of `index`. NULL is no value. */
+  /** Keys of the rows of `table` that have the same values in the columns of `index`. NULL matches nothing. */
   #rivals(
     table: RowTable,
     index: UniqueIndex,
@@ -331,7 +330,7 @@ export class RowPlaces {
   }
 }
 
-/** After a change of the schema: rows that stand aside find their places under the one there is now. */
+/** After a schema change, retries the rows that stand aside under the new schema. */
 export function settleAll(engine: Engine): void {
   for (const plan of engine.plans.values()) {
     if (engine.rows(plan).asideCount > 0) new RowPlaces(engine, plan, () => null).settleAll();
@@ -339,8 +338,9 @@ export function settleAll(engine: Engine): void {
 }
 
 /**
- * Rows of which SQLite cannot work out a CHECK stand aside from now on: a constraint that is new, or an
- * earlier program, found them in the table. @throws NoPlaceAside
+ * Moves rows aside for which SQLite cannot evaluate a CHECK. They can be in the table if the constraint is new or an
+ * earlier release stored them.
+ * @throws NoPlaceAside
  */
 export function putFailingAside(engine: Engine, table: string): void {
   const plan = engine.plans.get(table);
@@ -350,7 +350,7 @@ export function putFailingAside(engine: Engine, table: string): void {
   engine.inTransaction(() => new RowPlaces(engine, plan, () => null).verifyAll());
 }
 
-/** What SQLite has against some row of the table; null: nothing. */
+/** The error from evaluating the CHECKs over all rows of the table; null if there is none. */
 function whyChecksFail({ db }: Engine, { checks, table }: TablePlan): Error | null {
   if (checks.length === 0) return null;
   try {
@@ -364,7 +364,7 @@ function whyChecksFail({ db }: Engine, { checks, table }: TablePlan): Error | nu
   }
 }
 
-/** After local transactions: the rows that stood aside for what these took away or changed find their places. */
+/** After local transactions, retries the rows that stood aside because of rows those deleted or changed. */
 export function placeFreed(engine: Engine, freed: readonly Freed[]): void {
   for (const [table, rows] of Map.groupBy(freed, (row) => row.table)) {
     const plan = engine.plans.get(table);
@@ -378,7 +378,7 @@ export function placeFreed(engine: Engine, freed: readonly Freed[]): void {
   }
 }
 
-/** The latest stamp of a row's unique cells; null when nobody has written them. */
+/** The latest stamp of a row's unique cells; null if none of them was written. */
 function rankOf(plan: TablePlan, row: Row): Origin | null {
   let latest: Origin | null = null;
   for (const i of plan.uniqueColumns) {

@@ -1,6 +1,6 @@
 /**
- * What the authors of versions wrote, read anew from the log: a column of another type has stored something else for
- * it, and every node has to make the same of it once the type changes again.
+ * Reads from the log the values that authors originally wrote. A column of another type may have stored a converted
+ * value, and every node must get the same result when the type changes again.
  */
 import { encodeKeyText, normaliseKey } from "../../../core/crdt/key.ts";
 import type { Origin } from "../../../core/crdt/origin.ts";
@@ -10,14 +10,14 @@ import { decodeChanges, type RowChange } from "../../../core/wire/changes.ts";
 import type { Engine } from "../engine/engine.ts";
 import { LogOrigin } from "../log/log-origin.ts";
 
-/** One chunk of a version: rows are asked for in the order in which versions have them. */
+/** One decoded chunk of a version. Rows are requested in the order in which versions list them. */
 interface Page {
   readonly index: number;
   readonly count: number;
   readonly rows: ReadonlyMap<string, RowChange>;
 }
 
-/** Small versions come once, in the order of keys; large ones again and again. */
+/** Rows are requested in key order, so a small version is needed once and a large one repeatedly. */
 const pagesKept = 256;
 
 const none: Page = { index: 0, count: 0, rows: new Map() };
@@ -27,13 +27,13 @@ export class SentValues {
   readonly #rules: TableRules;
   readonly #pages = new Map<number, Page>();
 
-  /** @param rules of the table whose rows are asked for, by the order of their keys */
+  /** @param rules of the table whose rows are requested, in key order */
   constructor(engine: Engine, rules: TableRules) {
     this.#engine = engine;
     this.#rules = rules;
   }
 
-  /** Undefined where the log has no content for it any more. */
+  /** The value that `origin` wrote to this cell; undefined if the log no longer has it. */
   of(origin: Origin, keyText: string, column: string): Value | undefined {
     if (!(origin instanceof LogOrigin) || origin.version === 0) return undefined;
     let page = this.#pages.get(origin.id) ?? this.#read(origin, 0);

@@ -11,7 +11,7 @@ import type { Engine } from "../engine/engine.ts";
 import { loadPayload } from "../log/payload.ts";
 import { type LoggedVersion, withSeal } from "../log/version-log.ts";
 
-/** What a marker counts for against the bound. */
+/** The size that a marker counts for against the byte limit. */
 const markerBytes = 32;
 
 type ChunkRanges = readonly (readonly [from: number, to: number])[];
@@ -45,7 +45,7 @@ class Answer {
     return { chunks: this.#chunks, overwritten: this.#overwritten, rest };
   }
 
-  /** Takes what fits of `want`, and returns what did not. */
+  /** Adds as much of `want` as fits, and returns the rest. */
   serve(log: ActorLog, want: Want): Want[] {
     const { actor, from } = want;
     const ranges = want.chunks ?? allChunks;
@@ -54,15 +54,15 @@ class Answer {
       const logged = this.#engine.log.highest(log.n, from, next);
       const partial = highestPartial(log, from, next);
       const version = Math.max(logged?.version ?? 0, partial?.version ?? 0);
-      // What is held between here and there has no content any more.
-      const marked = this.#markers(log, Math.max(from, version + 1), next);
+      // The held versions above `version`, up to `next`, have no content any more.
+      const marked = this.#addMarkers(log, Math.max(from, version + 1), next);
       if (marked !== null) return [{ actor, from, to: marked }];
       if (version < from) return [];
       const before = this.#chunks.length;
       const left =
         logged?.version === version
-          ? this.#logged(log, logged, ranges)
-          : this.#partial(log, partial as PartialVersion, ranges);
+          ? this.#addLogged(log, logged, ranges)
+          : this.#addPartial(log, partial as PartialVersion, ranges);
       if (left !== null) {
         const begun = this.#chunks.length > before;
         return begun ? restOf(actor, from, version, left) : [{ ...want, to: version }];
@@ -73,7 +73,7 @@ class Answer {
   }
 
   /** The version at which the answer was full; null when all markers fitted. */
-  #markers(log: ActorLog, from: number, to: number): number | null {
+  #addMarkers(log: ActorLog, from: number, to: number): number | null {
     if (to < from) return null;
     const held = log.held.within(from, to);
     for (let i = held.length - 1; i >= 0; i--) {
@@ -86,7 +86,7 @@ class Answer {
   }
 
   /** The chunk ranges that did not fit; null when all did. */
-  #logged(log: ActorLog, logged: LoggedVersion, ranges: ChunkRanges): ChunkRanges | null {
+  #addLogged(log: ActorLog, logged: LoggedVersion, ranges: ChunkRanges): ChunkRanges | null {
     for (const [low, high] of mergedRanges(ranges, logged.count)) {
       for (let index = low; index <= high; index++) {
         const chunk = this.#engine.log.chunk(log, logged, index);
@@ -96,7 +96,7 @@ class Answer {
     return null;
   }
 
-  #partial(log: ActorLog, partial: PartialVersion, ranges: ChunkRanges): ChunkRanges | null {
+  #addPartial(log: ActorLog, partial: PartialVersion, ranges: ChunkRanges): ChunkRanges | null {
     const { version, count, hlc } = partial;
     const payloads = this.#engine.statements
       .get("SELECT sum, payload, seal FROM patina_part WHERE actor = ? AND version = ? AND idx = ?")
@@ -127,7 +127,7 @@ class Answer {
     return true;
   }
 
-  /** The first piece always fits, or an answer might never come. */
+  /** The first piece always fits; otherwise a large one could never be sent. */
   #isFull(more: number): boolean {
     const empty = this.#chunks.length === 0 && this.#overwritten.length === 0;
     return !empty && this.#bytes + more > this.#maxBytes;
@@ -143,7 +143,7 @@ function highestPartial(log: ActorLog, from: number, to: number): PartialVersion
   return highest;
 }
 
-/** Each index below `count` that some range has, once, ascending. */
+/** Merges the ranges into disjoint, ascending ones, limited to indexes below `count`. */
 function mergedRanges(ranges: ChunkRanges, count: number): [number, number][] {
   const merged: [number, number][] = [];
   for (const [from, to] of [...ranges].sort((a, b) => a[0] - b[0])) {

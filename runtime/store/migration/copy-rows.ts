@@ -1,4 +1,6 @@
-/** Which rows a change of the schema has to copy, so that each keeps its values. Before the change is in force. */
+/**
+ * Selects the rows that a schema change must copy so that each keeps its values. Runs before the change is in force.
+ */
 import { normalise } from "../../../core/crdt/affinity.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import type { Successor } from "../../../core/crdt/schema-history.ts";
@@ -13,7 +15,7 @@ import { changeOf, type CopyWriter, renamed, valuesOf } from "./copy-writer.ts";
 
 const everything = new Uint8Array(0);
 
-/** Fills a table, or columns, that begin anew. @param table as it is going to be */
+/** Fills a rebuilt table, or rebuilt columns. @param table its new definition */
 export function copyToSuccessor(
   engine: Engine,
   writer: CopyWriter,
@@ -29,8 +31,8 @@ export function copyToSuccessor(
 }
 
 /**
- * Rows that are older than a column show its default, without a value of their own. Where the default changes they get
- * the former one as their value. But for a NULL that is no longer allowed: there the new default is what people want.
+ * Rows older than a column have no value of their own and show its default. If the default changes, they get the old
+ * one as their value. The exception is a NULL that is no longer allowed: there people want the new default.
  */
 export function keepDefaults(engine: Engine, writer: CopyWriter, table: TableSchema): void {
   const plan = engine.byId.get(idOf(table));

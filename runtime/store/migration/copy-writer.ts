@@ -1,7 +1,7 @@
 /**
- * Writes rows that a change of the schema copies. They are no statements of a client: they become versions directly, and
- * are merged as those of a peer are. So no trigger fires again, a row that breaks a constraint stands aside, and a counter
- * gets the value to begin with, not an increment.
+ * Writes the rows that a schema change copies. They are not run as client statements: they become versions directly and
+ * are merged like a peer's. So no trigger fires again, a row that breaks a constraint stands aside, and a counter gets
+ * a starting value, not an increment.
  */
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
@@ -23,11 +23,11 @@ import type { Engine } from "../engine/engine.ts";
 import { RowBatch } from "../merge/row-batch.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Some values of a row, those of its key among them, by what versions call the columns. */
+/** Some values of a row, including its key, by column id (the name that versions use). */
 export type Values = ReadonlyMap<string, Value>;
 
 export class CopyWriter {
-  /** Of all versions so far, in their order. They count once the store has received them, in one call. */
+  /** The chunks of all versions so far, in order. They take effect once the store receives them, in one call. */
   readonly chunks: Chunk[] = [];
   readonly #engine: Engine;
   readonly #wallMs: number;
@@ -38,13 +38,13 @@ export class CopyWriter {
     this.#wallMs = wallMs;
   }
 
-  /** One version. The table need not exist yet: the version waits for it. */
+  /** Adds one version. The table need not exist yet: the version waits for it. */
   copy(table: TableSchema, changes: readonly RowChange[]): void {
     if (changes.length === 0) return;
     this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), changes);
   }
 
-  /** One version of inserts and updates of the cluster's schema, to be stored together with the copies. */
+  /** Adds one version of inserts and updates to the cluster's schema, to be stored together with the copies. */
   writeSchema(ops: readonly Op[]): void {
     const plan = this.#engine.plans.get(schemaTable) as TablePlan;
     const changes = ops.flatMap(([, , row, set]) => {
@@ -79,7 +79,7 @@ export class CopyWriter {
   }
 }
 
-/** Writes those of the values that the table has columns for. Null: they make no key of it. */
+/** A change that writes the values for which the table has columns. Null if they hold no valid key. */
 export function changeOf(
   table: TableSchema,
   values: Values,
@@ -111,7 +111,7 @@ export function storedIn({ policy, affinity }: ColumnSchema, value: Value): Valu
   return policy === "counter" ? countOf(value) : normalise(value, affinity);
 }
 
-/** The rows of these keys, also those that stand aside, are dead or never were. */
+/** The rows of these keys, including rows that stand aside, are deleted or never existed. */
 export function readRows(
   engine: Engine,
   plan: TablePlan,
@@ -123,7 +123,7 @@ export function readRows(
   return keys.map((key, i) => batch.row(key, texts[i] as string));
 }
 
-/** Of a living row. */
+/** The key and data values of a live row, by column id. */
 export function valuesOf(rules: TableRules, row: Row): Map<string, Value> {
   const values = new Map<string, Value>();
   rules.keyColumns.forEach((column, i) => values.set(idOf(column), row.key[i] as Value));
@@ -131,7 +131,7 @@ export function valuesOf(rules: TableRules, row: Row): Map<string, Value> {
   return values;
 }
 
-/** The values of some columns, under the ids that these have elsewhere. */
+/** The values of the listed columns, under their new ids. */
 export function renamed(
   values: Values,
   ids: Iterable<readonly [from: string, to: string]>,

@@ -1,6 +1,6 @@
 /**
- * The rows of a table as they were when it began anew here, with all that decides their merges (`late-rows.ts`). What
- * others had written to them is merged in, and what that changes is written to the table that has taken their place.
+ * The rows of a table as they were when this node rebuilt it, with their merge state (`late-rows.ts`). Late writes from
+ * other nodes are merged into them, and the resulting changes are written to the successor table.
  */
 import { decodeKey, keyText } from "../../../core/crdt/key.ts";
 import { Origin } from "../../../core/crdt/origin.ts";
@@ -24,7 +24,7 @@ import { renamed, valuesOf } from "./copy-writer.ts";
 import type { LateChange, Target } from "./late-writer.ts";
 
 export interface MergedRow extends LateChange {
-  /** Once it is copied: it is not late any more. Inside a transaction. */
+  /** Saves the merged row, so that it no longer counts as late. Call inside a transaction, once it is copied. */
   readonly keep: () => void;
 }
 
@@ -43,7 +43,7 @@ export class FormerTable {
     this.#rules = rulesOf(sql);
   }
 
-  /** Adds to its rows, in the transaction that takes them away. */
+  /** Saves rows of the old table, in the transaction that removes them. */
   static keep(engine: Engine, { id }: SchemaStep, plan: TablePlan, rows: readonly Row[]): void {
     const { db } = engine;
     // `done` lists what must happen only once: rival changes that were sent rows, and new names that were carried over.
@@ -64,7 +64,7 @@ export class FormerTable {
     }
   }
 
-  /** Null: it did not begin anew here, or too long ago. */
+  /** Null if this node did not rebuild the table, or did so too long ago. */
   static find(engine: Engine, change: string, id: string): FormerTable | null {
     const { db } = engine;
     const n = isTable(db, "patina_former") ? numberOf(db, change, id) : null;
@@ -78,7 +78,7 @@ export class FormerTable {
     return (all as [number, string, string][]).map((row) => new FormerTable(engine, ...row));
   }
 
-  /** Gives back the room of what began anew with other changes than these. */
+  /** Frees the former tables of all changes except these. */
   static forgetBut({ db }: Engine, changes: ReadonlySet<string>): void {
     if (!isTable(db, "patina_former")) return;
     const all = db.prepare("SELECT n, change FROM patina_former").all() as {
@@ -92,7 +92,7 @@ export class FormerTable {
     }
   }
 
-  /** Null: the table that took its place is gone, too, and so is what is written there. */
+  /** Where the rows belong now. Null if the successor was dropped too, so that late writes are discarded. */
   targetIn(steps: readonly SchemaStep[]): Target | null {
     const { id, schema } = this.#rules;
     const names = new Map(schema.columns.map((column) => [idOf(column), idOf(column)]));
@@ -110,7 +110,7 @@ export class FormerTable {
     if (plan === undefined) return null;
     const present = new Set(plan.schema.columns.map(idOf));
     const keys = this.#rules.keyColumns.map(idOf);
-    // All else of a table that stayed comes as ever.
+    // If only columns were rebuilt, the table's other columns replicate as usual.
     const columns = new Map(
       [...names].filter(
         ([was, is]) => present.has(is) && (times > 0 || keys.includes(was) || was !== is),
@@ -124,7 +124,7 @@ export class FormerTable {
     return { plan, columns, formerKey, times, isShared };
   }
 
-  /** @param states rows as another node has written them. */
+  /** Merges late rows into the saved ones, in memory. @param states rows as another node wrote them. */
   merged(
     states: readonly RowState[],
     { columns }: Target,
@@ -148,8 +148,8 @@ export class FormerTable {
   }
 
   /**
-   * Another node may have begun the same table anew at the same time. For its change this node is one more that has late
-   * rows: they are put into `patina_late`, once. Inside a transaction.
+   * Another node may have rebuilt the same table concurrently. For its change, this node is just another with late
+   * rows. They are queued in `patina_late`, once. Call inside a transaction.
    */
   queueForRivals(steps: readonly SchemaStep[]): void {
     const { db } = this.#engine;
@@ -168,8 +168,9 @@ export class FormerTable {
   }
 
   /**
-   * Others may have added or renamed columns of the table, not knowing that it had begun anew.
-   * @returns what does the same to its successor, and what notes here that it is done; null: there is nothing
+   * Other nodes may have added or renamed columns before they learned that the table was rebuilt.
+   * @returns the ops that do the same to its successor, and a callback that records this as done; null if there is
+   *   nothing to do
    */
   lateColumns(
     rows: readonly SchemaRow[],
@@ -214,7 +215,7 @@ export class FormerTable {
       ?.anew.find(({ from }) => from === this.#rules.id);
   }
 
-  /** Other changes by which the same table, or one of the same columns, began anew. */
+  /** Other changes that rebuilt the same table, or one of the same columns. */
   #rivalsIn(steps: readonly SchemaStep[]): SchemaStep[] {
     const own = new Map(this.#successorIn(steps)?.columns);
     const isRival = ({ from, columns }: Successor): boolean =>
@@ -237,7 +238,7 @@ export class FormerTable {
 
   #merge(row: Row, state: RowState): boolean {
     const rules = this.#rules;
-    // Its author may have had columns more, by his own files.
+    // The row's author may have had extra columns from its own schema files.
     const { cells } = decodeRowCells(state.cells);
     rules.gone = new Set(
       cells.flatMap(({ column }) => (rules.position(column) === undefined ? [column] : [])),
@@ -247,7 +248,7 @@ export class FormerTable {
     return mergeRowState(rules, state, () => row, originOf, new StateSum());
   }
 
-  /** @param rivals whose makers get it too: else what they copy later could be older */
+  /** @param rivals changes whose makers also get the row; otherwise they could later copy an older state */
   #write(row: Row, rivals: readonly SchemaStep[]): void {
     const { key, causalLength, cells } = exportRow(this.#rules, row);
     this.#engine.db
@@ -257,7 +258,7 @@ export class FormerTable {
   }
 }
 
-/** The row is to be sent to the maker of that change. */
+/** Queues the row to be sent to the maker of that change. */
 export function queueLate(
   { statements }: Engine,
   change: string,
@@ -289,7 +290,9 @@ function follow(names: Map<string, string>, { from, to, columns }: Successor): v
     names.set(was, next.get(is) ?? (from === to ? is : adoptedId(from, is)));
 }
 
-/** What a table calls a column that somebody added to its predecessor, not knowing that this had begun anew. */
+/**
+ * The id, in the successor, of a column that another node added to the predecessor before it learned of the rebuild.
+ */
 function adoptedId(predecessor: string, column: string): string {
   return `${column}~${predecessor}`;
 }

@@ -1,9 +1,9 @@
 /**
- * A table that gets another key, or a column that is merged another way, begins anew, filled by the node on which that was
- * asked: the maker. What others wrote there before they had heard of it is not in what it filled it with. So the maker
- * keeps all rows as they were, with what decides their merges. Each other node, when it follows, puts rows that it wrote
- * and the maker lacked beside the cluster's schema, where they wait for the maker. It merges them into what it kept, and
- * copies the result into the new table, or to whatever has taken its place by then.
+ * Carries late writes over to a rebuilt table. A table that gets a new key, or a column that gets a new merge policy,
+ * is rebuilt and filled by the node that made the change: the maker. That copy lacks what other nodes wrote before they
+ * heard of the change. So the maker keeps the old rows with their merge state. When another node applies the change, it
+ * puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows
+ * it kept, and copies the result to the new table, or to that table's successor.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Row } from "../../../core/crdt/row.ts";
@@ -20,15 +20,15 @@ import { undoKeptMs } from "./schema-undo.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** So much is put into one row of the cluster's. */
+/** Limits for one batch, which travels as one row of the schema table. */
 const maxRows = 500;
 const maxBytes = 128 * 1024;
 
-/** How the store writes for it. */
+/** The store's write operations that `LateRows` needs. */
 export interface LateStore {
-  /** Commits rows of the cluster's schema, runs the rest in the same transaction, and follows them. */
+  /** Commits rows of the cluster's schema, runs `also` in the same transaction, and then applies the rows. */
   commit(wallMs: number, ops: readonly Op[], also: () => void): CommitOutcome;
-  /** Takes in what a `CopyWriter` has written. */
+  /** Stores what a `CopyWriter` has written. */
   copy(wallMs: number, chunks: readonly Chunk[]): CommitOutcome;
 }
 
@@ -36,10 +36,10 @@ export interface LateStore {
 const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
 
-/** Keys and cells in base 64, as they stand in the cluster's row. */
+/** Keys and cells in base64, as stored in the schema table. */
 type Packed = readonly (readonly [key: string, causalLength: number, cells: string])[];
 
-/** Up to which version of each author the rows here have all that was written. */
+/** For each author, the version up to which this node has applied everything. */
 export function heldWhole(engine: Engine): Record<string, number> {
   const held: Record<string, number> = {};
   for (const { actor, complete } of engine.actors.logs) if (complete > 0) held[actor] = complete;
@@ -51,22 +51,22 @@ export function heldWhole(engine: Engine): Record<string, number> {
 export class LateRows {
   readonly #engine: Engine;
   readonly #store: LateStore;
-  /** There may be something to carry over. */
+  /** Whether there may be something to carry over. */
   #mayCarry = true;
-  /** For people: what was carried over since this was last taken. */
-  #told: string[] = [];
+  /** Log messages about what was carried over since the last `takeTold`. */
+  #messages: string[] = [];
 
   constructor(engine: Engine, store: LateStore) {
     this.#engine = engine;
     this.#store = store;
   }
 
-  /** Rows of the cluster's schema have changed. */
+  /** Call when rows of the cluster's schema have changed. */
   wake(): void {
     this.#mayCarry = true;
   }
 
-  /** Rows of a table as it was, within the transaction that takes it away. @param steps all changes so far */
+  /** Receives the rows of an old table, in the transaction that removes it. @param steps all changes so far */
   take(steps: readonly SchemaStep[], plan: TablePlan, rows: readonly Row[]): void {
     const { db, identity } = this.#engine;
     const { rules } = plan;
@@ -75,11 +75,11 @@ export class LateRows {
       if (successor === undefined) continue;
       const ids = successor.columns.map(([id]) => id);
       const only = successor.to === plan.id ? new Set(ids) : null;
-      // Those columns began anew at an earlier time.
+      // Those columns were already rebuilt earlier.
       if (only !== null && ids.every((id) => rules.position(id) === undefined)) continue;
       db.exec(lateTable);
       if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
-      // The maker too has late rows, where its disk was too full to follow at once.
+      // The maker has late rows too if a full disk kept it from applying its change at once.
       for (const row of rows) {
         const written = versionsOf(rules, row, only)[identity.actor] ?? 0;
         if (written > (step.held[identity.actor] ?? 0))
@@ -88,7 +88,7 @@ export class LateRows {
     }
   }
 
-  /** Between two transactions: puts what is late where the maker finds it, and does as the maker what there is to do. */
+  /** Sends late rows to their makers, and takes over those sent to this node. Call between transactions. */
   *carry(wallMs: number, rows: () => readonly SchemaRow[]): Generator<CommitOutcome> {
     if (!this.#mayCarry) return;
     this.#mayCarry = false;
@@ -103,7 +103,7 @@ export class LateRows {
     for (const job of jobs) {
       for (const outcome of job) {
         if (outcome.type === "failed") {
-          // The disk may be full: again after the next command.
+          // The disk may be full; retries after the next command.
           this.#mayCarry = true;
           return;
         }
@@ -112,7 +112,7 @@ export class LateRows {
     }
   }
 
-  /** What others have done to the schema of a table, not knowing that it began anew here. */
+  /** Handles schema changes that other nodes made to a table before they learned that it was rebuilt here. */
   *#followOthers(wallMs: number, rows: readonly SchemaRow[]): Generator<CommitOutcome> {
     const steps = stepsIn(rows);
     for (const former of FormerTable.all(this.#engine)) {
@@ -157,7 +157,7 @@ export class LateRows {
       yield this.#store.commit(wallMs, [["insert", schemaTable, { ...key, ...told }]], () => {
         for (const { n } of taken) remove.run(n);
       });
-      this.#told.push(
+      this.#messages.push(
         `${first.id}: sent ${countRows(taken.length)} to the node on which it began anew, written here before that was known`,
       );
     }
@@ -169,7 +169,7 @@ export class LateRows {
       if (former === null) continue;
       const [author, version] = id.split("/");
       if ((this.#engine.actors.find(author as ActorId)?.complete ?? 0) < Number(version)) {
-        // It waits for what its author wrote before.
+        // Waits until its author's earlier versions have arrived.
         this.#mayCarry = true;
         continue;
       }
@@ -187,26 +187,26 @@ export class LateRows {
       const left = new Set(late.writeAll(merged));
       const copies = new CopyWriter(this.#engine, wallMs);
       copies.copy(target.plan.schema, late.changes);
-      // After a crash between these two, the same is copied once more.
+      // A crash between these two steps only repeats the same copy.
       yield this.#store.copy(wallMs, copies.chunks);
       yield this.#store.commit(wallMs, [done], () => {
         for (const row of merged) if (!left.has(row)) row.keep();
       });
       const lacking =
         left.size === 0 ? "" : `; ${left.size} left out, as the new key is NULL or taken`;
-      this.#told.push(
+      this.#messages.push(
         `${target.plan.schema.name}: took over ${countRows(merged.length - left.size)} that another node had written before it heard of the change${lacking}`,
       );
     }
   }
 
   takeTold(): readonly string[] {
-    const told = this.#told;
-    if (told.length > 0) this.#told = [];
+    const told = this.#messages;
+    if (told.length > 0) this.#messages = [];
     return told;
   }
 
-  /** For people: what waits for its maker, a line for each table. */
+  /** Describes the rows that wait for their maker, one line per table. */
   waiting(): readonly string[] {
     if (!this.#engine.plans.has(schemaTable)) return [];
     const counts = new Map<string, number>();
@@ -217,7 +217,7 @@ export class LateRows {
     });
   }
 
-  /** Gives back the room of what is too old to be written to any more. */
+  /** Frees the former tables that are too old to accept late writes. */
   forgetOld(wallMs: number, steps: () => readonly SchemaStep[]): void {
     const engine = this.#engine;
     if (!isTable(engine.db, "patina_former")) return;

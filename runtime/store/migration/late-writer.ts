@@ -7,16 +7,18 @@ import type { Engine } from "../engine/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { changeOf, keyOf, readRows, storedIn, type Values, valuesOf } from "./copy-writer.ts";
 
-/** Where the rows of a former table are by now. */
+/** The table that now holds the rows of a former table. */
 export interface Target {
   readonly plan: TablePlan;
-  /** Ids of its columns by those of the former ones. Of a table that stayed: only those that began anew, and the key. */
+  /**
+   * Maps former column ids to current ones. If the table itself was not rebuilt: only the rebuilt columns and the key.
+   */
   readonly columns: ReadonlyMap<string, string>;
-  /** Those of its columns that were the key. */
+  /** The current ids of the former key columns. */
   readonly formerKey: readonly string[];
-  /** How often the table itself has begun anew since. */
+  /** How often the whole table has been rebuilt since. */
   readonly times: number;
-  /** Another node has made the same change at the same time, and has copied its own rows there. */
+  /** Whether another node made the same change concurrently and copied its own rows there. */
   readonly isShared: boolean;
 }
 
@@ -24,14 +26,14 @@ export interface Target {
 export interface LateChange {
   readonly before: Values | null;
   readonly after: Values | null;
-  /** It was deleted and inserted again. */
+  /** Whether the row was deleted and inserted again. */
   readonly isReborn: boolean;
 }
 
-/** A key of the target. */
+/** The state of one key in the target table. */
 interface Slot {
   causalLength: number;
-  /** Null: no living row has it. */
+  /** Null if no live row has this key. */
   values: Values | null;
   /** What is to be written; null: nothing. */
   written: Values | null;
@@ -47,10 +49,10 @@ export class LateWriter {
     this.#target = target;
   }
 
-  /** @returns those that have no place: another row has their key, or they have none */
+  /** @returns the changes that could not be written, because their key is taken or missing */
   writeAll<T extends LateChange>(changes: readonly T[]): readonly T[] {
     const left = changes.filter((change) => !this.#write(change));
-    // One of the others may have made room.
+    // Retries, because another change may have freed a key.
     return left.length === changes.length ? left : this.writeAll(left);
   }
 
@@ -66,7 +68,7 @@ export class LateWriter {
     const { times, isShared } = this.#target;
     const to = after === null ? null : this.#slotOf(after);
     if (times === 0) {
-      // The row itself comes and goes by the versions of its table.
+      // Only columns were rebuilt: inserts and deletes of the row replicate as usual.
       if (after !== null && to?.values != null) this.#set(to, after);
       return true;
     }
@@ -76,7 +78,8 @@ export class LateWriter {
       if (from !== null) this.#delete(from);
       return true;
     }
-    // Deleted since. But whoever has made the table once more may not have had the row at all.
+    // The row was deleted since. A key never used is different: whoever rebuilt the table again may not have had the
+    // row.
     if (had !== null && from === null && !isReborn && had.causalLength > 0) return true;
     if (to === null || (to.values !== null && !this.#holds(to, after))) return false;
     const values = new Map(after);
@@ -93,7 +96,7 @@ export class LateWriter {
     return true;
   }
 
-  /** A copy loses against what clients have written since, so all of its values can be written. */
+  /** A copy loses to any client write since, so it is safe to write all of its values. */
   #set(slot: Slot, values: Values): void {
     if (slot.values === null) slot.causalLength++;
     slot.values = slot.written = values;
@@ -105,7 +108,7 @@ export class LateWriter {
     slot.values = null;
   }
 
-  /** Whether the row there is this one, as far as its former key tells. */
+  /** Whether the slot holds this row, judging by the former key. */
   #holds({ values: there }: Slot, values: Values): boolean {
     const { plan, formerKey } = this.#target;
     if (there === null) return false;

@@ -1,13 +1,13 @@
 /**
- * Takes a store from one region to another: its regional tables begin anew, without rows, and nothing of their versions
- * counts as held any more. So it can come back to a region later like any newcomer.
+ * Moves a store to another region. Its regional tables are recreated empty, and their versions no longer count as held.
+ * So it can later return to a region like any new node.
  */
 import { leavingMs } from "../../../core/node/region.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { SchemaSource } from "../sql/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
-/** As of the Store port. */
+/** See the Store port. */
 export function mayLeaveRegion(engine: Engine, wallMs: number, upTo: number): boolean {
   const { region, actors } = engine;
   if ((actors.find(engine.regionalActor)?.head ?? 0) === upTo) return true;
@@ -15,7 +15,7 @@ export function mayLeaveRegion(engine: Engine, wallMs: number, upTo: number): bo
   return false;
 }
 
-/** It has no rows and no versions of any region, and so may be of another at once. */
+/** Whether the store has no regional rows or versions, and so can switch region at once. */
 export function holdsNoRegion(engine: Engine): boolean {
   const { plans, actors, region } = engine;
   for (const { schema, known } of plans.values())
@@ -32,7 +32,7 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
     else region.name = name;
     return;
   }
-  // From here on content may go that something has overwritten.
+  // After the checkpoint, the content of overwritten versions may be dropped.
   engine.checkpoint();
   const regional = [...plans.values()].filter(({ schema }) => schema.regional === true);
   const emptied = {
@@ -51,19 +51,19 @@ function storedSources({ db }: Engine): readonly SchemaSource[] {
     .prepare("SELECT kind, name, local, sql FROM patina_object WHERE sql <> '' ORDER BY n")
     .all() as { kind: string; name: string; local: number; sql: string }[];
   return objects.map(({ kind, name, local, sql }) => {
-    // The comment may have stood before the statement.
+    // The marker of a local table may have stood before the statement.
     const before = local === 1 ? "/* patina: local */ " : "";
     return { name: `${kind} ${name}`, text: before + sql };
   });
 }
 
-/** Everything is folded, and no row stems from them any more. */
+/** Forgets the region's versions. Everything must be folded, and no row may refer to them any more. */
 function forgetVersions(engine: Engine): void {
   const { actors, db, live, log, origins, region } = engine;
   const waiting = db.prepare("SELECT id FROM patina_quarantine").pluck().all() as number[];
   for (const id of waiting) {
     if (!region.has(origins.get(id).actor)) continue;
-    // As if it had been applied, and overwritten.
+    // Treats the version as applied and then overwritten.
     db.prepare("DELETE FROM patina_quarantine WHERE id = ?").run(id);
     db.prepare("UPDATE patina_log SET live = 0 WHERE id = ?").run(id);
     live.begin(id, 0);

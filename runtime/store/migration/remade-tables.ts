@@ -1,7 +1,7 @@
 /**
- * Tables that a schema has otherwise than SQLite can change them in place, or not at all any more: each is set aside,
- * made anew with the schema, and filled again with its rows and all that decides their merges. What stems from
- * dropped columns and tables is let go, so that the log need not keep it.
+ * Rebuilds tables that SQLite cannot change in place, and drops those that the schema no longer has. Each is renamed
+ * out of the way, recreated from the schema, and refilled with its rows and their merge state. References from dropped
+ * columns and tables are released, so that the log need not keep their versions.
  */
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { Row } from "../../../core/crdt/row.ts";
@@ -31,19 +31,19 @@ import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 interface SetAside {
-  /** What it is called meanwhile. */
+  /** The old table's temporary name. */
   readonly name: string;
-  /** Null: it was dropped. */
+  /** The new table's name; null if the table is dropped. */
   readonly next: string | null;
   readonly sql: string;
 }
 
-/** Which tables a schema that lacks them takes away, by what versions call them. */
+/** Whether a table that the schema omits may be dropped, given its id (its name in versions). */
 export type MayDrop = (id: string) => boolean;
 
 interface RemadeOptions extends Pick<ApplyOptions, "leaving"> {
   readonly mayDrop: MayDrop;
-  /** Though SQLite might change them in place. */
+  /** Tables to rebuild even if SQLite could change them in place. */
   readonly forced: ReadonlySet<string>;
   readonly emptied: Emptied | null;
 }
@@ -56,7 +56,7 @@ export class RemadeTables {
   readonly #emptied: Emptied | null;
   readonly #leaving: ApplyOptions["leaving"];
 
-  /** Inside a transaction in which everything is folded; then the schema is applied. */
+  /** Call inside a transaction, with everything folded, before the schema is applied. */
   constructor(
     engine: Engine,
     sources: readonly SchemaSource[],
@@ -67,7 +67,7 @@ export class RemadeTables {
     this.#leaving = leaving;
     const { db } = engine;
     const split = splitSchema(sources);
-    // What is wrong is told when the schema is applied.
+    // The error is reported when the schema is applied.
     const next = split.ok ? split.objects : null;
     const stored = storedSchema(db);
     const changes =
@@ -85,12 +85,14 @@ export class RemadeTables {
     this.#tables = changes.map(({ name, next: to }, i) => setAside(db, name, to, i));
   }
 
-  /** There is something to finish. Versions are to be forgotten also where their tables were dropped. */
+  /**
+   * Whether `finish` has work to do. A region's versions must be forgotten even if their tables were already dropped.
+   */
   get any(): boolean {
     return this.#tables.length > 0 || this.#emptied !== null;
   }
 
-  /** Once the schema is applied. @param adopt loads the plans of all tables that there are. */
+  /** Call once the schema is applied. @param adopt reloads the plans of all tables. */
   finish(adopt: () => void): void {
     const engine = this.#engine;
     const { db } = engine;
@@ -108,7 +110,7 @@ export class RemadeTables {
       const to = next === null ? null : (engine.plans.get(next) as TablePlan);
       const isOtherKey = to !== null && !haveSameKey(from.schema, to.schema);
       const sent = new SentValues(engine, from.rules);
-      // An empty one, too.
+      // Reports the table even if it is empty.
       this.#leaving?.(from, []);
       for (const rows of new KeyRange(engine, from, everything, everything).batches(true)) {
         if (to !== null && this.#emptied === null && !isOtherKey)
@@ -117,7 +119,7 @@ export class RemadeTables {
         for (const row of rows) releaseRow(row);
       }
       if (to === null || this.#emptied !== null) continue;
-      const columns = isOtherKey ? null : mergedOtherwise(from.rules, to.rules);
+      const columns = isOtherKey ? null : columnsWithNewPolicy(from.rules, to.rules);
       if (columns === null || columns.size > 0) mergeFromLog(engine, to, columns);
     }
     engine.settle();
@@ -163,17 +165,17 @@ function changesOf(
   });
 }
 
-/** It cannot be changed in place, and its rows can go over. */
+/** Whether the table cannot be changed in place, but its rows can be carried over. */
 function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): boolean {
   const [from, to] = [stored, next].map(({ sql }) => {
     const parsed = parseSchema([sql]);
     return parsed.ok ? withConstants(parsed.tables[0] as TableSchema) : null;
   }) as [TableSchema | null, TableSchema | null];
   if (from === null || to === null) return false;
-  // Its versions are of other authors.
+  // Regional and shared tables are written by different actors.
   if (from.regional !== to.regional) return false;
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
-  // SQLite adds columns at the end. One that comes back has another id than its name, and is to stand where it stood.
+  // SQLite adds columns at the end, but a restored column (whose id differs from its name) must get its old position.
   const lastKnown = to.columns.findLastIndex((column) => known.has(idOf(column)));
   const isBack = (column: ColumnSchema): boolean =>
     !known.has(idOf(column)) && idOf(column) !== column.name;
@@ -192,7 +194,7 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
 }
 
 /** Columns that have another merge policy, by what versions call them. */
-function mergedOtherwise(from: TableRules, to: TableRules): ReadonlySet<string> {
+function columnsWithNewPolicy(from: TableRules, to: TableRules): ReadonlySet<string> {
   const columns = to.dataColumns.filter((column, i) => {
     const at = from.position(idOf(column));
     return at !== undefined && from.policies[at] !== to.policies[i];
@@ -212,7 +214,7 @@ function setAside(db: Db, table: string, next: string | null, i: number): SetAsi
     db.exec(`DROP INDEX ${quoteName(index)}`);
     db.prepare("DELETE FROM patina_object WHERE kind = 'index' AND name = ?").run(index);
   }
-  // What refers to the table refers to the one that takes its place.
+  // Keeps references to the table unchanged, so that they point to its replacement.
   db.pragma("legacy_alter_table = ON");
   renameTable(db, table, name);
   db.pragma("legacy_alter_table = OFF");
@@ -222,7 +224,7 @@ function setAside(db: Db, table: string, next: string | null, i: number): SetAsi
   return { name, next, sql: putTogether({ ...text, name, was: text.was ?? text.name }) };
 }
 
-/** Columns that stay were there since when they were there: so the clocks of most rows stay numbers. */
+/** Surviving columns keep their births, so that the clocks of most rows remain plain numbers. */
 function keepBirths({ db, lastId }: Engine, from: string, to: string): void {
   const read = db.prepare("SELECT since, sql FROM patina_object WHERE name = ?");
   const before = read.get(from) as { readonly since: string };

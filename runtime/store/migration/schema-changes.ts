@@ -1,6 +1,6 @@
 /**
- * How the schema of an open store changes: by the files of its node, or by rows that the whole cluster shares.
- * Versions that waited for a table or a column are applied as soon as it is there.
+ * Changes the schema of an open store, from the node's files or from the cluster's schema rows. Versions that waited
+ * for a table or column are applied as soon as it exists.
  */
 import type { Canary } from "../../../core/crdt/canary.ts";
 import {
@@ -53,36 +53,39 @@ import {
 } from "../sql/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
-/** What the store that is changed does for it. */
+/** What `SchemaChanges` needs from the store. */
 export interface ChangingStore {
-  /** Runs what touches the file. @throws StoreError */
+  /** Runs work that touches the file. @throws StoreError */
   guard<T>(work: () => T): T;
-  /** Runs what merges rows. @throws StoreError */
+  /** Runs work that merges rows. @throws StoreError */
   merge<T>(work: () => T): T;
-  /** @param also run in the same transaction: what it writes is this node's alone */
+  /** @param also runs in the same transaction; what it writes is not replicated */
   commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome;
   /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError */
   prove(sources: readonly SchemaSource[], options: ApplyOptions): void;
 }
 
-/** The last change of the cluster's schema, as this node can take it back. */
+/** The last change to the cluster's schema, as this node can undo it. */
 export interface Undoable {
   readonly record: UndoRecord;
-  /** What there is to be then; null: it is there, and only rows are lacking still. */
+  /** The schema to restore; null if it is already restored and only rows are still missing. */
   readonly schema: readonly SchemaSource[] | null;
 }
 
-/** Why there is nothing to take back at this node. */
+/** Why this node has nothing to undo. */
 export type NotUndoable =
   /** There is no such change, or it was too long ago. */
   | { readonly why: "none" }
-  /** It came to this node together with others, or before the node was there. */
+  /** The change reached this node together with others, or before the node joined. */
   | { readonly why: "elsewhere" }
   | {
       readonly why: "another";
-      /** The one that would be taken back next. */
+      /** The change that would be undone next. */
       readonly next: { readonly name: string; readonly atMs: number };
-      /** The last one was taken back with the rows of this region, or of others alone; null: another one was asked for. */
+      /**
+       * Whether the last undo restored this region's rows, or only other regions'. Null if a different change was
+       * requested.
+       */
       readonly isHere: boolean | null;
     };
 
@@ -96,7 +99,7 @@ export class SchemaChanges {
   readonly late: LateRows;
   /** Counts changes that came from the cluster. */
   followed = 0;
-  /** Changes that wait for the rows which were copied for them; null: that has to be looked up. */
+  /** Changes that are waiting for their copied rows; null if not looked up yet. */
   #lacking: readonly HeldVersion[] | null = null;
   #isUnfinished = false;
   /** Copies that the last `apply` has applied with their tables. */
@@ -121,7 +124,7 @@ export class SchemaChanges {
     });
   }
 
-  /** Takes over what the node's own files say. @throws SchemaRefusedError */
+  /** Applies the node's own schema files. @throws SchemaRefusedError */
   migrate(wallMs: number, sources: readonly SchemaSource[], options: ApplyOptions): ReceiveOutcome {
     this.#store.guard(() => {
       if (this.apply(sources, options)) installCapture(this.#engine, this.#capture);
@@ -132,10 +135,11 @@ export class SchemaChanges {
   /** As `SqliteStore.changeSchema`. @throws SchemaRefusedError */
   change(wallMs: number, files: readonly SchemaSource[], options: ApplyOptions): CommitOutcome {
     const before = storedSchema(this.#engine.db);
-    const { sources, split, anew } = this.#settled(files, before, options);
+    const { sources, split, anew } = this.#resolveIdentities(files, before, options);
     const step = this.#nextStep(wallMs, options.undoes ?? null, anew);
     this.#store.guard(() => {
-      // What takes something away happens once it is written, or a full disk could leave this node alone with it.
+      // A destructive change is applied only after it is committed. Otherwise a full disk could leave it on this node
+      // alone.
       if (options.mayDrop === undefined) this.#tables.apply(sources, { ...options, own: true });
       else {
         this.#store.prove(sources, options);
@@ -145,7 +149,7 @@ export class SchemaChanges {
         if (step.undoes === null) this.#undo.keep(step.id, before, split.objects);
         else this.#undo.note(step.id);
       };
-      this.#keepIfRoom(keep, [step.id]);
+      this.#keepUnlessDiskFull(keep, [step.id]);
       installCapture(this.#engine, this.#capture);
     });
     const ops = this.#cluster.changesFor(before, split.objects, step.undoes !== null);
@@ -153,7 +157,7 @@ export class SchemaChanges {
     return this.#writeStep(wallMs, step, ops, replicatedIn(split.objects));
   }
 
-  /** A change and the rows that it copies are stored in one transaction. @param tables as they are going to be */
+  /** Stores a change and the rows it copies in one transaction. @param tables their new definitions */
   #writeStep(
     wallMs: number,
     step: SchemaStep,
@@ -189,7 +193,7 @@ export class SchemaChanges {
     }
   }
 
-  /** Rows that the whole cluster follows, this node first. */
+  /** Commits rows of the cluster's schema, and applies them on this node first. */
   #write(wallMs: number, ops: readonly Op[]): CommitOutcome {
     return this.#followOwn(wallMs, this.#store.commit(wallMs, ops));
   }
@@ -201,12 +205,12 @@ export class SchemaChanges {
     return { ...outcome, summary: this.#engine.summary() };
   }
 
-  /** A change that this node has written is not in force here: the disk had no room for that. */
+  /** Whether a change that this node committed is not applied here yet, because the disk was full. */
   get isUnfinished(): boolean {
     return this.#isUnfinished;
   }
 
-  /** Applies what this node has written. It is committed, and goes to the others even if that fails. */
+  /** Applies the change that this node wrote. It is already committed, and replicates even if this fails. */
   finish(wallMs: number): void {
     try {
       this.#store.guard(() => this.apply(null, {}));
@@ -237,7 +241,7 @@ export class SchemaChanges {
     return this.#cluster.canaries();
   }
 
-  /** Applies versions of canary tables that were held back for as long as they were to be; null: there are none. */
+  /** Applies the canary versions whose hold time is over. Null if there are none. */
   releaseDue(wallMs: number): ReceiveOutcome | null {
     const engine = this.#engine;
     if (engine.held.size === 0) return null;
@@ -256,8 +260,8 @@ export class SchemaChanges {
     return this.#write(wallMs, ops);
   }
 
-  /** The schema as it is asked for, each thing in it under its identity. @throws SchemaRefusedError */
-  #settled(
+  /** The requested schema, with each table and column tied to its identity. @throws SchemaRefusedError */
+  #resolveIdentities(
     files: readonly SchemaSource[],
     before: readonly SchemaObject[],
     { undoes, mayDrop }: ApplyOptions,
@@ -276,7 +280,7 @@ export class SchemaChanges {
     const first = settle();
     const rebuilt = mayDrop === undefined ? [] : rebuiltBy(before, first.split.objects);
     if (rebuilt.length === 0) return { ...first, anew: [] };
-    // What comes back has the rows of before.
+    // An undo needs no check: it restores the earlier rows.
     for (const one of isOld ? [] : rebuilt) {
       const object = first.split.objects.find(({ name }) => name === one.to.name) as SchemaObject;
       refuseRebuild(this.#engine.db, one, object);
@@ -285,9 +289,9 @@ export class SchemaChanges {
     return { ...settled, anew: successorsOf(rebuilt, settled.split.objects) };
   }
 
-  /** @param sources what the node's files say; null: what they said before. @returns whether anything changed. */
+  /** @param sources the node's schema files; null to keep the previous ones. @returns whether anything changed. */
   apply(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
-    const changed = this.#applied(sources, options);
+    const changed = this.#applySources(sources, options);
     this.#tables.adoptGone();
     const { db } = this.#engine;
     if (this.#undo.all().some(({ after }) => after === null))
@@ -295,7 +299,7 @@ export class SchemaChanges {
     return changed;
   }
 
-  #applied(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
+  #applySources(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
     const steps = stepsIn(this.#cluster.rows());
     const leaving: ApplyOptions["leaving"] = (plan, rows) => this.late.take(steps, plan, rows);
     const fill = (): void => {
@@ -310,13 +314,17 @@ export class SchemaChanges {
         return this.#tables.change(all, { ...how, leaving, fill: hasCopies ? fill : undefined });
       } catch (error) {
         if (!(error instanceof NoPlaceAside)) throw error;
-        // SQLite refuses a copied row. The ordinary release that follows makes a place aside for it.
+        // SQLite rejected a copied row. The ordinary release from quarantine that follows creates an aside table for
+        // it.
         return this.#tables.change(all, { ...how, leaving });
       }
     });
   }
 
-  /** A merge may have brought rows of the cluster's schema. @returns its outcome, with what was applied that waited. */
+  /**
+   * Applies any schema rows that a merge brought.
+   * @returns the merge's outcome, plus the versions this released from quarantine.
+   */
   followAfter(wallMs: number, outcome: ReceiveOutcome): ReceiveOutcome {
     const cluster = this.#cluster;
     if (!cluster.isBehind && !cluster.isAwaited(outcome) && !this.#hasAllCopies(outcome))
@@ -341,7 +349,7 @@ export class SchemaChanges {
     return this.#lacking.some((version) => holdsAllBefore(this.#engine, version));
   }
 
-  /** Brings the schema to what the cluster's is by now. @returns what was applied that waited for it. */
+  /** Catches up with the cluster's schema. @returns the versions this released from quarantine. */
   follow(wallMs: number | null): readonly VersionOutcome[] {
     const applied: VersionOutcome[] = [];
     const release = (): void => {
@@ -354,7 +362,7 @@ export class SchemaChanges {
       this.#cluster.makeTable((sources, options) => this.#tables.apply(sources, options)),
     );
     release();
-    // What waited may itself be of the schema.
+    // The released versions may themselves change the schema.
     while (this.#cluster.isBehind) {
       this.#store.guard(() => this.apply(null, {}));
       applied.push(...this.#filled);
@@ -363,30 +371,30 @@ export class SchemaChanges {
     return applied;
   }
 
-  // Taking back the last change
+  // Undoing the last change
 
-  /** Before a change of the cluster's schema comes into force here. @param next what there is to be */
+  /** Saves undo data before a change to the cluster's schema is applied here. @param next the new schema */
   #keepForUndo(next: readonly SchemaSource[]): void {
     const steps = stepsIn(this.#cluster.rows());
     const news = steps.filter(({ id }) => !this.#undo.knows(id));
     if (news.length === 0) return;
     const split = splitSchema(next);
-    // What was taken back meanwhile is of use still where its rows come back region by region.
+    // A change that was already undone still needs its undo data if its rows are restored region by region.
     const isOver = (id: string): boolean =>
       isUndone(steps, id) && !steps.some(({ undoes, region }) => undoes === id && region !== null);
     const changes = news.filter(({ id, undoes }) => undoes === null && !isOver(id));
     const [one] = changes;
-    // Of several that come together none can be taken back by itself; and a node that is new has none before.
+    // Changes that arrive together cannot be undone one by one, and a new node has no earlier schema.
     const isKept = one !== undefined && changes.length === 1 && !this.#undo.isNew && split.ok;
     const ids = news.map(({ id }) => id);
-    this.#keepIfRoom(() => {
+    this.#keepUnlessDiskFull(() => {
       if (isKept) this.#undo.keep(one.id, storedSchema(this.#engine.db), split.objects);
       for (const id of ids) this.#undo.note(id);
     }, ids);
   }
 
-  /** Who drops a table because the disk is full could not do so if what it holds had to be kept. */
-  #keepIfRoom(keep: () => void, ids: readonly string[]): void {
+  /** Skips the undo copy on a full disk: otherwise nobody could drop a table to free space. */
+  #keepUnlessDiskFull(keep: () => void, ids: readonly string[]): void {
     const engine = this.#engine;
     try {
       engine.inTransaction(keep);
@@ -399,8 +407,8 @@ export class SchemaChanges {
   }
 
   /**
-   * The last change of the cluster's schema that stands.
-   * @param asked only if it is this one, by its name; null: whichever is, unless another may be meant
+   * The last change to the cluster's schema that has not been undone.
+   * @param asked the name of the change the caller expects; null accepts any, unless that would be ambiguous
    */
   undoable(wallMs: number, asked: string | null = null): Undoable | NotUndoable {
     const steps = stepsIn(this.#cluster.rows());
@@ -413,7 +421,7 @@ export class SchemaChanges {
       if (wallMs - atMs > undoKeptMs) break;
       const record = records.find((one) => one.id === id);
       const schema = record && takenBack(record.before, record.after ?? now, now);
-      // Two may have asked for the same at once.
+      // Two operators may have made the same change concurrently.
       if (schema !== undefined && record?.lost.length === 0 && isSameSchema(schema, now)) continue;
       const name = nameOfStep(id);
       if (back !== null || (asked !== null && asked !== name)) {
@@ -427,7 +435,7 @@ export class SchemaChanges {
     return { why: "none" };
   }
 
-  /** It was taken back elsewhere, where nobody has the rows that this region had. */
+  /** Whether the change was undone only in other regions, which do not have this region's rows. */
   #lacksRegion(steps: readonly SchemaStep[], record: UndoRecord): boolean {
     const { region, plans } = this.#engine;
     const back = steps.filter(({ undoes }) => undoes === record.id);
@@ -435,7 +443,7 @@ export class SchemaChanges {
     return regionalTables(record).some((name) => plans.get(name)?.schema.regional === true);
   }
 
-  /** Takes that change back: the schema, and what it had dropped. */
+  /** Undoes the change: restores the schema and the data it dropped. */
   undo(wallMs: number, { record, schema }: Undoable): CommitOutcome {
     const regional = [...this.#engine.plans.values()].flatMap((plan) =>
       plan.schema.regional === true ? plan.schema : [],
@@ -448,18 +456,18 @@ export class SchemaChanges {
     return outcome;
   }
 
-  /** The node goes to another region. */
+  /** Call when the node moves to another region. */
   forgetRegion(): void {
     if (this.#undo.all().length === 0) return;
     this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.forgetRegion()));
   }
 
-  /** Carries over what was written to tables before it was known that they begin anew. */
+  /** Carries over writes made to tables before their rebuild was known. */
   carry(wallMs: number): Generator<CommitOutcome> {
     return this.late.carry(wallMs, () => this.#cluster.rows());
   }
 
-  /** Gives back the room of what can be taken back no longer. */
+  /** Frees the data of changes that can no longer be undone. */
   forgetOldUndo(wallMs: number): void {
     this.#store.guard(() => this.late.forgetOld(wallMs, () => stepsIn(this.#cluster.rows())));
     const records = this.#undo.all();

@@ -1,6 +1,6 @@
 /**
- * What changes of the cluster's schema took from this node, whoever made them: the schema before each, and a copy of
- * the tables and columns that went. For a while any node can take the last change back with that.
+ * Undo data for changes to the cluster's schema, whichever node made them: the schema before each change, and a copy of
+ * the dropped tables and columns. With it, any node can undo the last change for a while.
  */
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
@@ -15,7 +15,7 @@ import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
 
-/** So long a change can be taken back. */
+/** How long a change can be undone. */
 export const undoKeptMs = 7 * 86_400_000;
 
 /** Rows that are copied back in one version. */
@@ -25,22 +25,22 @@ interface Lost {
   readonly table: string;
   readonly keys: readonly string[];
   readonly columns: readonly string[];
-  /** The table itself goes. */
+  /** Whether the whole table is dropped. */
   readonly whole: boolean;
-  /** What the copy has is of the rows of one region. */
+  /** Whether the copy holds the rows of one region only. */
   readonly regional: boolean;
 }
 
 export interface UndoRecord {
-  /** The change, as `SchemaStep`. */
+  /** The id of the change's `SchemaStep`. */
   readonly id: string;
   readonly before: readonly Declared[];
-  /** What there was once it was in force; null: it is not. */
+  /** The schema once the change was applied; null until then. */
   readonly after: readonly Declared[] | null;
   readonly lost: readonly Lost[];
 }
 
-/** Of those that a change dropped, or dropped something of. */
+/** The regional tables that a change dropped, or dropped columns of. */
 export function regionalTables({ lost }: UndoRecord): readonly string[] {
   return lost.filter(({ regional }) => regional).map(({ table }) => table);
 }
@@ -52,7 +52,7 @@ export class UndoRecords {
     this.#db = db;
   }
 
-  /** No change has come by here yet. */
+  /** Whether this node has seen no change yet. */
   get isNew(): boolean {
     if (!isTable(this.#db, "patina_undo")) return true;
     return this.#db.prepare("SELECT 1 FROM patina_undo LIMIT 1").get() === undefined;
@@ -63,13 +63,13 @@ export class UndoRecords {
     return this.#db.prepare("SELECT 1 FROM patina_undo WHERE change = ?").get(id) !== undefined;
   }
 
-  /** Inside a transaction, as all that writes. That change came by, and cannot be taken back here. */
+  /** Records a change as seen, without undo data. Call inside a transaction, like every method here that writes. */
   note(id: string): void {
-    this.#make();
+    this.#createTable();
     this.#db.prepare("INSERT OR IGNORE INTO patina_undo (change) VALUES (?)").run(id);
   }
 
-  /** Before the change is in force. */
+  /** Saves the undo data. Call before the change is applied. */
   keep(id: string, before: readonly Declared[], next: readonly Declared[]): void {
     this.forget(id);
     this.note(id);
@@ -77,7 +77,7 @@ export class UndoRecords {
     lost.forEach(({ table, keys, columns }, i) => {
       const names = [...keys, ...columns].map(quoteName);
       const copy = this.#copyOf(id, i);
-      // Without types, so that each value stays what it is.
+      // The columns have no types, so that no value is converted.
       this.#db.exec(`CREATE TABLE ${copy} (${names.join(", ")})`);
       for (const from of [table, asideNameOf(table)]) {
         if (!isTable(this.#db, from)) continue;
@@ -88,7 +88,7 @@ export class UndoRecords {
     this.#write({ id, before: declared, after: null, lost });
   }
 
-  /** Changes that were kept are in force by now. */
+  /** Records the resulting schema for saved changes that have now been applied. */
   settle(now: readonly Declared[]): void {
     for (const record of this.all()) {
       if (record.after !== null) continue;
@@ -106,7 +106,7 @@ export class UndoRecords {
     return records.map((record) => JSON.parse(record) as UndoRecord);
   }
 
-  /** Gives back the room. */
+  /** Frees the undo data of a change. */
   forget(id: string): void {
     const record = this.all().find((one) => one.id === id);
     record?.lost.forEach((_, i) =>
@@ -116,7 +116,7 @@ export class UndoRecords {
       this.#db.prepare("UPDATE patina_undo SET record = NULL WHERE change = ?").run(id);
   }
 
-  /** The node is of another region from now on, where its copies of regional tables mean nothing. */
+  /** Empties the copies of regional tables, which mean nothing in the node's new region. */
   forgetRegion(): void {
     for (const record of this.all()) {
       if (regionalTables(record).length === 0) continue;
@@ -127,7 +127,7 @@ export class UndoRecords {
     }
   }
 
-  /** Copies back what a change has dropped. @param tables as they are once it is taken back; others stay as they are */
+  /** Copies back what a change dropped. @param tables their definitions after the undo; other tables are left alone */
   copyBack(
     engine: Engine,
     writer: CopyWriter,
@@ -136,7 +136,7 @@ export class UndoRecords {
   ): void {
     for (const [i, one] of lost.entries()) {
       const table = tables.find(({ name }) => name === one.table);
-      // Somebody has changed it again.
+      // The table has been changed again since.
       if (table === undefined) continue;
       const columns = table.columns.filter(({ name }) =>
         [...one.keys, ...one.columns].includes(name),
@@ -149,7 +149,7 @@ export class UndoRecords {
           const values = new Map(columns.map((column, at) => [idOf(column), row[at] as Value]));
           return changeOf(table, values, 1) ?? [];
         });
-        writer.copy(table, one.whole ? changes : inPresentLives(engine, table, changes));
+        writer.copy(table, one.whole ? changes : forLiveRows(engine, table, changes));
       }
     }
   }
@@ -174,7 +174,7 @@ export class UndoRecords {
     return `patina_undone_${String(n)}_${i}`;
   }
 
-  #make(): void {
+  #createTable(): void {
     this.#db.exec(
       "CREATE TABLE IF NOT EXISTS patina_undo (n INTEGER PRIMARY KEY, change TEXT NOT NULL UNIQUE, record TEXT)",
     );
@@ -187,8 +187,8 @@ export class UndoRecords {
   }
 }
 
-/** Columns come back only in rows that are still there. */
-function inPresentLives(
+/** Dropped columns are restored only in rows that still exist. */
+function forLiveRows(
   engine: Engine,
   table: TableSchema,
   changes: readonly RowChange[],

@@ -1,7 +1,4 @@
-/**
- * Changes the tables of an open store: all of a change or nothing of it, and with the tables what is known of them in
- * memory.
- */
+/** Changes the tables of an open store atomically, together with the in-memory state that describes them. */
 import { goneIn, schemaTable } from "../../../core/crdt/schema-rows.ts";
 import {
   type ApplyOptions,
@@ -23,9 +20,9 @@ import type { SchemaSource } from "../sql/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {
-  /** @param plain tables that no trigger watches. @param fails some conflict clause is FAIL */
+  /** @param plain tables that no trigger watches. @param fails whether some conflict clause is FAIL */
   adopted(plain: readonly TablePlan[], fails: boolean): void;
-  /** Of these tables CHECKs are new: rows that SQLite cannot work them out for stand aside. */
+  /** These tables have new CHECKs. Moves aside the rows for which SQLite cannot evaluate them. */
   putFailingAside(tables: readonly string[]): void;
 }
 
@@ -42,23 +39,23 @@ export class TableChanges {
     this.#owner = owner;
   }
 
-  /** @returns whether anything is another than before. @throws SchemaRefusedError */
+  /** @returns whether anything changed. @throws SchemaRefusedError */
   apply(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
     const engine = this.#engine;
     const before = engine.plans;
     const changed = this.reshape(() => {
       const renamed = sources !== null && renameStored(engine, sources);
-      if (renamed) this.#readBack();
+      if (renamed) this.#reload();
       const made = makeOwn(engine) || renamed;
       const { mayDrop, remake = new Set(), emptied = null, leaving } = options;
       const remade =
         sources === null || mayDrop === undefined
           ? null
           : new RemadeTables(engine, sources, { mayDrop, forced: remake, emptied, leaving });
-      if (remade?.any === true) this.#readBack();
+      if (remade?.any === true) this.#reload();
       const applied = sources !== null && applySchema(engine, sources, options);
-      if (remade?.any === true) remade.finish(() => this.#readBack());
-      // It names the tables, and went away before they changed.
+      if (remade?.any === true) remade.finish(() => this.#reload());
+      // The conflicts view names the tables, so it was dropped before they changed.
       if (renamed || remade?.any === true) {
         this.adoptPlans();
         makeConflictsView(
@@ -66,7 +63,7 @@ export class TableChanges {
           [...engine.plans.values()].map(({ schema }) => schema),
         );
       }
-      // Last, as what a trigger has to tell depends on all that there is.
+      // Last, because a trigger's generated SQL depends on the whole schema.
       return renewTriggers(engine.db) || applied || made || remade?.any === true;
     }, options.fill);
     const asksMore = ({ schema, checks }: TablePlan): boolean => {
@@ -78,10 +75,10 @@ export class TableChanges {
     return changed;
   }
 
-  /** @param change changes tables, and tells whether it did; all of it or nothing. @param fill as of `ApplyOptions` */
+  /** @param change alters tables, all or nothing, and returns whether it did. @param fill see `ApplyOptions` */
   reshape(change: () => boolean, fill?: () => void): boolean {
     const engine = this.#engine;
-    // Rows that break a constraint are no reason to refuse it.
+    // Rows that break a constraint are no reason to refuse the change.
     engine.hold("merge");
     try {
       return this.#reshapeInTransaction(change, fill);
@@ -115,13 +112,13 @@ export class TableChanges {
     }
   }
 
-  /** Tables are others than before, in a transaction in which everything is folded. */
-  #readBack(): void {
+  /** Reloads the in-memory state after tables changed. Call inside a transaction, with everything folded. */
+  #reload(): void {
     this.adoptPlans();
     this.#engine.reload();
   }
 
-  /** As `apply`; a table that SQLite does not change in place is made anew, where that is allowed. */
+  /** Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed. */
   change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
     const gone = goneIn(this.#cluster.rows()).columns;
     // The first dropped column changes how rows are hashed, also where this node never had that column.
@@ -141,7 +138,10 @@ export class TableChanges {
     }
   }
 
-  /** What was dropped for the whole cluster counts no longer, whoever writes it; what is a canary may be held back. */
+  /**
+   * Loads from the cluster's schema what was dropped, so that writes to it are ignored, and which canary tables are
+   * held back.
+   */
   adoptGone(): void {
     const engine = this.#engine;
     const rows = this.#cluster.rows();

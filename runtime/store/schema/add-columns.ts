@@ -8,9 +8,9 @@ import { constantOf, defaultClause } from "./expression-defaults.ts";
 import { type Checks, definitionsOf } from "./schema-diff.ts";
 
 /**
- * A generated column may be declared before the columns that it is made of; SQLite adds it after them.
- * They come together where a node has missed a version of the schema files.
- * @throws what SQLite has against the first that cannot be added.
+ * Adds the columns, retrying those that fail: a generated column may be declared before the columns it uses, but SQLite
+ * needs those first. They arrive together if a node skipped a version of the schema files.
+ * @throws SQLite's error for the first column that cannot be added.
  */
 export function addColumns(db: Db, table: string, definitions: readonly string[]): void {
   let left = definitions;
@@ -30,7 +30,7 @@ export function addColumns(db: Db, table: string, definitions: readonly string[]
   }
 }
 
-/** SQLite itself takes no default but a constant one where the table has rows. */
+/** Works around SQLite accepting only constant defaults when the table has rows. */
 function addColumn(db: Db, table: string, definition: string): void {
   const add = (sql: string) => db.exec(`ALTER TABLE ${quoteName(table)} ADD COLUMN ${sql}`);
   try {
@@ -46,7 +46,7 @@ function addColumn(db: Db, table: string, definition: string): void {
   }
 }
 
-/** Gives a column another definition, by which no row that is there is stored otherwise. */
+/** Replaces a column's definition. The new one must not change how any existing row is stored. */
 export function redefine(db: Db, table: string, definition: string): void {
   const column = nameIn(definition);
   rewrite(db, table, (sql) => {
@@ -59,7 +59,7 @@ export function redefine(db: Db, table: string, definition: string): void {
   });
 }
 
-/** Takes CHECK constraints out of the table's definition, and puts others in. */
+/** Drops and adds CHECK constraints in the table's definition. */
 export function changeChecks(db: Db, table: string, { dropped, added }: Checks): void {
   rewrite(db, table, (sql) => {
     let next = sql;
@@ -83,7 +83,7 @@ function definitionsIn(sql: string): ReturnType<typeof definitionsOf>["definitio
 }
 
 /**
- * Changes the schema's text alone, as SQLite advises (sqlite.org/lang_altertable.html, section 7). Inside a
+ * Edits only the schema text, as SQLite documents (sqlite.org/lang_altertable.html, section 7). Call inside a
  * transaction.
  */
 function rewrite(db: Db, table: string, edit: (sql: string) => string): void {
@@ -101,14 +101,14 @@ function rewrite(db: Db, table: string, edit: (sql: string) => string): void {
     );
     db.pragma(`schema_version = ${version + 1}`);
   } finally {
-    // This connection reads the schema anew, too.
+    // RESET also makes this connection reload the schema.
     db.pragma("writable_schema = RESET");
     db.unsafeMode(false);
   }
   db.prepare(`SELECT * FROM ${quoteName(table)}`);
 }
 
-/** Of the column that is defined, folded. */
+/** The folded name of the column being defined. */
 function nameIn(definition: string): string {
   const [first] = tokenize(definition);
   if (first?.kind !== "name" && first?.kind !== "string") throw new Error("a column has a name");
@@ -116,8 +116,9 @@ function nameIn(definition: string): string {
 }
 
 /**
- * SQLite takes a VIRTUAL column whatever the rows are, and then no row for which it cannot work it out.
- * @throws what it has against the first of those that are there.
+ * Evaluates the VIRTUAL columns for all rows. SQLite adds such a column without checking existing rows, but later
+ * rejects any row for which it fails.
+ * @throws SQLite's error for the first existing row that fails.
  */
 export function workOutColumns(db: Db, table: string): void {
   const names = db

@@ -1,7 +1,6 @@
 /**
- * Makes the database what the schema files say, in one transaction: tables, columns, indexes,
- * views and triggers that are new are made, views and triggers that changed are made anew, and
- * nothing that holds data is ever dropped.
+ * Makes the database match the schema files, in one transaction. Creates new tables, columns, indexes, views and
+ * triggers, and recreates changed views and triggers. Never drops anything that holds data.
  */
 import Database from "better-sqlite3";
 import { quoteName } from "../sql/quoting.ts";
@@ -71,43 +70,46 @@ export class SchemaRefusedError extends RangeError {
   }
 }
 
-/** Tables that begin anew without their rows. */
+/** Tables to recreate empty. */
 export interface Emptied {
   readonly tables: ReadonlySet<string>;
-  /** Called once no row stems from anything that was in them, in the same transaction. */
+  /** Called in the same transaction, once no row refers to their versions any more. */
   readonly done: () => void;
 }
 
 export interface ApplyOptions {
-  /** Makes the table of the cluster's schema. */
+  /** Also creates the table that holds the cluster's schema. */
   readonly own?: boolean;
   /**
-   * Tables may be made anew where they cannot be changed in place, and columns that are left out are dropped; tables
-   * that are left out, where this says so of what versions call them. Absent: all of that is refused.
+   * Allows rebuilding tables that cannot be changed in place, and dropping omitted columns. An omitted table is dropped
+   * if this returns true for its id (its name in versions). If absent, all of that is refused.
    */
   readonly mayDrop?: ((id: string) => boolean) | undefined;
-  /** The schema is one of before, and comes back: that change of it is undone. */
+  /** The id of the schema change being undone, when an earlier schema is restored. */
   readonly undoes?: string;
-  /** Tables that are made anew though SQLite might change them in place. */
+  /** Tables to rebuild even if SQLite could change them in place. */
   readonly remake?: ReadonlySet<string>;
-  /** Is told of the rows of each table that is made anew or dropped, in the transaction that does so. */
+  /** Receives the rows of each table that is rebuilt or dropped, in the same transaction. */
   readonly leaving?: (plan: TablePlan, rows: readonly Row[]) => void;
-  /** Is run when the tables are as asked for, in the same transaction: readers never see them before. */
+  /** Runs in the same transaction once the tables have their new form, so readers never see them unfilled. */
   readonly fill?: (() => void) | undefined;
-  /** With a schema that is in force: nothing else changes. */
+  /** Use only with the current schema: nothing else changes. */
   readonly emptied?: Emptied;
-  /** Is told of tables and columns that stay though the sources lack them; absent: that is refused. */
+  /**
+   * Receives the tables and columns that are kept although the sources omit them. If absent, omitting them is refused.
+   */
   readonly lacking?: ((what: readonly string[]) => void) | undefined;
   /**
-   * Is told of an index, not UNIQUE, that SQLite cannot work out for some row that is there: it is left
-   * out, unless this throws. Absent: such rows stand aside, as those that are merged later.
+   * Called for a non-UNIQUE index that SQLite cannot compute for some existing row. The index is left out, unless this
+   * throws. If absent, such rows stand aside, like those merged later.
    */
   readonly unfit?: ((why: SchemaRefusedError) => void) | undefined;
 }
 
 /**
- * Inside a transaction in which everything is folded. @returns true when anything changed; then the plans
- * must be loaded again. @throws SchemaRefusedError
+ * Call inside a transaction, with everything folded.
+ * @returns true if anything changed; the plans must then be reloaded.
+ * @throws SchemaRefusedError
  */
 export function applySchema(
   engine: Engine,
@@ -124,7 +126,7 @@ export function applySchema(
   return applying.run();
 }
 
-/** No schema file may have one of this name. */
+/** The table that holds the cluster's schema. No schema file may use its name. */
 const ownTable: SchemaObject = {
   kind: "table",
   name: schemaTable,
@@ -142,7 +144,7 @@ class Applying {
   readonly #objects: readonly SchemaObject[];
   readonly #named: ReadonlyMap<string, SchemaObject>;
   readonly #stored: ReadonlyMap<string, StoredObject>;
-  /** Those that are new, and those with new columns or indexes; folded. */
+  /** Folded names of new tables, and of tables with new columns or indexes. */
   readonly #changedTables = new Set<string>();
   readonly #search: SearchTables;
   readonly #triggers: VirtualTriggers;
@@ -166,7 +168,7 @@ class Applying {
 
   run(): boolean {
     const schemas = this.#replicated();
-    for (const object of this.#objects) this.#refuseTime(object);
+    for (const object of this.#objects) this.#refuseCurrentTime(object);
     this.#refuseLosses(schemas);
     for (const kind of ["trigger", "view", "virtual", "index"] as const) this.#dropOld(kind);
     for (const object of this.#objects) {
@@ -179,7 +181,7 @@ class Applying {
     }
     for (const kind of ["index", "virtual", "view", "trigger"] as const) {
       for (const object of this.#objects) {
-        if (object.kind !== kind || this.#isThere(object)) continue;
+        if (object.kind !== kind || this.#isUnchanged(object)) continue;
         const schema = schemas.get(this.#named.get(foldCase(object.table))?.name ?? "") ?? null;
         if (kind === "index" && schema !== null) this.#createIndex(object, schema);
         else this.#createOther(object);
@@ -196,7 +198,7 @@ class Applying {
     return this.#changed;
   }
 
-  /** What was right may be broken by a column that was added. */
+  /** Checks the whole schema, because an added column can break an object that was valid. */
   #refuseBroken(schemas: readonly TableSchema[]): void {
     const broken = brokenBody(this.#engine.db, this.#objects);
     if (broken !== null) {
@@ -205,18 +207,22 @@ class Applying {
     }
     const apart = brokenByRegions(this.#engine.db, schemas);
     const object = this.#named.get(foldCase(apart?.table ?? ""));
-    if (apart !== null && object !== undefined) this.#refuse(object, told(object, apart.why));
+    if (apart !== null && object !== undefined)
+      this.#refuse(object, withObjectName(object, apart.why));
   }
 
-  /** SQLite says it only when a row comes, and then of each. What is there already stays. */
-  #refuseTime(object: SchemaObject): void {
+  /**
+   * Refuses new expressions that read the current time. SQLite would accept them and then reject every row. Existing
+   * ones stay.
+   */
+  #refuseCurrentTime(object: SchemaObject): void {
     const { kind, name } = object;
-    if ((kind !== "index" && kind !== "table") || this.#isThere(object)) return;
+    if ((kind !== "index" && kind !== "table") || this.#isUnchanged(object)) return;
     const asks = asksForTime(kind, object.tokens);
     const before = this.#stored.get(foldCase(name));
     if (asks === null || (before !== undefined && asksForTime(kind, tokenize(before.sql)) === asks))
       return;
-    this.#refuse(object, told(object, asks));
+    this.#refuse(object, withObjectName(object, asks));
   }
 
   #createIndex(object: SchemaObject, schema: TableSchema): void {
@@ -225,18 +231,18 @@ class Applying {
     const create = (): unknown => db.exec(object.sql);
     if (object.unique || this.#unfit === undefined) {
       this.#runDespiteRows(object, schema, schema, create);
-    } else if (!this.#isFit(object, schema, this.#unfit)) return;
+    } else if (!this.#tryCreateIndex(object, schema, this.#unfit)) return;
     this.#remember(object, "[]");
   }
 
-  /** Makes the index, unless a row is in its way: it only makes queries fast, and must hide nothing. */
-  #isFit(
+  /** Creates the index, unless it fails for some row: it only speeds up queries, so it must not push rows aside. */
+  #tryCreateIndex(
     object: SchemaObject,
     schema: TableSchema,
     unfit: NonNullable<ApplyOptions["unfit"]>,
   ): boolean {
     const { db } = this.#engine;
-    // What is wrong without any row shows now.
+    // Preparing reveals the errors that do not depend on any row.
     this.#try(object, () => db.prepare(object.sql));
     try {
       db.exec(object.sql);
@@ -247,14 +253,14 @@ class Applying {
       const key = keyOfUnfit(db, object, schema);
       const row = key === null ? "some row" : `the row with the key ${key}`;
       const why = `${(error as Error).message} in ${row}; mend it, or leave such rows out of the index with WHERE`;
-      unfit(new SchemaRefusedError({ source, line, why: told(object, why) }));
+      unfit(new SchemaRefusedError({ source, line, why: withObjectName(object, why) }));
       return false;
     }
   }
 
   /**
-   * Makes a change that rows may be in the way of: those stand aside then, and whether one of them
-   * finds a place is settled afterwards. @param before the columns that the table has until then.
+   * Makes a change that existing rows may block. Those rows stand aside, and are retried afterwards.
+   * @param before the table's columns before the change.
    */
   #runDespiteRows(
     object: SchemaObject,
@@ -270,9 +276,9 @@ class Applying {
       db.exec("ROLLBACK TO patina_despite");
       if (!isAboutRow(error)) throw error;
       const { message } = error as Error;
-      // Nobody has to move for what is wrong without any row.
+      // These errors do not depend on any row, so moving rows would not help.
       if (/^(error in|no such|near|non-deterministic) | prohibited in /.test(message))
-        this.#refuse(object, told(object, withHint(message)));
+        this.#refuse(object, withObjectName(object, withHint(message)));
       leaveRowids(this.#engine, schema);
       const moving = new MovingRows(db, before);
       this.#try(object, change);
@@ -283,10 +289,10 @@ class Applying {
     this.#changed = true;
   }
 
-  /** Places for rows that lose a UNIQUE constraint, and the view that lists what merges broke. */
+  /** Creates the aside tables for rows that lose a UNIQUE conflict, and the view that lists what merges broke. */
   #createOwn(schemas: readonly TableSchema[]): void {
     const { db } = this.#engine;
-    // All that stand aside seek their places again.
+    // All rows that stand aside will be retried.
     this.#run("DELETE FROM patina_rival");
     const statements = tableStatements(db);
     for (const schema of schemas) {
@@ -298,7 +304,7 @@ class Applying {
     makeConflictsView(db, schemas);
   }
 
-  /** By name as declared. */
+  /** The replicated tables, by declared name. */
   #replicated(): Map<string, TableSchema> {
     const schemas = new Map<string, TableSchema>();
     for (const object of this.#objects) {
@@ -321,7 +327,7 @@ class Applying {
     return schemas;
   }
 
-  /** New ones that no row could have. */
+  /** Refuses a new column whose default no row could have. */
   #refuseDefaults(object: SchemaObject, schema: TableSchema): void {
     const known = this.#engine.plans.get(schema.name)?.schema.columns ?? [];
     for (const column of schema.columns) {
@@ -380,7 +386,7 @@ class Applying {
     }
   }
 
-  #isThere(object: SchemaObject): boolean {
+  #isUnchanged(object: SchemaObject): boolean {
     const stored = this.#stored.get(foldCase(object.name));
     return stored?.kind === object.kind && stored.sql === object.sql;
   }
@@ -409,13 +415,13 @@ class Applying {
     if (diff.type === "refused") this.#refuse(object, diff.why);
     const { added, dropped } = diff.checks;
     const isRewritten = diff.redefined.length + added.length + dropped.length > 0;
-    if (isRewritten) this.#refuseUnsound(object);
+    if (isRewritten) this.#refuseInvalidSql(object);
     for (const redefined of diff.redefined) this.#redefine(object, redefined, schema);
     // A CHECK that comes along may be about a new column.
     if (diff.added.length > 0) this.#addColumns(object, stored, diff.added, schema);
     if (added.length + dropped.length > 0)
       this.#try(object, () => changeChecks(this.#engine.db, object.name, diff.checks));
-    if (isRewritten && schema === null) this.#refuseLocal(object);
+    if (isRewritten && schema === null) this.#refuseViolatedChecks(object);
     const births =
       schema === null
         ? "[]"
@@ -426,8 +432,11 @@ class Applying {
     this.#changed = true;
   }
 
-  /** What SQLite would find in the edited text only when it reads the schema again. */
-  #refuseUnsound(object: SchemaObject): void {
+  /**
+   * Tries the statement on an empty database. SQLite would notice errors in the edited text only when it reloads the
+   * schema.
+   */
+  #refuseInvalidSql(object: SchemaObject): void {
     const db = new Database(":memory:");
     try {
       this.#try(object, () => db.exec(object.sql));
@@ -436,8 +445,8 @@ class Applying {
     }
   }
 
-  /** Rows of local tables are held to their CHECKs without exception. */
-  #refuseLocal(object: SchemaObject): void {
+  /** Refuses CHECKs that existing rows break: local tables allow no exceptions. */
+  #refuseViolatedChecks(object: SchemaObject): void {
     const { db } = this.#engine;
     for (const { sql } of checkExpressions(object.sql)) {
       const broken = db.prepare(
@@ -451,8 +460,8 @@ class Applying {
   }
 
   /**
-   * Rows that nobody inserted with the column have the same value before and after. In keys, and in local
-   * tables, the type and NOT NULL stay.
+   * Changes a column's definition in place. Rows that were inserted without the column must keep the same value. Key
+   * columns and columns of local tables must keep their type and NOT NULL.
    */
   #redefine(
     object: SchemaObject,
@@ -472,7 +481,7 @@ class Applying {
       if (!sameDefault) this.#refuse(object, why);
     } else {
       const [value, next] = [valueIn(plan.schema), valueIn(schema)];
-      // What a row without a value in the column shows, all nodes have to show.
+      // Rows with no value in the column show the default, which must be the same on all nodes.
       if (!valuesEqual(value, next)) {
         const loosened = next === null && defaultIn(was) === undefined && sameDefault;
         const mend = loosened
@@ -525,7 +534,7 @@ class Applying {
     this.#remember(object, "[]");
   }
 
-  /** Runs a statement of the user's; what SQLite says against it is said with file and line. */
+  /** Runs a user's statement, and reports SQLite's error with file and line. */
   #create(object: SchemaObject, sql: string): void {
     this.#try(object, () => this.#run(sql));
   }
@@ -534,7 +543,7 @@ class Applying {
     try {
       change();
     } catch (error) {
-      this.#refuse(object, told(object, withHint((error as Error).message)));
+      this.#refuse(object, withObjectName(object, withHint((error as Error).message)));
     }
   }
 
@@ -567,7 +576,7 @@ class Applying {
   }
 }
 
-function told({ kind, name }: SchemaObject, why: string): string {
+function withObjectName({ kind, name }: SchemaObject, why: string): string {
   return `${kind === "virtual" ? "virtual table" : kind} ${name}: ${why}`;
 }
 
@@ -580,12 +589,12 @@ function defaultIn(definition: string): string | undefined {
   return defaultClause(definition)?.expression;
 }
 
-/** Generated columns too. */
+/** All column names, including generated columns. */
 function allColumns(db: Db, table: string): string[] {
   return db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table) as string[];
 }
 
-/** A changed row is handed to a function, which takes at most 1,000 arguments, twice over. */
+/** A changed row is passed twice to an SQL function, which takes at most 1,000 arguments. */
 const maxColumns = 400;
 
 /** Captures the changes of the tables that `engine` has. */

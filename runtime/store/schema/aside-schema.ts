@@ -1,7 +1,7 @@
 /**
- * The tables in which rows stand aside. What merges put there is held to no constraint; but a local
- * transaction reaches these rows as it reaches those of the table itself, so they compare as they do
- * there, are found by the same columns, and go along with what they refer to.
+ * Defines the aside tables. Rows that merges put there are subject to no constraint. But local transactions reach these
+ * rows just like those in the main table, so they use the same collations, are indexed by the same columns, and follow
+ * the same foreign-key actions.
  */
 import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -15,10 +15,10 @@ import { toSqlExact, typeOfAffinity } from "../file/sql-value.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
 
-/** In the statement of each such table; earlier programs made them without what is said above. */
+/** Marks the CREATE statement of each aside table. Earlier releases created them without the features above. */
 const mark = "/* reached */";
 
-/** Statements of all tables, by their names: read at once, as there may be thousands. */
+/** The CREATE statements of all tables, by name. Read in one query, as there may be thousands. */
 export type Statements = ReadonlyMap<string, string>;
 
 export function tableStatements(db: Db): Statements {
@@ -26,12 +26,12 @@ export function tableStatements(db: Db): Statements {
   return new Map(found.raw().all() as [name: string, sql: string][]);
 }
 
-/** An earlier program made it. */
+/** Whether an earlier release created this aside table. */
 export function isOldAside(statement: string | undefined): boolean {
   return statement !== undefined && !statement.includes(mark);
 }
 
-/** Makes the table in which rows of `schema` stand aside, or makes it anew where it is not as it has to be. */
+/** Creates the aside table of `schema`, or recreates it if its definition is out of date. */
 export function keepAside(
   db: Db,
   schema: TableSchema,
@@ -64,16 +64,16 @@ function remake(db: Db, schema: TableSchema, wanted: string): void {
   const values = schema.columns.map(({ name, defaultValue }) => {
     return had.has(name) ? quoteName(name) : literal(db, defaultValue);
   });
-  // The rows of the table itself may be in `patina_moving` meanwhile.
+  // Not `patina_moving`: that may hold the main table's rows at this point.
   db.exec(`CREATE TABLE patina_remade AS SELECT ${values.join(", ")} FROM ${aside}`);
   db.exec(`DROP TABLE ${aside}; ${wanted}`);
   db.exec(`INSERT INTO ${aside} (${columns.join(", ")}) SELECT * FROM patina_remade`);
   db.exec("DROP TABLE patina_remade");
 }
 
-/** What the table itself asks of its rows. */
+/** The rules of the main table that the aside table mirrors. */
 interface Asked {
-  /** Its statement, as SQLite keeps it. */
+  /** The main table's statement, as SQLite stores it. */
   readonly written: string;
   readonly referring: readonly Referring[];
 }
@@ -84,7 +84,7 @@ interface Referring {
   readonly sql: string;
 }
 
-/** The columns in the order that the table itself has, so that both answer alike. */
+/** Keeps the main table's column order, so that queries on both return the same shape. */
 function asideTableSql(db: Db, schema: TableSchema, { written, referring }: Asked): string {
   const { name, rowidKey, keyColumns } = schema;
   const stored = new Map(schema.columns.map((column) => [column.name, column]));
@@ -107,19 +107,19 @@ function storedColumn(db: Db, column: ColumnSchema, syntax: ColumnSyntax | undef
   const { name, affinity, hasDefault, defaultValue, defaultExpression } = column;
   let sql = `${quoteName(name)} ${typeOfAffinity(affinity)}`;
   if ((syntax?.collation ?? null) !== null) sql += ` COLLATE ${quoteName(syntax?.collation ?? "")}`;
-  // ON DELETE SET DEFAULT asks for it.
+  // Needed for ON DELETE SET DEFAULT.
   if (defaultExpression !== undefined) return `${sql} DEFAULT (${defaultExpression}\n)`;
   return hasDefault ? `${sql} DEFAULT ${literal(db, defaultValue)}` : sql;
 }
 
-/** Null where SQLite cannot work it out for every row: who reads all columns would read none. */
+/** The generating expression. Null if it may fail for some row, which would make any read of all columns fail. */
 function generatedAs({ generated }: ColumnSyntax): string | null {
   if (generated === null) return null;
   const tokens = tokenize(generated);
   const open = tokens.findIndex((token) => isPunctuation(token, "("));
   const close = tokens.findLastIndex((token) => isPunctuation(token, ")"));
   const inside = tokens.slice(open + 1, close);
-  // A name of the table before a dot is not the name of this one.
+  // A qualified name would refer to the main table, not this one.
   if (mayFail(inside) || inside.some((token) => isPunctuation(token, "."))) return null;
   return generated.slice(inside[0]?.at, inside.at(-1)?.end);
 }
@@ -143,14 +143,14 @@ interface ReferenceRow {
   readonly on_delete: string;
 }
 
-/** The foreign keys of the table, over stored columns, as the one beside it has them. */
+/** The table's foreign keys on stored columns, as declared in the aside table. */
 function references(db: Db, schema: TableSchema, written: string): Referring[] {
   if (!schema.constraints.some(({ kind }) => kind === "foreignKey")) return [];
   const rows = db
     .prepare("SELECT * FROM pragma_foreign_key_list(?) ORDER BY id, seq")
     .all(schema.name) as ReferenceRow[];
   const names = new Map(schema.columns.map(({ name }) => [foldCase(name), name]));
-  // Which of several it is about is not told; one that is checked at the commit is checked all the same.
+  // The pragma does not say which key is deferred, so all are. They are still checked, at the commit.
   const waits = tokenize(written).some((token) => isWord(token, "DEFERRED"));
   const list: Referring[] = [];
   for (const columns of Map.groupBy(rows, ({ id }) => id).values()) {

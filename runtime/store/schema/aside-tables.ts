@@ -1,6 +1,6 @@
 /**
- * The tables in which rows stand aside that cannot stand in their own (`row-places.ts`), and the view
- * that lists them. They are made when they are needed first.
+ * Manages the aside tables, for rows that cannot be in their own table (`row-places.ts`), and the view that lists them.
+ * They are created when first needed.
  */
 import { quoteName } from "../sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -20,7 +20,7 @@ import { isAboutRow } from "../file/store-error.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 
-/** Rows of a table that are away while it changes. */
+/** Holds a table's rows in a scratch table while the table is altered. */
 export class MovingRows {
   readonly #db: Db;
   readonly #names: readonly string[];
@@ -36,7 +36,7 @@ export class MovingRows {
     this.#count = db.prepare("SELECT count(*) FROM patina_moving").pluck().get() as number;
   }
 
-  /** Into the table, and aside where SQLite does not take them. @param schema the columns that it has now. */
+  /** Moves the rows back into the table, or aside if SQLite rejects them. @param schema the table's new columns. */
   back(schema: TableSchema): void {
     const names = columnNames(schema);
     const values = schema.columns.map(({ name, defaultValue }) => {
@@ -44,12 +44,12 @@ export class MovingRows {
     });
     const select = `SELECT ${values.join(", ")} FROM patina_moving AS m WHERE`;
     const table = quoteName(schema.name);
-    // Rows in one another's way are passed over; what SQLite cannot work out ends the statement.
+    // OR IGNORE skips conflicting rows, but an expression that fails aborts the statement.
     const some = this.#db.prepare(
       `INSERT OR IGNORE INTO ${table} (${names}) ${select} rowid BETWEEN ? AND ?`,
     );
     const move = (first: number, last: number): void => {
-      if (this.#tries(() => some.run(first, last)) || first === last) return;
+      if (this.#tryInSavepoint(() => some.run(first, last)) || first === last) return;
       const middle = Math.floor((first + last) / 2);
       move(first, middle);
       move(middle + 1, last);
@@ -63,8 +63,8 @@ export class MovingRows {
     this.#db.exec("DROP TABLE patina_moving");
   }
 
-  /** @returns false when some row is refused; then none is there. */
-  #tries(work: () => void): boolean {
+  /** @returns false if some row is rejected; then none is inserted. */
+  #tryInSavepoint(work: () => void): boolean {
     this.#db.exec("SAVEPOINT patina_back");
     let done = true;
     try {
@@ -79,7 +79,7 @@ export class MovingRows {
   }
 }
 
-/** From now on rows may stand aside, and lose their rowids: all clocks come to stand under keys. */
+/** Moves all clocks from rowids to keys, because rows may now stand aside and lose their rowids. */
 export function leaveRowids(engine: Engine, schema: TableSchema): void {
   if (!hasRowids(engine.db, schema)) return;
   const plan = engine.plans.get(schema.name);
@@ -88,7 +88,10 @@ export function leaveRowids(engine: Engine, schema: TableSchema): void {
   engine.db.exec(`DROP TABLE ${quoteName(rowidClockNameOf(schema.name))}`);
 }
 
-/** Where a row may change within its own change, its clock is found by its key alone. @returns whether there was anything to do. */
+/**
+ * Moves clocks from rowids to keys in tables where a row may change again during its own change.
+ * @returns whether there was anything to do.
+ */
 export function leaveEntangledRowids(engine: Engine, schemas: readonly TableSchema[]): boolean {
   const entangled = entangledTables(engine.db);
   const leaving = schemas.filter((schema) => {
@@ -98,7 +101,7 @@ export function leaveEntangledRowids(engine: Engine, schemas: readonly TableSche
   return leaving.length > 0;
 }
 
-/** A place aside for rows that SQLite does not take into the table. Inside a transaction in which everything is folded. */
+/** Creates the aside table for rows that SQLite rejects. Call inside a transaction, with everything folded. */
 export function makeAside(engine: Engine, table: string): void {
   const schemas = [...engine.plans.values()].map(({ schema }) => schema);
   const schema = schemas.find(({ name }) => name === table);
@@ -108,7 +111,10 @@ export function makeAside(engine: Engine, table: string): void {
   makeConflictsView(engine.db, schemas);
 }
 
-/** What this program needs beside the tables of its layout: a file may come from an earlier one. @returns whether plans must be loaded again. */
+/**
+ * Creates or upgrades the internal objects that a file from an earlier release may lack.
+ * @returns whether the plans must be reloaded.
+ */
 export function makeOwn(engine: Engine): boolean {
   const { db } = engine;
   db.exec(reasonTableSql);

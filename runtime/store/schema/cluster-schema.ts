@@ -1,6 +1,6 @@
 /**
- * Keeps a database at the schema that the cluster has as replicated data (`core/crdt/schema-rows.ts`). Rows of it
- * come like all others, by a merge; what they say is applied right after that, before anything else is done.
+ * Keeps a database on the cluster's schema, which is itself replicated data (`core/crdt/schema-rows.ts`). Its rows
+ * arrive by merge like any others, and are applied right after that merge, before anything else.
  */
 import { type Canary, heldBy, type HeldTables } from "../../../core/crdt/canary.ts";
 import { goneIn, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
@@ -20,23 +20,23 @@ import {
   unlikeCluster,
 } from "./cluster-sources.ts";
 
-/** As the store applies a schema: all of it or nothing. @throws SchemaRefusedError */
+/** Applies a schema to the store, all or nothing. @throws SchemaRefusedError */
 export type Apply = (sources: readonly SchemaSource[] | null, options: ApplyOptions) => boolean;
 
-/** Why a version of the cluster's schema waits where nobody has heard of one yet. */
+/** The quarantine reason for a version of the cluster's schema on a node that has no schema table yet. */
 const whyWaiting = `no table ${schemaTable} here`;
 
 export class ClusterSchema {
   readonly #engine: Engine;
-  /** What its node is called. */
+  /** The name of this node. */
   readonly #name: string;
   /** The digest of the rows that were applied last. */
   #applied = "";
   /** What the node's schema files say; null: there are none. */
   #files: readonly SchemaObject[] | null = null;
-  /** What of the cluster's schema this database does not have, and why: a line each. */
+  /** The parts of the cluster's schema that this database lacks, and why; one line each. */
   left: readonly string[] = [];
-  /** In what the node's schema files say something else. */
+  /** How the node's schema files differ from the cluster's schema. */
   unlike: readonly Unlike[] = [];
 
   constructor(engine: Engine, name = "") {
@@ -44,7 +44,7 @@ export class ClusterSchema {
     this.#name = name;
   }
 
-  /** None: the cluster has no schema of its own, and each node goes by its files. */
+  /** The rows of the cluster's schema. Empty if it has none and each node follows its own files. */
   rows(): readonly SchemaRow[] {
     return this.#engine.plans.has(schemaTable) ? readSchemaRows(this.#engine.db) : [];
   }
@@ -54,12 +54,12 @@ export class ClusterSchema {
     return this.#engine.plans.has(schemaTable) ? readCanaries(this.#engine.db) : [];
   }
 
-  /** Those of which this node holds versions back. */
+  /** The canary tables whose versions this node holds back. */
   held(): HeldTables {
     return heldBy(this.#name, this.canaries());
   }
 
-  /** Rows have come that are not applied yet. */
+  /** Whether schema rows have arrived that are not applied yet. */
   get isBehind(): boolean {
     return this.#engine.plans.has(schemaTable) && this.#digest !== this.#applied;
   }
@@ -68,13 +68,13 @@ export class ClusterSchema {
     return this.#engine.plans.get(schemaTable)?.sum.hex() ?? "";
   }
 
-  /** Versions of the cluster's schema wait here for a place. */
+  /** Whether any of these versions is quarantined until the schema table exists. */
   isAwaited({ versions }: Pick<ReceiveOutcome, "versions">): boolean {
     if (this.#engine.plans.has(schemaTable)) return false;
     return versions.some((one) => one.type === "quarantined" && one.why === whyWaiting);
   }
 
-  /** As `isAwaited`, of all versions that wait. */
+  /** Like `isAwaited`, for all quarantined versions. */
   get isAwaitedByAny(): boolean {
     if (this.#engine.plans.has(schemaTable)) return false;
     const some = "SELECT 1 FROM patina_quarantine WHERE why = ? LIMIT 1";
@@ -90,7 +90,7 @@ export class ClusterSchema {
     );
   }
 
-  /** @param files what the node's schema files say; null: what they said before. @returns whether anything changed */
+  /** @param files the node's schema files; null to keep the previous ones. @returns whether anything changed */
   apply(files: readonly SchemaSource[] | null, options: ApplyOptions, apply: Apply): boolean {
     const rows = this.rows();
     if (files !== null) this.#files = objectsOf(files);
@@ -108,19 +108,22 @@ export class ClusterSchema {
     const changed = applyAll(said.sources, left, (sources) =>
       apply(sources, { lacking: () => {}, unfit, mayDrop }),
     );
-    // Not before: where the disk was full it is tried again.
+    // Set only after success, so that it is retried if the disk was full.
     this.#applied = this.#digest;
     this.left = left;
     this.unlike = said.unlike;
     return changed;
   }
 
-  /** In what these files say something else than the cluster; nothing where that has no schema of its own. */
+  /** How these files differ from the cluster's schema; empty if the cluster has none. */
   compare(files: readonly SchemaSource[]): readonly Unlike[] {
     return unlikeCluster(this.#engine.db, objectsOf(files) ?? []);
   }
 
-  /** These schema files with each table and column under its identity, whatever it is called by now. @throws SchemaRefusedError */
+  /**
+   * These schema files with each table and column tied to its identity, whatever its current name.
+   * @throws SchemaRefusedError
+   */
   settleNames(
     files: readonly SchemaSource[],
     isOld = false,
@@ -138,19 +141,19 @@ export class ClusterSchema {
     );
     return settled.map(({ sql }, i) => {
       const { source, line, local } = objects[i] as SchemaObject;
-      // What is wrong is told by file and line; the comment for a local table may stand before the statement.
+      // Keeps line numbers for error messages. The marker of a local table may have stood before the statement.
       const before = "\n".repeat(line - 1) + (local ? "/* patina: local */ " : "");
       return { name: source, text: before + sql };
     });
   }
 
-  /** What has to be written for the cluster to have `next`, and nothing else of what this node had `before`. */
+  /** The writes that change the cluster's schema to `next`, removing whatever else this node had in `before`. */
   changesFor(before: readonly SchemaObject[], next: readonly SchemaObject[], isOld: boolean): Op[] {
     return rowsToWrite(this.rows(), before, next, isOld);
   }
 }
 
-/** Null for none. @throws SchemaRefusedError */
+/** Null if the files declare nothing. @throws SchemaRefusedError */
 function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | null {
   const split = splitSchema(files);
   if (!split.ok) throw new SchemaRefusedError(split.refusal);
@@ -158,8 +161,9 @@ function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | nu
 }
 
 /**
- * Whoever wrote the rows had a schema that works. Those of several, merged, may hold an index on a column that is gone:
- * what is refused is left out, and a table stays as it was. SQLite judges by the schema alone, so all nodes do alike.
+ * Applies as much as SQLite accepts. Each author had a valid schema, but the merge of several may have, say, an index
+ * on a dropped column. A refused object is left out, and a refused table stays as it was. SQLite decides from the
+ * schema alone, so all nodes do the same.
  */
 function applyAll(
   sources: readonly ClusterSource[],

@@ -1,6 +1,6 @@
 /**
- * The schema that a node is to have where the cluster's is replicated data: what the cluster says, and beside it
- * what this node has by its own files and the cluster has never said anything about.
+ * Computes the schema that a node should have when the cluster's schema is replicated data: the cluster's objects, plus
+ * those from the node's own files that the cluster has never mentioned.
  */
 import { type Canary, canaryKind, canaryOf, type CanaryRow } from "../../../core/crdt/canary.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -25,7 +25,7 @@ import type { Db } from "../file/db.ts";
 import { hasSchemaTable } from "./stored-objects.ts";
 import type { SchemaObject, SchemaSource } from "../sql/schema-source.ts";
 
-/** Those whose statement is here; an insert may come after an update. */
+/** The schema rows whose statement has arrived. An update may arrive before its insert. */
 export function readSchemaRows(db: Db): SchemaRow[] {
   const rows = db
     .prepare(
@@ -35,7 +35,7 @@ export function readSchemaRows(db: Db): SchemaRow[] {
   return rows.map((row) => ({ ...row, gone: row.gone !== 0 }));
 }
 
-/** What stands beside them, and is no part of the schema. */
+/** The canary settings. They share the schema table but are not part of the schema. */
 export function readCanaries(db: Db): Canary[] {
   const rows = db
     .prepare(
@@ -45,30 +45,30 @@ export function readCanaries(db: Db): Canary[] {
   return rows.map(canaryOf);
 }
 
-/** In what these files say something else than the cluster; nothing where that has no schema of its own. */
+/** How these files differ from the cluster's schema; empty if the cluster has none. */
 export function unlikeCluster(db: Db, files: readonly SchemaObject[]): readonly Unlike[] {
   const rows = hasSchemaTable(db) ? readSchemaRows(db) : [];
   return rows.length === 0 || files.length === 0 ? [] : differences(schemaFromRows(rows), files);
 }
 
 export interface ClusterSources {
-  /** Each by the name of what it makes. */
+  /** Each is named after the object it creates. */
   readonly sources: readonly ClusterSource[];
-  /** What cannot stand beside something else. */
+  /** Objects left out because they conflict with another. */
   readonly left: readonly string[];
-  /** In what the files say something else, a line each. */
+  /** How the files differ from the cluster, one line each. */
   readonly unlike: readonly Unlike[];
 }
 
 export interface ClusterSource extends SchemaSource {
-  /** The table as the database has it; null: it has none, or this makes no table. */
+  /** The table's current statement in the database; null if it does not exist or this is not a table. */
   readonly stored: string | null;
 }
 
-/** In what the schema files of a node and the cluster differ. */
+/** One difference between a node's schema files and the cluster's schema. */
 export interface Unlike {
   readonly what: string;
-  /** The files ask for something that is not in force. */
+  /** Whether the files ask for something that is not in force. */
   readonly asks: boolean;
 }
 
@@ -86,7 +86,9 @@ export function clusterSources(
   const had = new Map(stored.filter(holdsRows).map((object) => [keyOf(object), object]));
   const objects = cluster.objects.map((object) => {
     const old = had.get(keyOf(object));
-    return object.kind === "table" && old !== undefined ? grown(object, old, rows) : object;
+    return object.kind === "table" && old !== undefined
+      ? withLocalParts(object, old, rows)
+      : object;
   });
   const own = (files ?? stored).filter((object) => !cluster.known.has(keyOf(object, ids)));
   const named = new Set([...objects, ...own].map((object) => keyOf(object)));
@@ -105,7 +107,7 @@ export function clusterSources(
   };
 }
 
-/** What tells it apart whatever it is called. @param ids what tables are that have these names. */
+/** An object's identity, regardless of renames. @param ids table ids by current name. */
 function keyOf(
   { kind, name, sql }: Declared,
   ids: ReadonlyMap<string, string> = new Map(),
@@ -114,19 +116,23 @@ function keyOf(
   return knownKey(kind, ids.get(foldCase(name)) ?? takeApart(sql).was ?? name);
 }
 
-/** Of the cluster's tables, by folded name. */
+/** The ids of the cluster's tables, by folded name. */
 function idsOf({ objects }: ClusterSchema): ReadonlyMap<string, string> {
   const tables = objects.filter(({ kind }) => kind === "table");
   return new Map(tables.map(({ name, sql }) => [foldCase(name), takeApart(sql).was ?? name]));
 }
 
-/** Nobody drops it by leaving it out. */
+/** Whether the object holds data, and so is never dropped by being left out. */
 function holdsRows({ kind, local }: Declared): boolean {
   return kind === "table" || (kind === "virtual" && local);
 }
 
-/** With the columns and constraints that this node has and of which the cluster knows nothing. */
-function grown(table: Declared, stored: SchemaObject, rows: readonly SchemaRow[]): Declared {
+/** The table, plus the columns and constraints that this node has and the cluster does not know. */
+function withLocalParts(
+  table: Declared,
+  stored: SchemaObject,
+  rows: readonly SchemaRow[],
+): Declared {
   const [text, old] = [takeApart(table.sql), takeApart(stored.sql)];
   const id = text.was ?? text.name;
   const known = new Set(

@@ -1,8 +1,7 @@
 /**
- * What a merge may break, since it is never stopped: CHECK constraints and foreign keys. They are
- * looked for when somebody asks, so they cost nothing while nobody does, and what is listed is
- * true at that moment. The view `patina_conflicts` lists them for any SQLite tool, and the rows that
- * stand aside.
+ * Finds violations of CHECK constraints and foreign keys, which a merge may cause because it is never refused. They are
+ * searched for on demand, so they cost nothing otherwise and the list is always current. The view `patina_conflicts`
+ * lists them for any SQLite tool, along with the rows that stand aside.
  */
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -30,7 +29,7 @@ export interface BrokenQuery {
   readonly from: string;
 }
 
-/** Something in the schema that local transactions are held to and merges are not. */
+/** Whether the schema has constraints that apply to local transactions but not to merges. */
 export function hasConstraints(db: Db, schemas: readonly TableSchema[]): boolean {
   const references = db
     .prepare("SELECT 1 FROM pragma_table_list AS l, pragma_foreign_key_list(l.name) LIMIT 1")
@@ -40,15 +39,18 @@ export function hasConstraints(db: Db, schemas: readonly TableSchema[]): boolean
 }
 
 export interface Conflict {
-  /** `unique`: the row has lost its place to another; `refused`: SQLite does not take its values. Both stand aside. */
+  /** `unique`: the row lost a UNIQUE conflict; `refused`: SQLite rejects its values. Both stand aside. */
   readonly kind: BrokenQuery["kind"] | "unique" | "refused";
   readonly table: string;
   readonly key: readonly Value[];
-  /** Of a row that is refused: why. */
+  /** For a refused row, the reason. */
   readonly constraint: string;
 }
 
-/** By table, then by constraint, then by key. @param lenient leaves out constraints that SQLite cannot work out. */
+/**
+ * All conflicts, ordered by table, constraint and key.
+ * @param lenient skips constraints that SQLite cannot evaluate.
+ */
 export function findConflicts(engine: Engine, lenient = false): Conflict[] {
   const conflicts: Conflict[] = [];
   const plans = [...engine.plans.values()];
@@ -102,7 +104,10 @@ function asideFrom(table: string, keys: readonly string[]): string {
   );
 }
 
-/** As many as `patina_conflicts` lists. Kept prepared: with hundreds of tables SQLite reads the view longer than the rows. */
+/**
+ * The number of rows in `patina_conflicts`. Kept prepared: with hundreds of tables, compiling the view takes longer
+ * than running it.
+ */
 export function countConflicts({ statements }: Engine): number {
   return statements.pluck("SELECT count(*) FROM patina_conflicts").get() as number;
 }
@@ -130,8 +135,8 @@ export function brokenQueries(db: Db, schemas: readonly TableSchema[]): BrokenQu
 }
 
 /**
- * Rows of local tables may refer to replicated ones. Where those are deleted by a merge no foreign-key
- * action is run, as what it does to replicated rows comes with the delete.
+ * Rows of local tables may refer to replicated rows. A merge that deletes those runs no foreign-key action, because the
+ * effects on replicated rows arrive with the delete.
  */
 export function localForeignKeys(db: Db): BrokenQuery[] {
   const tables = db
@@ -148,12 +153,12 @@ export function localForeignKeys(db: Db): BrokenQuery[] {
   });
 }
 
-/** A column may have the usual name of the rowid. */
+/** A name for the rowid that no column hides. */
 function rowidOf(db: Db, table: string): string {
   return rowidNames.find((name) => !hasColumns(db, table, [name])) ?? rowidName;
 }
 
-/** As the schema files have it. */
+/** The table's statement as written in the schema files. */
 function statementOf(db: Db, table: string): string {
   const sql = db.prepare("SELECT sql FROM patina_object WHERE name = ?").pluck().get(table);
   return sql as string;
@@ -166,7 +171,7 @@ interface ForeignKeyRow {
   readonly to: string | null;
 }
 
-/** @param keys name its rows, which are called `t`. */
+/** @param keys SQL of the table's key columns, with the alias `t`. */
 function foreignKeys(db: Db, table: string, keys: readonly string[]): BrokenQuery[] {
   const rows = db
     .prepare('SELECT id, "table", "from", "to" FROM pragma_foreign_key_list(?) ORDER BY id, seq')
@@ -178,7 +183,7 @@ function foreignKeys(db: Db, table: string, keys: readonly string[]): BrokenQuer
     const parentKeys = keyColumnsOf(db, parent);
     const referred = columns.map(({ from, to }, i) => to ?? parentKeys[i] ?? from);
     const told = columns.map(({ from }) => `t.${quoteName(from)} IS NOT NULL`);
-    // SQLite takes a reference to what is not there.
+    // SQLite accepts a reference to a table or column that does not exist.
     if (hasColumns(db, parent, referred)) {
       const matches = columns.map(({ from }, i) => {
         return `p.${quoteName(referred[i] as string)} = t.${quoteName(from)}`;
@@ -210,13 +215,13 @@ function keyColumnsOf(db: Db, table: string): string[] {
     .all(table) as string[];
 }
 
-/** A table that has a place aside. */
+/** A table that has an aside table. */
 export interface AsideTable {
   readonly schema: TableSchema;
   readonly uniques: readonly UniqueIndex[];
 }
 
-/** The view `patina_conflicts`: keys, that of the rival too, as SQL literals. */
+/** The SQL of the view `patina_conflicts`. Keys, including the rival's, are shown as SQL literals. */
 export function conflictsView(
   queries: readonly BrokenQuery[],
   asides: readonly AsideTable[],
@@ -240,9 +245,9 @@ export function conflictsView(
 }
 
 /**
- * SQL of the last columns of the view: which index keeps the row `a` out, over which columns, and the key of
- * the row that has its place. Where an index has expressions or a WHERE, SQL that compares two rows might
- * fail: of a single one the name is told, as no other is left, and no rival.
+ * SQL for the last columns of the view: the index that keeps row `a` out, its columns, and the key of the winning row.
+ * For an index with expressions or a WHERE, SQL that compares two rows might fail. Such an index is named only by
+ * elimination, if it is the only one, and without a rival.
  */
 function lostTo(schema: TableSchema, uniques: readonly UniqueIndex[]): readonly string[] {
   const rivals = new Map<UniqueIndex, string>();
@@ -273,7 +278,7 @@ function rivalSql(schema: TableSchema, { columns, collations }: UniqueIndex): st
   return `(SELECT ${literals(keysOf(schema, "t"))} FROM ${quoteName(schema.name)} AS t WHERE ${same.join(" AND ")})`;
 }
 
-/** SQLite puts no more than 500 together at once. */
+/** SQLite allows at most 500 terms in a compound SELECT. */
 const mostTogether = 250;
 
 function union(selects: readonly string[]): string {

@@ -1,12 +1,12 @@
 /**
- * Foreign keys to what is not there. SQLite takes them in a schema, and then refuses every row of their
- * table. Programs that never turn its foreign keys on do not notice; here they are always on.
+ * Finds foreign keys whose target does not exist. SQLite accepts them in a schema, then rejects every row of their
+ * table. Programs that never turn foreign keys on do not notice; here they are always on.
  */
 import Database from "better-sqlite3";
 import { isWord, quoteName } from "../sql/quoting.ts";
 import type { SchemaObject, SchemaRefusal } from "../sql/schema-source.ts";
 
-/** @returns what is wrong with each table that can take no row. */
+/** @returns the problem with each table that cannot accept any row. */
 export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[] {
   const tables = objects.filter(({ kind }) => kind === "table");
   const referring = tables.filter(({ tokens }) =>
@@ -25,7 +25,7 @@ export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[
       return [{ source, line, why: `table ${name} can take no row: ${reason}` }];
     });
   } catch (error) {
-    // A remark is not worth a start: what an older SQLite has taken may not be made anew.
+    // This is only a warning and must not block startup: what an older SQLite accepted may fail to be created now.
     if (error instanceof Database.SqliteError) return [];
     throw error;
   } finally {
@@ -35,7 +35,7 @@ export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[
 
 function whyNoRow(db: Database.Database, table: string): string | null {
   try {
-    // Compiled, which looks up what its foreign keys refer to, and never run.
+    // Never run: compiling it is enough to resolve the foreign keys.
     db.prepare(`INSERT INTO ${quoteName(table)} DEFAULT VALUES`);
     return null;
   } catch (error) {
@@ -43,7 +43,7 @@ function whyNoRow(db: Database.Database, table: string): string | null {
   }
 }
 
-/** What SQLite means by it, where it is about a foreign key. */
+/** Explains an SQLite error about a foreign key; null for any other error. */
 export function whyDead(message: string): string | null {
   const missing = /^no such table: main\.(.+)$/s.exec(message)?.[1];
   if (missing !== undefined) {

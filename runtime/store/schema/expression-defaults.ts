@@ -1,8 +1,7 @@
 /**
- * Defaults that are no literals. SQLite works one out for each row that is inserted without the column, and
- * what it gives travels like any other value. Some rows nobody has inserted with the column, as those that
- * were there before it: they have what the expression gives where that is always the same, as of
- * `json_array()`, and else NULL, so that all nodes show the same.
+ * Defaults that are expressions. SQLite evaluates one for each row inserted without the column, and the result
+ * replicates like any other value. Some rows never got a value for the column, such as rows older than it. So that all
+ * nodes agree, these show the expression's result if it is constant, as for `json_array()`, and otherwise NULL.
  */
 import { isPunctuation, isWord, quoteText } from "../sql/quoting.ts";
 import Database from "better-sqlite3";
@@ -19,11 +18,11 @@ interface WorkedOut {
   readonly isConstant: boolean;
 }
 
-/** By expression; an error: what SQLite has against it. */
+/** Cached results by expression, or SQLite's error. */
 const known = new Map<string, WorkedOut | Error>();
 const maxKnown = 1000;
 
-function workOut(expression: string): WorkedOut | Error {
+function evaluate(expression: string): WorkedOut | Error {
   let worked = known.get(expression);
   if (worked !== undefined) return worked;
   const db: Db = new Database(":memory:");
@@ -46,7 +45,7 @@ function valueIn(db: Db, sql: string): Value {
   return fromSqlExact(db.prepare(sql).safeIntegers().pluck().get());
 }
 
-/** What may give something else each time, SQLite refuses in a generated column. */
+/** Relies on SQLite refusing non-deterministic expressions in a generated column. */
 function isConstant(db: Db, expression: string): boolean {
   try {
     db.exec(`CREATE TABLE t (a, c AS (${expression}\n)); INSERT INTO t VALUES (1)`);
@@ -57,13 +56,13 @@ function isConstant(db: Db, expression: string): boolean {
   }
 }
 
-/** What `expression` gives for all rows alike; undefined: there is no such value. */
+/** The value of `expression` if it is the same for all rows; otherwise undefined. */
 export function constantOf(expression: string): Value | undefined {
-  const worked = workOut(expression);
+  const worked = evaluate(expression);
   return worked instanceof Error || !worked.isConstant ? undefined : worked.value;
 }
 
-/** The table with all defaults as constants that are. */
+/** The table with each constant default expression replaced by its value. */
 export function withConstants(table: TableSchema): TableSchema {
   if (table.columns.every((column) => column.defaultExpression === undefined)) return table;
   const columns = table.columns.map((column) => {
@@ -76,10 +75,10 @@ export function withConstants(table: TableSchema): TableSchema {
   return { ...table, columns };
 }
 
-/** Why no row could be inserted without this column, as its default is; null: rows can. */
+/** Why this column's default would make every insert that omits it fail; null if it is fine. */
 export function whyNoExpression(table: TableSchema, column: ColumnSchema): string | null {
   if (column.defaultExpression === undefined) return null;
-  const worked = workOut(column.defaultExpression);
+  const worked = evaluate(column.defaultExpression);
   if (worked instanceof Error) {
     return `column ${column.name} of ${table.name}: ${worked.message}: mend its DEFAULT`;
   }
@@ -87,7 +86,7 @@ export function whyNoExpression(table: TableSchema, column: ColumnSchema): strin
 }
 
 function whyNot(table: TableSchema, column: ColumnSchema, value: Value): string | null {
-  // In a NOT NULL column that is no default.
+  // In a NOT NULL column, NULL counts as no default.
   return value === null ? null : whyNoDefault(table, column, normalise(value, column.affinity));
 }
 
@@ -106,12 +105,12 @@ export function defaultClause(definition: string): DefaultClause | null {
   for (let at = 1; at < tokens.length; at++) {
     if (isPunctuation(tokens[at], "(")) depth++;
     if (isPunctuation(tokens[at], ")")) depth--;
-    // ON DELETE SET DEFAULT is none.
+    // The DEFAULT in ON DELETE SET DEFAULT is not a default clause.
     if (depth > 0 || !isWord(tokens[at], "DEFAULT") || isWord(tokens[at - 1], "SET")) continue;
     const last = tokens[endOfDefault(tokens, at + 1)];
     if (last === undefined) return null;
     const [{ at: from }, first] = [tokens[at] as Token, tokens[at + 1] as Token];
-    // Outside parentheses a word stands for its own text.
+    // Outside parentheses, SQLite reads a name as a string.
     const isText = first.kind === "name" && (first.quote !== "" || !isValueWord.test(first.name));
     const expression = isText ? quoteText(first.name) : definition.slice(first.at, last.end);
     return { from, to: last.end, expression };
@@ -119,13 +118,13 @@ export function defaultClause(definition: string): DefaultClause | null {
   return null;
 }
 
-/** What SQLite shows in rows that are shorter than their table: a constant default, else NULL. */
+/** Whether rows stored before the column was added read as NULL. Only a constant default gives them another value. */
 export function givesNull(definition: string): boolean {
   const clause = defaultClause(definition);
   return clause === null || (constantOf(clause.expression) ?? null) === null;
 }
 
-/** Index of its last token: a value, perhaps with a sign, or a closing parenthesis. */
+/** Index of the default's last token: a value, possibly signed, or a closing parenthesis. */
 function endOfDefault(tokens: readonly Token[], from: number): number {
   let at = from;
   if (isPunctuation(tokens[at], "-") || isPunctuation(tokens[at], "+")) at++;

@@ -1,4 +1,4 @@
-/** What to write instead of an expression that SQLite does not take, or takes and then no row with it. */
+/** Suggests alternatives to expressions that SQLite refuses, or accepts and then fails on for every row. */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 
@@ -13,7 +13,7 @@ const hints: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** @param message what SQLite says against an index. */
+/** @param message SQLite's error for an index. */
 export function withHint(message: string): string {
   const hint = hints.find(([pattern]) => pattern.test(message));
   return hint === undefined ? message : `${message}: ${hint[1]}`;
@@ -21,12 +21,13 @@ export function withHint(message: string): string {
 
 const timeFunctions = "DATE TIME DATETIME JULIANDAY UNIXEPOCH STRFTIME TIMEDIFF".split(" ");
 const timeWords = ["now", "localtime", "utc"];
-/** They stand for the present where a time is expected, and say how exact another one is behind it. */
+/** These mean "now" in place of a time value. After one, they only set its precision. */
 const fractionWords = ["subsec", "subsecond"];
 
 /**
- * SQLite takes an index, a CHECK or a generated column that asks for the time, and then no row.
- * @param tokens of CREATE INDEX or CREATE TABLE. Null: nothing in it does
+ * The error for an index, CHECK or generated column that reads the current time; null if none does. SQLite would accept
+ * it and then reject every row.
+ * @param tokens of CREATE INDEX or CREATE TABLE.
  */
 export function asksForTime(kind: "index" | "table", tokens: readonly Token[]): string | null {
   if (kind === "index") {
@@ -48,7 +49,7 @@ export function asksForTime(kind: "index" | "table", tokens: readonly Token[]): 
   return null;
 }
 
-/** The function that is asked for it, folded. */
+/** The lower-case name of the first function that reads the current time; null if none does. */
 function timeAsked(tokens: readonly Token[]): string | null {
   for (let at = 0; at < tokens.length; at++) {
     const name = timeFunctions.find((word) => isWord(tokens[at], word));

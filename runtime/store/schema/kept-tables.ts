@@ -1,20 +1,23 @@
 /**
- * A table or column that came by a mistake stays in the database when the schema files are set back: a
- * reload refuses that, and the node runs on. Weeks later it must start all the same. So a start whose files
- * ask for no table and no column that is new goes on with all those that there are.
+ * A table or column added by mistake stays in the database when the schema files are reverted: the reload is refused
+ * and the node keeps running. Weeks later it must still be able to start. So if the files ask for no new table or
+ * column, startup keeps all existing ones.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type TableDiff, tableDiff } from "./schema-diff.ts";
 import type { SchemaObject } from "../sql/schema-source.ts";
 
 export interface KeptTables {
-  /** What the files have, with the tables as the database has them. */
+  /** The objects in the files, with the tables as the database has them. */
   readonly objects: readonly SchemaObject[];
-  /** For people: what the files lack. */
+  /** What the files lack, for display. */
   readonly lacking: readonly string[];
 }
 
-/** @param stored all that the database has. @returns null where the files lack nothing, or ask for more than that. */
+/**
+ * @param stored all objects in the database.
+ * @returns null if the files lack nothing, or also ask for other table changes.
+ */
 export function keptTables(
   objects: readonly SchemaObject[],
   stored: readonly SchemaObject[],
@@ -35,7 +38,7 @@ export function keptTables(
     if (table === undefined || table.kind !== object.kind || table.local !== object.local)
       return null;
     before.delete(foldCase(object.name));
-    // The other way round: what the database has more.
+    // Diffed in reverse, to find the columns that only the database has.
     const diff = table.sql === object.sql ? null : tableDiff(object, table);
     if (diff?.type === "refused") return null;
     if (diff !== null && diff.added.length > 0 && changesMore(diff)) return null;

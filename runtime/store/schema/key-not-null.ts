@@ -1,6 +1,6 @@
 /**
- * A column of the primary key that has a default is never NULL (`parse-schema.ts`). SQLite lets it be, unless
- * the statement says NOT NULL: so the database's does, where that of the schema file does not.
+ * A primary key column with a default is never NULL (`parse-schema.ts`). SQLite allows NULL there unless the statement
+ * says NOT NULL, so the database's statement adds it if the schema file's does not.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
@@ -10,7 +10,7 @@ import { isPunctuation, isWord } from "../sql/quoting.ts";
 import type { SchemaObject } from "../sql/schema-source.ts";
 import { definitionsOf } from "./schema-diff.ts";
 
-/** The statement of a table. */
+/** The table's statement, with NOT NULL added to its key columns. */
 export function withKeysNotNull(
   object: Pick<SchemaObject, "sql" | "tokens">,
   schema: TableSchema,
@@ -23,13 +23,13 @@ export function withKeysNotNull(
   return edited(object.sql, edits);
 }
 
-/** The definition of one column. */
+/** The same for the definition of one column. */
 export function withKeyNotNull(definition: string, schema: TableSchema, column: string): string {
   const isOpen = isKey(schema, column) && !saysNotNull(definition);
   return isOpen ? `${definition} NOT NULL` : definition;
 }
 
-/** Other keys cannot be NULL anyway. */
+/** Whether this is a key column in which SQLite would allow NULL. */
 function isKey(
   { columns, keyColumns, strict, withoutRowid, rowidKey }: TableSchema,
   column: string,

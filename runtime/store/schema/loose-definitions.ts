@@ -1,13 +1,13 @@
 /**
- * What of a table's definition may change where it stands, as no row is stored otherwise by it: CHECK
- * constraints, NOT NULL, the default, and a type that keeps the affinity.
+ * The parts of a table's definition that can change in place, because they do not affect how rows are stored: CHECK
+ * constraints, NOT NULL, the default, and a type with the same affinity.
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import { spellingOf } from "../../../core/crdt/schema-text.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { defaultClause } from "./expression-defaults.ts";
 
-/** What may not change after all. */
+/** Which of those parts must stay the same anyway. */
 export interface Kept {
   readonly type: boolean;
   readonly notNull: boolean;
@@ -38,7 +38,7 @@ export function essenceOfConstraint(sql: string): string {
   return spellingOf(sql, wordsOf(sql));
 }
 
-/** A table constraint is a CHECK. */
+/** Whether a table constraint is a CHECK. */
 export function isCheck(sql: string): boolean {
   return checkAt(wordsOf(sql), 0) !== null;
 }
@@ -46,7 +46,7 @@ export function isCheck(sql: string): boolean {
 const constraintWords =
   "CONSTRAINT PRIMARY NOT NULL UNIQUE CHECK COLLATE REFERENCES GENERATED AS".split(" ");
 
-/** Index behind the CHECK that begins here, its name included; null: none does. */
+/** The index just past the CHECK, named or not, that starts at `from`; null if none starts there. */
 function checkAt(tokens: readonly Token[], from: number): number | null {
   let at = isWord(tokens[from], "CONSTRAINT") ? from + 2 : from;
   if (!isWord(tokens[at], "CHECK")) return null;

@@ -1,6 +1,6 @@
 /**
- * What no merge can bridge: another primary key, and another way to merge a column. Such a table or column begins anew
- * under an identity of its own, and the node on which that is asked fills it with what it has.
+ * Schema changes that no merge can bridge: a new primary key, or a new merge policy for a column. Such a table or
+ * column is rebuilt under a new identity, and the node that made the change fills it from its own rows.
  */
 import { hashText } from "../../../core/base/hash.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
@@ -19,11 +19,11 @@ import { SchemaRefusedError } from "./apply-schema.ts";
 export interface Rebuilt {
   readonly from: TableSchema;
   readonly to: TableSchema;
-  /** Of columns what versions call them; null: the whole table. */
+  /** The ids of the rebuilt columns, as used in versions; null for the whole table. */
   readonly columns: ReadonlySet<string> | null;
 }
 
-/** By what versions call them, as far as `next` has the same identities. */
+/** What must be rebuilt to get from `before` to `next`. Tables and columns are matched by id. */
 export function rebuiltBy(before: readonly Declared[], next: readonly Declared[]): Rebuilt[] {
   const left = new Map(replicatedIn(next).map((table) => [idOf(table), table]));
   return replicatedIn(before).flatMap((from): Rebuilt[] => {
@@ -38,7 +38,7 @@ export function rebuiltBy(before: readonly Declared[], next: readonly Declared[]
   });
 }
 
-/** What has begun anew in `next`, which has it under its new identities. */
+/** Maps the old ids of the rebuilt tables and columns to their new ids in `next`. */
 export function successorsOf(
   rebuilt: readonly Rebuilt[],
   next: readonly Declared[],
@@ -73,7 +73,7 @@ function keyForm(table: TableSchema): string {
   return JSON.stringify([columns, table.rowidKey]);
 }
 
-/** What begins anew, as `withIdentities` takes it. */
+/** The rebuilt tables and columns, in the form that `withIdentities` takes. */
 export function tagsOf(rebuilt: readonly Rebuilt[]): ReadonlyMap<string, string> {
   const tags = new Map<string, string>();
   for (const { from, to, columns } of rebuilt) {
@@ -93,7 +93,7 @@ function keysOf({ columns, keyColumns }: TableSchema): readonly ColumnSchema[] {
   return keyColumns.map((i) => columns[i] as ColumnSchema);
 }
 
-/** @throws SchemaRefusedError where a row would get lost. @param object the table as it is asked for */
+/** @throws SchemaRefusedError if the rebuild would lose a row. @param object the table as requested */
 export function refuseRebuild(db: Db, { from, to, columns }: Rebuilt, object: SchemaObject): void {
   const refuse = (why: string): never => {
     const { source, line, name } = object;
@@ -106,7 +106,7 @@ export function refuseRebuild(db: Db, { from, to, columns }: Rebuilt, object: Sc
   }
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
   if (columns !== null) return;
-  // All else becomes what the column stores.
+  // Only a STRICT table can reject a value; other tables convert or keep it.
   const isOther = to.columns.some((column) => {
     const before = known.get(idOf(column));
     return before !== undefined && (before.affinity !== column.affinity || !from.strict);
@@ -129,7 +129,7 @@ export function refuseRebuild(db: Db, { from, to, columns }: Rebuilt, object: Sc
   refuseKeys(db, from, to, refuse);
 }
 
-/** SQLite finds out whether the rows can be told apart by that key. */
+/** Lets SQLite check that the new key is unique and never NULL. */
 function refuseKeys(
   db: Db,
   from: TableSchema,

@@ -1,6 +1,6 @@
 /**
- * Foreign keys between regional tables and those that all nodes share. Rows that all share can refer to no row that a
- * region alone has; and what a delete of a shared row does to regional ones, it would do in one region alone.
+ * Checks foreign keys between regional tables and tables that all nodes share. A shared row cannot refer to a row that
+ * only one region has. And a foreign-key action from a shared row would reach the rows of only one region.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
@@ -12,7 +12,7 @@ interface Reference {
   readonly on_delete: string;
 }
 
-/** @returns the table whose foreign key cannot be, and why; null: there is none. */
+/** @returns a table whose foreign key is not allowed, and why; null if there is none. */
 export function brokenByRegions(
   db: Db,
   schemas: readonly TableSchema[],

@@ -1,6 +1,6 @@
 /**
- * Gives tables and columns of the database the names that a schema has for them: nothing is written for any row. What
- * reads them, such as views and triggers, is made anew with the schema; indexes stay.
+ * Renames the database's tables and columns to match a schema, without writing any row. Dependent objects such as views
+ * and triggers are recreated with the schema; indexes stay.
  */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -28,10 +28,10 @@ interface Renaming {
   readonly to: TableText;
 }
 
-/** Inside a transaction in which everything is folded. @returns whether the plans must be loaded again. */
+/** Call inside a transaction, with everything folded. @returns whether the plans must be reloaded. */
 export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): boolean {
   const split = splitSchema(sources);
-  // What is wrong is told when the schema is applied.
+  // The error is reported when the schema is applied.
   if (!split.ok) return false;
   const stored = storedSchema(db);
   const renamings = renamingsOf(stored, split.objects);
@@ -42,13 +42,13 @@ export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): 
     renamings.map(({ from }) => from.name),
     renamings.map(({ to }) => to.name),
   );
-  // One may take the name that another gives up.
+  // Goes through temporary names, because one table may take the name that another gives up.
   const away = renamings.filter(({ from, to }) => from.name !== to.name);
   away.forEach(({ from }, i) => renameTable(db, from.name, `patina_renamed_${i}`));
   away.forEach(({ to }, i) => renameTable(db, `patina_renamed_${i}`, to.name));
   for (const renaming of renamings) renameColumns(db, renaming);
-  keepTables(db, stored, renamings, split.objects);
-  keepIndexes(db, split.objects);
+  updateStoredTables(db, stored, renamings, split.objects);
+  updateStoredIndexes(db, split.objects);
   return true;
 }
 
@@ -82,7 +82,7 @@ function renamingsOf(
   });
 }
 
-/** What goes with this schema, and has the name that something else takes, is called so until then. */
+/** Prefix of the temporary name for a table or column that is about to be dropped and whose name is being reused. */
 const inTheWay = "gone~";
 
 function columnsToRename(from: TableText, to: TableText): (readonly [from: string, to: string])[] {
@@ -100,8 +100,8 @@ function columnsToRename(from: TableText, to: TableText): (readonly [from: strin
 }
 
 /**
- * Views, triggers and virtual tables are checked by SQLite whenever something is renamed; they are made anew.
- * @param taken names that tables take, and an index or a virtual table may have
+ * Drops views, triggers and virtual tables, which SQLite would check on every rename. They are recreated later.
+ * @param taken new table names, which an index or a virtual table may currently have
  */
 export function dropReaders(
   db: Db,
@@ -127,7 +127,7 @@ export function dropReaders(
   db.exec("DROP VIEW IF EXISTS patina_conflicts");
 }
 
-/** With all that is kept beside it. */
+/** Renames a table together with its clock tables, aside table and guards. */
 export function renameTable(db: Db, from: string, to: string): void {
   const guards = guardsOf(from).length;
   for (const event of ["insert", "update", "delete"].slice(0, guards)) {
@@ -138,7 +138,7 @@ export function renameTable(db: Db, from: string, to: string): void {
     if (!isTable(db, nameOf(from))) continue;
     db.exec(`ALTER TABLE ${quoteName(nameOf(from))} RENAME TO ${quoteName(nameOf(to))}`);
   }
-  // They are named after the table, and made again when they are needed.
+  // The aside table's indexes are named after the table, and are recreated when needed.
   const indexes = db
     .prepare(
       "SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name = ? AND sql IS NOT NULL",
@@ -171,10 +171,10 @@ function alterColumns(
 }
 
 /**
- * Brings the statements that the database keeps of its tables to the new names, also where they stand in a CHECK or in
- * the foreign key of another table. SQLite finds them all, in an empty copy.
+ * Updates the stored table statements to the new names, including uses in a CHECK or in another table's foreign key.
+ * The renames are run on an empty copy, so that SQLite finds every use.
  */
-function keepTables(
+function updateStoredTables(
   db: Db,
   stored: readonly SchemaObject[],
   renamings: readonly Renaming[],
@@ -205,7 +205,7 @@ function keepTables(
   }
 }
 
-/** Part by part as the schema has it, where it says the same. */
+/** The renamed statement, using the schema's own text for each part that is equivalent. */
 function asDeclared(before: TableText, now: TableText, goal: string): string {
   const words = new Map(takeApart(goal).parts.map((part) => [wordsOf(whole(part)), part]));
   const parts = now.parts.map((part, i) => {
@@ -221,8 +221,8 @@ function whole({ column, sql }: TablePart): string {
   return column === null ? sql : `${quoteName(column)} ${sql}`;
 }
 
-/** An index that is wanted as SQLite has it by now is not made again. */
-function keepIndexes(db: Db, next: readonly SchemaObject[]): void {
+/** Keeps an index from being recreated if it already matches the schema after the renames. */
+function updateStoredIndexes(db: Db, next: readonly SchemaObject[]): void {
   const found = db
     .prepare("SELECT sql FROM sqlite_schema WHERE type = 'index' AND name = ?")
     .pluck();
@@ -234,7 +234,7 @@ function keepIndexes(db: Db, next: readonly SchemaObject[]): void {
   }
 }
 
-/** Names without the quotes that SQLite puts around them. */
+/** A comparable form of the SQL, without the quotes that SQLite puts around names. */
 function wordsOf(sql: string): string {
   return JSON.stringify(
     tokenize(sql)

@@ -1,6 +1,6 @@
 /**
- * Makes triggers what they have to be beside all others of the schema: those that an earlier program made
- * otherwise, and those for which another trigger or table has changed that.
+ * Recreates triggers whose generated SQL is out of date: because an earlier release generated it differently, or
+ * because another trigger or table has changed.
  */
 import { isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
@@ -19,7 +19,7 @@ interface FoundTrigger {
   readonly sql: string;
 }
 
-/** @returns whether any was made anew. */
+/** @returns whether any trigger was recreated. */
 export function renewTriggers(db: Db): boolean {
   const objects = storedSchema(db);
   if (!objects.some(({ kind }) => kind === "trigger")) return false;
@@ -33,7 +33,7 @@ export function renewTriggers(db: Db): boolean {
   let renewed = false;
   for (const triggers of Map.groupBy(found, ({ table }) => table).values()) {
     if (triggers.every((trigger) => sqlOf(trigger) === trigger.sql)) continue;
-    // All of the table, as they fire in the order in which they were made.
+    // Recreates all of the table's triggers, because their creation order decides their firing order.
     for (const trigger of triggers) {
       db.exec(`DROP TRIGGER ${quoteName(trigger.name)}`);
       db.exec(sqlOf(trigger));
@@ -43,7 +43,7 @@ export function renewTriggers(db: Db): boolean {
   return renewed;
 }
 
-/** As SQLite keeps them, by folded name. */
+/** The SQL that each trigger should have, as SQLite stores it, by folded name. */
 function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<string, string> {
   const parsed = parseSchema(
     objects.filter(({ kind, local }) => kind === "table" && !local).map(({ sql }) => sql),
@@ -56,15 +56,15 @@ function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<s
     if (object.kind !== "trigger") continue;
     const all = triggers.make(object, (local) => guardedTrigger(local, stirring));
     for (const made of all) {
-      const { name, sql } = asKept(askInTrigger(made, find));
+      const { name, sql } = asStored(askInTrigger(made, find));
       wanted.set(name, sql);
     }
   }
   return wanted;
 }
 
-/** SQLite keeps a trigger's statement from its name on. */
-function asKept(sql: string): { readonly name: string; readonly sql: string } {
+/** SQLite stores a trigger's statement verbatim only from its name on. */
+function asStored(sql: string): { readonly name: string; readonly sql: string } {
   const words = tokenize(sql).filter(({ kind }) => kind !== "directive");
   const name = words[isWord(words[2], "IF") ? 5 : 2] as Token & { readonly name: string };
   return { name: foldCase(name.name), sql: `CREATE TRIGGER ${sql.slice(name.at)}` };

@@ -1,6 +1,6 @@
 /**
- * Whether views and triggers can be used with the tables that there are. SQLite takes them as they are
- * written, and tells what is wrong when somebody reads the view or fires the trigger.
+ * Checks that views and triggers work with the existing tables. SQLite accepts them as written, and reports errors only
+ * when the view is read or the trigger fires.
  */
 import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import type { Db } from "../file/db.ts";
@@ -9,11 +9,11 @@ import { columnsInOrder } from "../tables/table-columns.ts";
 
 export interface BrokenBody {
   readonly object: SchemaObject;
-  /** As SQLite says it. */
+  /** SQLite's error message. */
   readonly why: string;
 }
 
-/** The first view or trigger that nobody could use; null: there is none. Nothing is run. */
+/** The first unusable view or trigger; null if there is none. Nothing is run. */
 export function brokenBody(db: Db, objects: readonly SchemaObject[]): BrokenBody | null {
   for (const object of objects) {
     const why =
@@ -38,7 +38,7 @@ function whyNot(db: Db, sql: string): string | null {
   }
 }
 
-/** What fires it is prepared, which compiles it, and other triggers of the table as well. */
+/** Prepares a statement that would fire the trigger. That compiles it, along with the table's other triggers. */
 function whyNotFired(db: Db, { tokens }: SchemaObject): string | null {
   const at = tokens.findIndex(
     (token) => isWord(token, "INSERT") || isWord(token, "UPDATE") || isWord(token, "DELETE"),

@@ -1,6 +1,6 @@
 /**
- * What a changed schema asks of a table that exists. Columns can be added in place, and what decides nothing
- * of stored rows can change; everything else would mean rewriting rows, which schema files do not do.
+ * Compares an existing table with its new definition. Columns can be added in place, and anything that does not affect
+ * stored rows can change. Everything else would mean rewriting rows, which schema files never do.
  */
 import { isPunctuation, isWord } from "../sql/quoting.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
@@ -17,13 +17,13 @@ export type TableDiff =
     }
   | { readonly type: "refused"; readonly why: string };
 
-/** CHECK constraints of the table: definitions that go, as single spaces part their tokens, and that come. */
+/** The table's CHECK constraints to drop (as tokens joined by single spaces) and to add. */
 export interface Checks {
   readonly dropped: readonly string[];
   readonly added: readonly string[];
 }
 
-/** What to write where a change cannot be. */
+/** Advice for a change that is refused. */
 const otherwise = "put it back, or add a column of another name and copy the values with an UPDATE";
 
 const uniqueOtherwise = "leave it out, and write CREATE UNIQUE INDEX";
@@ -32,20 +32,20 @@ function isUnique(definition: string): boolean {
   return / UNIQUE\b/i.test(` ${definition}`);
 }
 
-/** A column that differs in nothing that decides how its values are stored. */
+/** A column that changed in no way that affects how its values are stored. */
 export interface Redefined {
   readonly column: string;
-  /** Its definition before, and as it is to be. */
+  /** Its old and new definitions. */
   readonly was: string;
   readonly sql: string;
-  /** What to say where rows depend on the default. */
+  /** The error to report if rows depend on the default. */
   readonly why: string;
 }
 
 interface Definition {
   /** Tokens with single spaces: equal for definitions that differ in layout alone. */
   readonly text: string;
-  /** As it stands in the statement, from this place on. */
+  /** The text as written in the statement, and its offset there. */
   readonly sql: string;
   readonly at: number;
   readonly column: string | null;
@@ -103,7 +103,7 @@ function keyOf({ column, sql, text }: Definition): string {
   return column !== null || isCheck(sql) ? text : essenceOfConstraint(sql);
 }
 
-/** Column definitions and table constraints, and what stands behind the closing parenthesis. */
+/** Column definitions and table constraints, and the text after the closing parenthesis. */
 export function definitionsOf(object: Pick<SchemaObject, "sql" | "tokens">): {
   readonly definitions: readonly Definition[];
   readonly tail: string;

@@ -1,11 +1,11 @@
-/** What a change of the schema did, in lines for people. */
+/** Describes a schema change in human-readable lines. */
 import { isDeepStrictEqual } from "node:util";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import { oneLine, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { ObjectKind, SchemaObject } from "../sql/schema-source.ts";
 
-/** One and many. */
+/** Singular and plural. */
 const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, string]>> = {
   table: ["table", "tables"],
   column: ["column", "columns"],
@@ -17,7 +17,7 @@ const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, st
 };
 const maxNames = 8;
 
-/** "added: 1 table (a), 2 columns (b.x, b.y)", and so for what changed and what was dropped. */
+/** "added: 1 table (a), 2 columns (b.x, b.y)", and likewise for what was renamed, changed and dropped. */
 export function schemaNews(
   before: readonly SchemaObject[],
   after: readonly SchemaObject[],
@@ -113,7 +113,9 @@ class Names {
   }
 }
 
-/** One that becomes another kind of thing is dropped and added; so is a table that becomes local. */
+/**
+ * Keyed by kind and id, so an object that changes kind counts as dropped and added. So does a table that becomes local.
+ */
 function byName(objects: readonly SchemaObject[]): Map<string, SchemaObject> {
   return new Map(
     objects.map((object) => {
@@ -128,7 +130,7 @@ function placeOf({ kind, local }: SchemaObject): string {
   return kind === "table" && local ? "local table" : kind;
 }
 
-/** What begins anew under the name that it had is no other thing for people. */
+/** Pairs up entries with the same name but a new id: to the user, a rebuilt table or column is the same one. */
 function takeNames<T>(was: Map<string, T>, is: ReadonlyMap<string, T>, nameOf: (one: T) => string) {
   for (const [id, one] of is) {
     if (was.has(id)) continue;
@@ -145,7 +147,7 @@ interface Column {
   readonly sql: string;
 }
 
-/** By what versions call them. */
+/** The columns by id, the name that versions use. */
 function columnsOf({ sql }: SchemaObject): Map<string, Column> {
   return new Map(
     takeApart(sql).parts.flatMap(({ column, was, sql: definition }) => {
@@ -155,7 +157,7 @@ function columnsOf({ sql }: SchemaObject): Map<string, Column> {
   );
 }
 
-/** What a table has beside its columns. */
+/** The table's constraints and options. */
 function restOf({ sql }: SchemaObject): string {
   const { parts, options } = takeApart(sql);
   const constraints = parts.flatMap((part) => (part.column === null ? [oneLine(part.sql)] : []));

@@ -1,4 +1,4 @@
-/** What the database keeps of the schema that was applied, and the plans of its replicated tables. */
+/** The applied schema as stored in the database, and the plans of its replicated tables. */
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { schemaTable, schemaTableSql } from "../../../core/crdt/schema-rows.ts";
@@ -26,8 +26,9 @@ export interface StoredObject {
 }
 
 /**
- * The plans of the replicated tables that the database has. @param known those of before, by name: what
- * has not changed keeps its plan, and with it all that was made for that.
+ * The plans of the database's replicated tables.
+ * @param known the previous plans, by name. An unchanged table keeps its plan, and with it everything cached for that
+ *   plan.
  */
 export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TablePlan[] {
   const entangled = entangledTables(db);
@@ -61,15 +62,15 @@ export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TableP
 }
 
 export interface SchemaTraits {
-  /** Some conflict clause is FAIL, which leaves half a statement behind. */
+  /** Whether some conflict clause is FAIL, which leaves a statement half applied. */
   readonly fails: boolean;
-  /** Some foreign key is checked only at the commit. */
+  /** Whether some foreign key is checked only at the commit. */
   readonly defers: boolean;
-  /** There are triggers, which may do anything while a statement is run. */
+  /** Whether there are triggers, which may do anything while a statement runs. */
   readonly triggers: boolean;
 }
 
-/** What of the schema decides how transactions are carried out. */
+/** The features of the schema that decide how transactions are run. */
 export function schemaTraits(db: Db): SchemaTraits {
   const objects = storedObjects(db);
   const tokens = objects.map(({ sql }) => tokenize(sql));
@@ -89,7 +90,9 @@ export function storedObjects(db: Db): StoredObject[] {
   );
 }
 
-/** As what the table of the cluster's schema is kept, without a statement: it is no part of the user's schema. */
+/**
+ * The kind under which the cluster's schema table is stored, without a statement: it is not part of the user's schema.
+ */
 export const ownKind = "own";
 
 export function hasSchemaTable(db: Db): boolean {

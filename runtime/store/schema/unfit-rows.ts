@@ -1,4 +1,4 @@
-/** Rows of which SQLite cannot work out an entry of an index, as those whose JSON is none. */
+/** Finds rows for which SQLite cannot compute an index entry, such as rows with malformed JSON. */
 import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
@@ -13,7 +13,7 @@ export function keyOfUnfit(db: Db, index: SchemaObject, schema: TableSchema): st
   const from = `FROM ${quoteName(schema.name)} NOT INDEXED`;
   let fit = 0;
   try {
-    // One after another, in the order in which they stand.
+    // Counts rows in table order until one fails.
     const rows = db
       .prepare(`SELECT ${entriesOf(index).join(", ")} ${from}`)
       .raw()
@@ -30,7 +30,7 @@ export function keyOfUnfit(db: Db, index: SchemaObject, schema: TableSchema): st
   return told.length > longestKey ? `${told.slice(0, longestKey)}…` : told;
 }
 
-/** What the index keeps of a row, as expressions that are worked out for those that it has alone. */
+/** The expressions that the index stores, evaluated only for the rows that its WHERE includes. */
 function entriesOf({ sql, tokens }: SchemaObject): string[] {
   const base = (tokens[0] as Token).at;
   const textOf = (from: number, to: number): string => {

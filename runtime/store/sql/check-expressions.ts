@@ -3,9 +3,9 @@ import { isPunctuation, isWord } from "./quoting.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 
 export interface CheckExpression {
-  /** What stands in the parentheses behind CHECK, without comments. */
+  /** The text in the parentheses after CHECK, without comments. */
   readonly sql: string;
-  /** For some values SQLite cannot work it out, as with JSON that is none. */
+  /** Whether evaluating it may raise an error for some values, such as malformed JSON. */
   readonly mayFail: boolean;
 }
 
@@ -31,7 +31,7 @@ export function checkExpressions(statement: string): CheckExpression[] {
   return checks;
 }
 
-/** Comments and layout become single spaces; texts stay as they are. */
+/** Comments and white space become single spaces; string literals are unchanged. */
 function textOf(statement: string, tokens: readonly Token[]): string {
   let text = "";
   let end = tokens[0]?.at ?? 0;
@@ -43,7 +43,7 @@ function textOf(statement: string, tokens: readonly Token[]): string {
   return text;
 }
 
-/** Functions, and words before a parenthesis, that give a value for whatever they get. */
+/** Functions, and keywords that may precede a parenthesis, that never fail whatever their input. */
 const harmless = new Set(
   (
     "AND OR NOT IN BETWEEN IS LIKE GLOB ESCAPE CASE WHEN THEN ELSE CAST COLLATE ISNULL NOTNULL " +
@@ -52,13 +52,13 @@ const harmless = new Set(
   ).split(" "),
 );
 
-/** SQLite may have values for which it cannot work this out. */
+/** Whether evaluating this expression may raise an error for some values. */
 export function mayFail(tokens: readonly Token[]): boolean {
   return tokens.some((token, i) => {
     const next = tokens[i + 1];
     // Both `->` and `->>` read JSON.
     if (isPunctuation(token, "-") && isPunctuation(next, ">")) return true;
-    // A pattern of a column may be too long, and ESCAPE wants a single character.
+    // A pattern read from a column may be too long, and ESCAPE needs a single character.
     if (isWord(token, "LIKE") || isWord(token, "GLOB")) return next?.kind !== "string";
     if (isWord(token, "ESCAPE")) return next?.kind !== "string";
     if (token.kind !== "name" || !isPunctuation(next, "(")) return false;

@@ -1,2 +1,2 @@
-/** Columns of the view `patina_conflicts`. People read it by them, so new ones come last. */
+/** Columns of the view `patina_conflicts`. Users rely on them, so new ones go last. */
 export const conflictColumns = 'kind, "table", "key", "constraint", "index", columns, rival';

@@ -1,18 +1,18 @@
-/** What an INSERT does with a row whose key or unique values another one has, told from its words. */
+/** Reads from an INSERT's tokens what it does with a row whose key or unique values are already taken. */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { isPunctuation, isWord } from "./quoting.ts";
 
-/** What is done with a row that breaks a constraint, as OR says it. */
+/** What the OR clause says to do with a row that breaks a constraint. */
 export type OnConflict = "abort" | "ignore" | "replace";
 
 export interface InsertConflict {
   readonly or: OnConflict;
-  /** It has an ON CONFLICT … DO. */
+  /** Whether it has an ON CONFLICT … DO clause. */
   readonly upserts: boolean;
-  /** A row that breaks any constraint is left out. */
+  /** Whether a row that breaks any constraint is skipped. */
   readonly ignores: boolean;
-  /** Folded columns of which it says ON CONFLICT (…) DO NOTHING; empty: of none. */
+  /** The folded column names in ON CONFLICT (…) DO NOTHING; empty if there is no such clause. */
   readonly ignoresFor: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export function conflictAt(tokens: readonly Token[], at: number): OnConflict {
   return isWord(tokens[at + 1], "REPLACE") ? "replace" : "abort";
 }
 
-/** Columns with commas between them, up to the bracket. */
+/** The comma-separated column names up to the closing parenthesis. */
 function namesIn(tokens: readonly Token[], from: number): string[] {
   const names: string[] = [];
   for (let at = from; ; at += 2) {
@@ -46,7 +46,7 @@ function namesIn(tokens: readonly Token[], from: number): string[] {
   }
 }
 
-/** A join may be ON a column of that name. */
+/** Tells ON CONFLICT from a join ON a column named `conflict`. */
 function isUpsert(tokens: readonly Token[], i: number, token: Token): boolean {
   const next = tokens[i + 2];
   if (!isWord(token, "ON") || !isWord(tokens[i + 1], "CONFLICT")) return false;

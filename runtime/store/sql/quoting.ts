@@ -1,4 +1,4 @@
-/** Names and texts as SQL writes them, and single tokens told apart. */
+/** Quotes names and strings for SQL, and tests single tokens. */
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 
 export function isWord(token: Token | undefined, word: string): boolean {

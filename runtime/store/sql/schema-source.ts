@@ -1,11 +1,10 @@
 /**
- * Schema files, split into statements and sorted by kind. A schema file says what there is, it
- * does nothing: CREATE TABLE, CREATE INDEX, CREATE VIEW and CREATE TRIGGER, and nothing else.
- * Each refusal names the file, the line and what to write instead.
+ * Splits schema files into statements and classifies them. A schema file is declarative: it holds only CREATE TABLE,
+ * CREATE VIRTUAL TABLE, CREATE INDEX, CREATE VIEW and CREATE TRIGGER. Each refusal names the file, the line and what to
+ * write instead.
  *
- * A table stays on its node when its statement carries the comment `patina: local` before the
- * column list: `CREATE TABLE cache /* patina: local *\/ (…)`. The comment survives in
- * sqlite_schema, so anybody who looks there sees it.
+ * A table stays on its node if its statement has the comment `patina: local` before the column list: `CREATE TABLE
+ * cache /* patina: local *\/ (…)`. The comment is kept in sqlite_schema, so it is visible there too.
  */
 import { ownValue } from "../../../core/base/own-value.ts";
 import { isWord, isPunctuation } from "./quoting.ts";
@@ -26,9 +25,9 @@ export type ObjectKind = "table" | "index" | "virtual" | "view" | "trigger";
 export interface SchemaObject {
   readonly kind: ObjectKind;
   readonly name: string;
-  /** Of an index: the table that it is on. Else the name itself. */
+  /** For an index, the table it is on. Otherwise the object's own name. */
   readonly table: string;
-  /** A table, or virtual table, with rows of this node alone. */
+  /** Whether it is a table or virtual table whose rows stay on this node. */
   readonly local: boolean;
   readonly unique: boolean;
   /** From CREATE to the last token, without the semicolon. */
@@ -40,7 +39,7 @@ export interface SchemaObject {
 
 export interface SchemaRefusal {
   readonly source: string;
-  /** Of the table, index, view or trigger, where it is about one. */
+  /** The table, index, view or trigger concerned, if any. */
   readonly name?: string;
   readonly line: number;
   /** One line: what is wrong and what to write instead. */
@@ -51,7 +50,7 @@ export type SplitSchema =
   | { readonly ok: true; readonly objects: readonly SchemaObject[] }
   | { readonly ok: false; readonly refusal: SchemaRefusal };
 
-/** Names that begin so belong to Patina's own tables. */
+/** Names with this prefix are reserved for Patina. */
 export const ownPrefix = "patina_";
 
 export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
@@ -94,8 +93,8 @@ function lineAt(text: string, at: number): number {
 }
 
 /**
- * The statement that stands on a line, with the name of what it makes where that can be read; from a text
- * that is not whole, all from there to the end. Null: none does.
+ * The statement on a given line, with the name of the object it creates if that can be read. If the text is malformed,
+ * the range extends to its end. Null if there is no such statement.
  */
 export function statementAt(
   text: string,
@@ -137,7 +136,7 @@ function nameMade(words: readonly Token[]): string | null {
 /** @throws SchemaError */
 function objectsOf(source: SchemaSource): SchemaObject[] {
   const tokens = tokenize(source.text);
-  for (const token of tokens) refuseOddSigns(token);
+  for (const token of tokens) refuseOddCharacters(token);
   const objects: SchemaObject[] = [];
   let from = 0;
   while (from < tokens.length) {
@@ -155,8 +154,11 @@ function objectsOf(source: SchemaSource): SchemaObject[] {
   return objects;
 }
 
-/** SQLite takes such signs for letters: `v TEXT` with one between would be a column of that name, without a type. */
-function refuseOddSigns(token: Token): void {
+/**
+ * SQLite treats such characters as letters: with one in place of the space, `v TEXT` would be a column name without a
+ * type.
+ */
+function refuseOddCharacters(token: Token): void {
   if (token.kind !== "name" || token.quote !== "") return;
   const odd = oddSignIn(token.name);
   if (odd === null) return;
@@ -190,7 +192,7 @@ function triggerWord(tokens: readonly Token[], at: number): boolean {
   return isWord(tokens[temporary ? at + 1 : at], "TRIGGER");
 }
 
-/** By folded name: what stands in many schemas. */
+/** Advice for pragmas that are common in schema files, by folded name. */
 const pragmas: Readonly<Record<string, string>> = {
   foreign_keys: "foreign keys are always on; leave it out",
   journal_mode: "the database is always in WAL mode; leave it out",
@@ -199,7 +201,7 @@ const pragmas: Readonly<Record<string, string>> = {
   encoding: "texts are always UTF-8; leave it out",
 };
 
-function pragmaMend(token: Token | undefined): string {
+function pragmaAdvice(token: Token | undefined): string {
   const name = token?.kind === "name" ? foldCase(token.name) : "";
   return ownValue(pragmas, name) ?? "a node sets what its database needs; leave it out";
 }
@@ -224,7 +226,7 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
     const isPragma = verb === "PRAGMA" && words[1]?.kind === "name";
     const found = source.text.slice(first.at, (isPragma ? (words[1] as Token) : first).end);
     const mend =
-      (verb === "PRAGMA" ? pragmaMend(words[1]) : mends[verb]) ??
+      (verb === "PRAGMA" ? pragmaAdvice(words[1]) : mends[verb]) ??
       "a schema file holds CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER alone";
     throw new SchemaError(`${found}: ${mend}`, first.at);
   }
@@ -256,9 +258,9 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
     );
   }
   refuseRegional(statement, words[at] as Token, kind, name);
-  refuseSwallowed(words, `${kind} ${name}`);
+  refuseMissingSemicolon(words, `${kind} ${name}`);
   if (isVirtual) refuseModule(words, name);
-  refuseEnding(words, `${kind} ${name}`);
+  refuseRollback(words, `${kind} ${name}`);
   refuseOwnNames(words, kind, name);
   const on = kind === "index" ? tableAfterOn(words, at + 1, first.at) : name;
   const last = statement[statement.length - 1] as Token;
@@ -275,7 +277,7 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
   };
 }
 
-/** Where the word says nothing, it would seem to. @throws SchemaError */
+/** Refuses `patina: regional` where it would seem to apply but has no effect. @throws SchemaError */
 function refuseRegional(
   statement: readonly Token[],
   named: Token,
@@ -297,8 +299,11 @@ function refuseRegional(
   if (why !== null) throw new SchemaError(`${kind} ${name}: ${why}`, said.at);
 }
 
-/** No statement holds CREATE twice. @throws SchemaError for one that goes on into the next, which would seem to be gone. */
-function refuseSwallowed(words: readonly Token[], what: string): void {
+/**
+ * No statement contains CREATE twice.
+ * @throws SchemaError if one runs on into the next, which would then seem to be dropped.
+ */
+function refuseMissingSemicolon(words: readonly Token[], what: string): void {
   if (isWord(words[1], "VIRTUAL")) return;
   const at = words.findIndex((token, i) => i > 0 && isWord(token, "CREATE"));
   if (at < 0) return;
@@ -308,7 +313,7 @@ function refuseSwallowed(words: readonly Token[], what: string): void {
   throw new SchemaError(`${what}: ${why}`, (words[0] as Token).at);
 }
 
-/** Of virtual tables. Others read files, or show how SQLite keeps its own. */
+/** The allowed virtual table modules. The others read files or expose SQLite's internals. */
 const modules = "fts5 fts4 fts3 rtree rtree_i32 geopoly fts5vocab fts4aux".split(" ");
 
 /** @throws SchemaError */
@@ -319,8 +324,11 @@ function refuseModule(words: readonly Token[], name: string): void {
   throw new SchemaError(why, (words[0] as Token).at);
 }
 
-/** @throws SchemaError for a conflict clause that would end a whole transaction, and others committed together with it. */
-function refuseEnding(words: readonly Token[], what: string): void {
+/**
+ * @throws SchemaError for a ROLLBACK conflict clause: it would end the whole transaction, and others committed together
+ *   with it.
+ */
+function refuseRollback(words: readonly Token[], what: string): void {
   const at = conflictClause(words, "ROLLBACK");
   if (at < 0) return;
   const why = "ROLLBACK would end more than the statement; write ABORT";
@@ -338,10 +346,12 @@ export function conflictClause(words: readonly Token[], word: "ROLLBACK" | "FAIL
   });
 }
 
-/** "UPDATE OR IGNORE" and the like among them. */
+/** Keywords that may precede a table name, including those of "UPDATE OR IGNORE" and the like. */
 const wordsBeforeTables = "INTO UPDATE FROM JOIN ON ABORT FAIL IGNORE REPLACE ROLLBACK".split(" ");
 
-/** What token `i` names if that is Patina's own, else null. SQLite takes a string for a name where a table's comes. */
+/**
+ * The name at token `i` if it is reserved for Patina, else null. SQLite accepts a string where it expects a table name.
+ */
 export function ownName(tokens: readonly Token[], i: number): string | null {
   const token = tokens[i] as Token;
   if (token.kind !== "name" && token.kind !== "string") return null;
@@ -353,7 +363,7 @@ export function ownName(tokens: readonly Token[], i: number): string | null {
   return isTable ? token.name : null;
 }
 
-/** Views may read what Patina keeps; everything else leaves it alone, and nobody calls its functions. */
+/** Views may read Patina's tables. No other object may name them, and none may call Patina's functions. */
 function refuseOwnNames(words: readonly Token[], kind: ObjectKind, name: string): void {
   for (let i = 0; i < words.length; i++) {
     const own = ownName(words, i);
@@ -382,7 +392,7 @@ function nameOf(token: Token | undefined, at: number, what: string): string {
   throw new SchemaError(`${what} is missing`, at);
 }
 
-/** A directive before the column list, or before the statement itself. */
+/** Whether there is a `local` directive before the column list, or before the statement itself. */
 function saysLocal(statement: readonly Token[]): boolean {
   for (const token of statement) {
     if (isPunctuation(token, "(")) return false;

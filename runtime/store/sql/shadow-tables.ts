@@ -1,6 +1,6 @@
 /**
- * Tables that SQLite makes by itself: those of its virtual tables, and its own. `.schema` in the sqlite3
- * shell lists them among the others, so they stand in schema files that come from there.
+ * Tables that SQLite creates itself: the shadow tables of virtual tables, and its internal ones. `.schema` in the
+ * sqlite3 shell lists them with the others, so they appear in schema files made that way.
  */
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -13,7 +13,7 @@ interface Made {
   readonly tokens: readonly Token[];
 }
 
-/** By module: what is behind the virtual table's name and a low line. */
+/** Shadow table suffixes by module. They follow the virtual table's name and an underscore. */
 const endings: Readonly<Record<string, readonly string[]>> = {
   fts5: ["data", "idx", "content", "docsize", "config"],
   fts4: ["content", "segments", "segdir", "docsize", "stat"],
@@ -23,7 +23,7 @@ const endings: Readonly<Record<string, readonly string[]>> = {
   geopoly: ["node", "rowid", "parent"],
 };
 
-/** Name of the module behind USING, folded; null: there is none. */
+/** The folded module name after USING; null if there is none. */
 export function moduleOf(words: readonly Token[]): string | null {
   const at = words.findIndex((token) => isWord(token, "USING"));
   const token = words[at + 1];
@@ -35,7 +35,7 @@ export function withoutShadows<T extends Made>(objects: readonly T[]): readonly 
   for (const { kind, name, tokens } of objects) {
     if (kind !== "virtual") continue;
     for (const ending of ownValue(endings, moduleOf(tokens) ?? "") ?? []) {
-      // Where the text is kept elsewhere, that may be a table of this name.
+      // With `content=`, a table of this name may be the user's own content table.
       if (ending !== "content" || !hasContent(tokens)) own.add(`${foldCase(name)}_${ending}`);
     }
   }

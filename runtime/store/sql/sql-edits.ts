@@ -1,6 +1,6 @@
-/** Changes of a statement's text at the places of its tokens. */
+/** Edits a statement's text at token positions. */
 
-/** Replaces what stands from `at` to before `end`. */
+/** Replaces the text from `at` up to, but not including, `end`. */
 export interface Edit {
   readonly at: number;
   readonly end: number;

@@ -1,13 +1,12 @@
 /**
- * Reads the text of a statement in one pass, without a list of its tokens, so that what it costs grows
- * with the text alone, whatever stands in it. No pattern here can be matched in two ways: where one is
- * tried again it is at the next character, never at the same one.
+ * Scans a statement's text in one pass without building a token list, so the cost is linear in its length, whatever it
+ * contains. No pattern here is ambiguous: a match is retried only at the next character, never at the same one.
  */
 
 /** The highest number that SQLite gives a variable (SQLITE_MAX_VARIABLE_NUMBER). */
 export const maxVariables = 32_766;
 
-/** White space, comments, and what is quoted; one that is not closed goes on to the end. */
+/** White space, semicolons, line comments, and the start of a block comment. An unclosed one runs to the end. */
 const blank = /[\s;\ufeff]+|--[^\n]*|\/\*/y;
 const word = /[A-Za-z]+/y;
 /** A byte-order mark is white space where a name could begin, and part of one later. */
@@ -35,9 +34,9 @@ function afterComment(sql: string, at: number): number {
 const closing = new Map(Object.entries({ "'": "'", '"': '"', "`": "`", "[": "]" }));
 
 /**
- * The parts of a statement that are neither quoted nor in comments. What stands between them does not
- * matter here: numbers, operators. Returns false when something quoted is never closed.
- * @param quoted is told what each quoted part spells.
+ * Calls `take` for each part of a statement that is neither quoted nor in a comment. Numbers and operators are skipped.
+ * Returns false if a quote is never closed.
+ * @param quoted receives the unquoted text of each quoted part.
  */
 export function eachPart(
   sql: string,
@@ -60,7 +59,7 @@ export function eachPart(
   return true;
 }
 
-/** A quote that is doubled stands for itself, but brackets know no escape. */
+/** A doubled quote stands for itself, but brackets have no escape. */
 function endOfQuoted(sql: string, from: number, close: string): number {
   let end = sql.indexOf(close, from + 1);
   if (close === "]") return end;

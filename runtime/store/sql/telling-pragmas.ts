@@ -1,4 +1,4 @@
-/** Pragmas that only tell something (sqlite.org/pragma.html), and so may be asked of a reader. */
+/** Read-only pragmas (sqlite.org/pragma.html), which are therefore allowed on a reader. */
 
 const telling = new Set([
   "application_id",
@@ -23,7 +23,7 @@ const telling = new Set([
   "table_list",
   "user_version",
 ]);
-/** With an argument: those about a table or an index. */
+/** Pragmas that are read-only with an argument, which names a table or an index. */
 const tellingOf = new Set([
   "foreign_key_check",
   "foreign_key_list",
@@ -37,7 +37,7 @@ const tellingOf = new Set([
   "table_xinfo",
 ]);
 
-/** @param name in lower case; @param argument whether it has one. */
+/** Whether the pragma is read-only. @param name in lower case. @param argument whether it has one. */
 export function pragmaTells(name: string, argument: boolean): boolean {
   return (argument ? tellingOf : telling).has(name);
 }

@@ -1,4 +1,4 @@
-/** What a trigger of the schema files says: when it fires, for which rows, and what each of its statements writes. */
+/** Parses a trigger from the schema files: when it fires, for which rows, and what each statement writes. */
 import { isPunctuation, isWord } from "./quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
@@ -16,16 +16,16 @@ export interface TriggerText {
   readonly table: string;
   readonly onInsert: boolean;
   readonly onDelete: boolean;
-  /** Of a view. */
+  /** Whether it is an INSTEAD OF trigger on a view. */
   readonly insteadOf: boolean;
-  /** The condition behind WHEN. */
+  /** The condition after WHEN. */
   readonly when: string | null;
-  /** From behind the trigger's name up to its statements, BEGIN included. */
+  /** The text after the trigger's name, up to and including BEGIN. */
   readonly head: string;
   readonly statements: readonly TriggerStatement[];
 }
 
-/** Null for what SQLite will not take for a trigger either. */
+/** Null if it is malformed, in which case SQLite rejects it too. */
 export function readTrigger({ sql, tokens, name }: SchemaObject): TriggerText | null {
   const base = (tokens[0] as Token).at;
   const textOf = (from: number, to: number): string => {
@@ -75,7 +75,7 @@ export function writtenBy(words: readonly Token[]): string | null {
   return name === undefined ? null : foldCase(name);
 }
 
-/** The table into which a statement inserts, or which it updates, folded; null: it does neither. */
+/** The folded name of the table that a statement inserts into or updates; null if it does neither. */
 export function changedBy(words: readonly Token[]): string | null {
   return isWord(words[0], "DELETE") ? null : writtenBy(words);
 }

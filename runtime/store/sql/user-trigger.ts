@@ -1,6 +1,6 @@
 /**
- * The user's own triggers. They fire for local changes alone: what a trigger did on the node that
- * made a change comes with that change's version, and must not be done once more where it is merged.
+ * Rewrites the user's triggers to fire only for local changes. A trigger's effects on the writing node travel with that
+ * change's version, and must not be repeated when it is merged.
  */
 import { isPunctuation, isWord, quoteText } from "./quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -15,8 +15,8 @@ export function localTrigger(object: SchemaObject): string {
 }
 
 /**
- * As `localTrigger`, and it tells `trigger-frames.ts` what it is at, where that has to know.
- * @param stirring tables whose rows, when they change, may fire triggers; folded
+ * Like `localTrigger`, but also reports the trigger's progress to `trigger-frames.ts` where that is needed.
+ * @param stirring folded names of the tables whose changes may fire triggers
  */
 export function guardedTrigger(object: SchemaObject, stirring: ReadonlySet<string>): string {
   const text = readTrigger(object);
@@ -26,14 +26,14 @@ export function guardedTrigger(object: SchemaObject, stirring: ReadonlySet<strin
   const name = quoteText(foldCase(object.name));
   const deletes = text.onDelete ? `, ${quoteText(text.table)}` : "";
   const sql = conditional(object, `patina_fires(${name}${deletes})`);
-  return isMarked ? marked(sql, name) : sql;
+  return isMarked ? withProgressCalls(sql, name) : sql;
 }
 
 function isInsteadOf({ tokens }: SchemaObject): boolean {
   return tokens.some((token, i) => isWord(token, "INSTEAD") && isWord(tokens[i + 1], "OF"));
 }
 
-/** The statement with another condition before its own. */
+/** The statement with `first` added before its own WHEN condition. */
 function conditional(object: SchemaObject, first: string): string {
   const { sql, tokens } = object;
   const base = (tokens[0] as Token).at;
@@ -53,8 +53,8 @@ function conditional(object: SchemaObject, first: string): string {
   return `${sql.slice(0, at)}WHEN ${first} AND (${condition.trim()}\n) ${sql.slice((tokens[begin] as Token).at - base)}`;
 }
 
-/** Says before each statement which it is, and when the last is done: RAISE(IGNORE) may be that. @param name quoted */
-function marked(sql: string, name: string): string {
+/** Adds a call before each statement, and one at the trigger's end, which may be a RAISE(IGNORE). @param name quoted */
+function withProgressCalls(sql: string, name: string): string {
   const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
   const edits: Edit[] = [];
   const begin = tokens.findIndex((token) => isWord(token, "BEGIN"));

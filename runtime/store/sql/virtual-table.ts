@@ -1,23 +1,22 @@
 /**
- * Virtual tables of SQLite's modules, as the schema files declare them: full-text search, boxes in space.
- * Each is an index that its node keeps over rows that are replicated, so it must be told of those rows: by
- * triggers, or by FTS5's own `content=`.
+ * Virtual tables as declared in the schema files: full-text search and spatial indexes. Each is an index that a node
+ * keeps locally over replicated rows, so it must be fed those rows, by triggers or by FTS5's own `content=`.
  */
 import { isPunctuation, isWord } from "./quoting.ts";
 import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import type { SchemaObject } from "./schema-source.ts";
 import { moduleOf } from "./shadow-tables.ts";
 
-/** They only show what is in another. */
+/** Modules that only show the contents of another virtual table. */
 const showing: ReadonlySet<string> = new Set(["fts5vocab", "fts4aux"]);
 
 export interface VirtualTable {
   readonly module: string;
-  /** It has no rows, but shows those of a search table. */
+  /** Whether it has no rows of its own and only shows those of a search table. */
   readonly shows: boolean;
-  /** FTS5 finds the text of its rows in this table; null: elsewhere. */
+  /** The FTS5 external content table; null if there is none. */
   readonly content: string | null;
-  /** The column of `content` that is a row's number here. */
+  /** The column of `content` that serves as the rowid here. */
   readonly contentRowid: string;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Triggers that write into virtual tables. That is done wherever a row changes, also by a merge: each node
- * keeps its own. All else that a trigger does comes with the version of whoever made the change
- * (`user-trigger.ts`), so one that does both is made as two.
+ * Triggers that write to virtual tables. These writes run wherever a row changes, even in a merge, because each node
+ * keeps its own virtual tables. A trigger's other effects travel with the writer's version (`user-trigger.ts`), so a
+ * trigger that does both is split in two.
  */
 import { quoteName } from "./quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -9,12 +9,12 @@ import { type SchemaObject, splitSchema } from "./schema-source.ts";
 import { readTrigger, type TriggerText } from "./trigger-text.ts";
 import { localTrigger } from "./user-trigger.ts";
 
-/** Of triggers that this program makes for tables with `content=`, when nobody else does. */
+/** Name prefix of the triggers generated for tables with `content=` that no user trigger feeds. */
 export const keeperPrefix = "patina_search_";
-/** Of the half of a trigger that writes into virtual tables, where it has another. */
+/** Name prefix of the half of a split trigger that writes to virtual tables. */
 const halfPrefix = "patina_index_";
 
-/** A trigger that writes into virtual tables alone. */
+/** A trigger that writes only to virtual tables. */
 export interface IndexTrigger {
   readonly name: string;
   readonly sql: string;
@@ -27,7 +27,7 @@ export class VirtualTriggers {
   readonly virtual: ReadonlyMap<string, SchemaObject>;
   readonly #texts: ReadonlyMap<string, TriggerText>;
 
-  /** @param objects all that the schema has. */
+  /** @param objects all objects of the schema. */
   constructor(objects: readonly SchemaObject[]) {
     const virtual = objects.filter(({ kind }) => kind === "virtual");
     this.virtual = new Map(virtual.map((object) => [foldCase(object.name), object]));
@@ -40,7 +40,7 @@ export class VirtualTriggers {
     );
   }
 
-  /** What makes a trigger of the schema. @param local makes what it does on the node that makes a change. */
+  /** The statements that create a schema trigger. @param local builds the part that runs only on the writing node. */
   make(object: SchemaObject, local = localTrigger): readonly string[] {
     const text = this.#texts.get(foldCase(object.name));
     const isKept = ({ writes }: { readonly writes: string | null }): boolean =>
@@ -57,7 +57,10 @@ export class VirtualTriggers {
     return [half(halfPrefix + object.name, text.statements.filter(isKept)), local(other)];
   }
 
-  /** The virtual tables that a trigger of the database writes to, when it does nothing else; folded. */
+  /**
+   * The folded names of the virtual tables that a trigger in the database writes to; empty if it also does anything
+   * else.
+   */
   writtenBy(trigger: string): readonly string[] {
     const name = foldCase(trigger);
     const kept = new RegExp(`^${keeperPrefix}(?:insert|delete|update)_(.*)$`, "s").exec(name)?.[1];
@@ -69,14 +72,14 @@ export class VirtualTriggers {
     return isHalf || written.every((table) => into.has(table)) ? [...into] : [];
   }
 
-  /** Some trigger of the schema writes to it. @param virtual folded. */
+  /** Whether some schema trigger writes to this virtual table. @param virtual folded. */
   isWritten(virtual: string): boolean {
     return [...this.#texts.values()].some(({ statements }) =>
       statements.some(({ writes }) => writes === virtual),
     );
   }
 
-  /** The triggers that insert into a virtual table what is inserted elsewhere, by folded name. */
+  /** The insert triggers that write to this virtual table, with their folded names. */
   feeds(virtual: string): [string, TriggerText][] {
     return [...this.#texts].filter(([, { onInsert, insteadOf, statements }]) => {
       return onInsert && !insteadOf && statements.some(({ writes }) => writes === virtual);
@@ -84,7 +87,7 @@ export class VirtualTriggers {
   }
 }
 
-/** The other half of a trigger that has two. */
+/** The name of the half of a split trigger that writes to virtual tables. */
 export function halfOf(trigger: string): string {
   return halfPrefix + trigger;
 }

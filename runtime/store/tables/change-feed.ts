@@ -1,7 +1,7 @@
 /**
- * Tells which rows each commit and each merge has changed, in the order of the commits, to whoever keeps
- * the answers to queries. Nothing is gathered while nobody listens. A row that is named may be as it was;
- * a row that is another is always named.
+ * Reports which rows each commit and merge changed, in commit order, to the code that keeps query results current.
+ * Nothing is collected while there is no listener. A reported row may be unchanged, but a changed row is always
+ * reported.
  */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -14,21 +14,21 @@ import type { TablePlan } from "./table-plan.ts";
 
 export interface TableChange {
   readonly table: string;
-  /** Primary keys of the rows; null: any row, as of large transactions and of local tables. */
+  /** Primary keys of the rows. Null if any row may have changed, as for large transactions and local tables. */
   readonly keys: readonly (readonly Value[])[] | null;
-  /** What became of each row, where every one of them is wanted. */
+  /** What happened to each row. Only for tables that are watched exactly. */
   readonly fates?: readonly RowFate[];
 }
 
 /**
- * Told of each commit, whether or not it has changed what is wanted.
- * @param commit the last row of the log by then, which tells commits apart; null: more of the same commit follows.
+ * Called for each commit, even if it changed no watched table.
+ * @param commit the last log id at that point, which identifies the commit; null if more of the same commit follows.
  */
 export type ChangeListener = (changes: readonly TableChange[], commit: number | null) => void;
 
-/** More rows of a table are not told one by one: to ask for the table again is cheaper then. */
+/** Above this many rows, a table is reported as a whole: querying it again is cheaper. */
 export const maxKeys = 1_000;
-/** Gathered before tables with too many rows are looked for. */
+/** Rows collected before checking for tables with too many. */
 const maxGathered = 16 * maxKeys;
 
 interface ChangedRow {
@@ -40,16 +40,16 @@ interface ChangedRow {
 export class ChangeFeed {
   readonly #db: Db;
   #listener: ChangeListener | null = null;
-  /** The last log row of which the listener knows. */
-  #toldId = 0;
-  /** In lower case; null: all. */
+  /** The last log id reported to the listener. */
+  #reportedId = 0;
+  /** Watched tables, in lower case; null means all. */
   #wanted: ReadonlySet<string> | null = null;
-  /** By name as the schema has it: whether it is among them. */
+  /** Cache of `#wants`, by table name as spelled in the schema. */
   readonly #isWanted = new Map<string, boolean>();
   #rows: ChangedRow[] = [];
-  /** Of which any row may have changed. */
+  /** Tables in which any row may have changed. */
   #tables = new Set<string>();
-  /** In lower case: tables of which every row is told. */
+  /** Tables for which every changed row is reported, in lower case. */
   #wantedExactly: ReadonlySet<string> = new Set();
   readonly #exact: ExactRows;
 
@@ -67,8 +67,10 @@ export class ChangeFeed {
   }
 
   /**
-   * Between two transactions. @param listener null: nobody.
-   * @param wanted tables in lower case; null: all. @param exact those of which every row is told.
+   * Call between transactions.
+   * @param listener null to stop listening.
+   * @param wanted tables in lower case; null means all.
+   * @param exact tables for which every changed row is reported.
    */
   listen(
     listener: ChangeListener | null,
@@ -83,7 +85,7 @@ export class ChangeFeed {
     this.watchLocalTables();
   }
 
-  /** Local tables have no clocks that would tell; triggers do it. Again after each change of the schema. */
+  /** Local tables have no clocks, so triggers report their changes. Call again after each schema change. */
   watchLocalTables(): void {
     this.#exact.forget();
     const local = "SELECT name FROM patina_object WHERE kind = 'table' AND local = 1";
@@ -103,7 +105,7 @@ export class ChangeFeed {
     }
   }
 
-  /** Only while somebody listens. */
+  /** Call only while there is a listener. */
   add(plan: TablePlan, rowKey: RowKey, key: readonly Value[]): void {
     const { name } = plan.schema;
     if (!this.#wants(name)) return;
@@ -124,17 +126,17 @@ export class ChangeFeed {
     return wants;
   }
 
-  /** As `add`, where the key is all that is known. */
+  /** Like `add`, when only the key is known. */
   addKey(plan: TablePlan, key: readonly Value[]): void {
     this.add(plan, plan.rowKey(key, encodeKeyText(key)), key);
   }
 
-  /** Any row of the table may be another. */
+  /** Records that any row of the table may have changed. */
   addTable(table: string): void {
     if (this.isOn && this.#wants(table)) this.#tables.add(table);
   }
 
-  /** Names tables in place of their rows where these are many. */
+  /** Replaces the rows of tables with too many changes by the table name. */
   #shorten(): void {
     const counts = new Map<TablePlan, number>();
     for (const { plan } of this.#rows) counts.set(plan, (counts.get(plan) ?? 0) + 1);
@@ -142,24 +144,24 @@ export class ChangeFeed {
     this.#rows = this.#rows.filter(({ plan }) => !this.#tables.has(plan.schema.name));
   }
 
-  /** What was gathered came to nothing. */
+  /** Discards the collected changes. */
   clear(): void {
     if (this.#rows.length > 0) this.#rows = [];
     if (this.#tables.size > 0) this.#tables = new Set();
     this.#exact.clear();
   }
 
-  /** What was gathered is about to be committed. */
+  /** Call just before the commit. */
   committing(): void {
     this.#exact.committing();
   }
 
-  /** What was gathered is committed. @param lastId of the log, by then. */
+  /** Reports the collected changes after the commit. @param lastId the last log id at that point. */
   committed(lastId: number): void {
     if (this.#listener === null) return;
     for (const change of this.#exact.take()) this.#listener([change], null);
-    if (this.#rows.length + this.#tables.size === 0 && lastId === this.#toldId) return;
-    this.#toldId = lastId;
+    if (this.#rows.length + this.#tables.size === 0 && lastId === this.#reportedId) return;
+    this.#reportedId = lastId;
     const tables = new Map<string, Map<RowKey, readonly Value[]> | null>();
     for (const table of this.#tables) tables.set(table, null);
     for (const { plan, rowKey, key } of this.#rows) {

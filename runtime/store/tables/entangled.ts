@@ -1,18 +1,17 @@
 /**
- * Tables in which a statement may change a row once more while it is at it. SQLite runs foreign-key
- * actions, and BEFORE triggers, within the change of a row, and tells of the whole only after them: what
- * was done last to a row is told first then. Of these tables the row itself is read after the transaction
- * (`row-changes.ts`).
+ * Finds tables in which a statement may change a row again while it is still changing it. SQLite runs foreign-key
+ * actions and BEFORE triggers inside the change of a row, and reports that change only afterwards. So the last change
+ * to a row may be reported first. For these tables the row itself is read after the transaction (`row-changes.ts`).
  */
 import { isWord } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../file/db.ts";
 
-/** What a change of one table may lead to changes of, by folded name. */
+/** For each table, the tables that a change to it may change in turn; by folded name. */
 type Effects = Map<string, Set<string>>;
 
-/** Their names, folded. */
+/** The folded names of the entangled tables. */
 export function entangledTables(db: Db): ReadonlySet<string> {
   const within: Effects = new Map();
   const all: Effects = new Map();
@@ -36,7 +35,9 @@ export function entangledTables(db: Db): ReadonlySet<string> {
   return entangled;
 }
 
-/** Tables and views whose rows, when they change, may fire triggers of the schema, by foreign-key actions too; folded. */
+/**
+ * Folded names of the tables and views whose changes may fire schema triggers, directly or through foreign-key actions.
+ */
 export function stirringTables(db: Db): ReadonlySet<string> {
   const stirring = new Set(triggersOf(db).map(({ table }) => table));
   const actions = actionsOf(db);

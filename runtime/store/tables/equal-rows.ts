@@ -6,7 +6,10 @@ import { quoteName } from "../sql/quoting.ts";
 import type { TablePlan } from "./table-plan.ts";
 import type { UniqueIndex } from "./unique-index.ts";
 
-/** @param table quoted: that of `plan`, or the one beside it. @returns their keys. NULL is no value. */
+/**
+ * @param table quoted: the table of `plan`, or its aside table.
+ * @returns the keys of the matching rows. NULL matches nothing.
+ */
 export function equalRows(
   statements: StatementCache,
   plan: TablePlan,

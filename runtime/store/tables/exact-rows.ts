@@ -1,6 +1,6 @@
 /**
- * Every row of some tables that a commit has changed, and what became of it: it came, is another, or has gone. What
- * was there is asked before the commit, by a connection that does not see yet what is about to be committed.
+ * Tracks every row that a commit changed in selected tables, and whether it was inserted, updated or deleted. Whether
+ * the row existed before is read just before the commit, on a second connection that cannot see the open transaction.
  */
 import Database from "better-sqlite3";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
@@ -14,11 +14,11 @@ export type RowFate = "insert" | "update" | "delete";
 export interface ExactChange {
   readonly table: string;
   readonly keys: readonly (readonly Value[])[];
-  /** What became of each. */
+  /** What happened to each row. */
   readonly fates: readonly RowFate[];
 }
 
-/** So many in one change, so that nobody is busy with one for long. */
+/** Rows per change, so that handling one never takes long. */
 const mostAtOnce = 1_000;
 
 interface Row {
@@ -42,7 +42,7 @@ export class ExactRows {
     });
   }
 
-  /** The tables may be others. */
+  /** Drops the cached lookups, because the tables may have changed. */
   forget(): void {
     this.#before?.close();
     this.#before = null;
@@ -51,7 +51,7 @@ export class ExactRows {
     this.clear();
   }
 
-  /** What triggers of a table without clocks do for each row. */
+  /** The trigger body that reports each changed row of a table without clocks. */
   triggerBody(table: string, event: string): string {
     const call = (row: string): string => {
       const columns = this.#keysOf(table).map((name) => `${row}.${name}`);
@@ -71,7 +71,7 @@ export class ExactRows {
     if (this.#rows.size > 0) this.#rows.clear();
   }
 
-  /** The transaction is about to be committed. */
+  /** Call just before the commit. */
   committing(): void {
     for (const [table, rows] of this.#rows) {
       const { before } = this.#lookup(table);
@@ -79,7 +79,7 @@ export class ExactRows {
     }
   }
 
-  /** It is committed. @returns what has changed by it, in pieces. */
+  /** Call after the commit. @returns its changes, in batches. */
   take(): ExactChange[] {
     const changes: ExactChange[] = [];
     for (const [table, rows] of this.#rows) {
@@ -88,7 +88,7 @@ export class ExactRows {
       let fates: RowFate[] = [];
       for (const { key, wasThere } of rows.values()) {
         const isNow = isThere(now, key);
-        // It came and went.
+        // Inserted and deleted in the same transaction.
         if (!wasThere && !isNow) continue;
         if (keys.length === mostAtOnce) {
           changes.push({ table, keys, fates });
@@ -115,7 +115,7 @@ export class ExactRows {
     return found;
   }
 
-  /** Quoted; of a table without a key the rowid. */
+  /** The quoted key columns, or the rowid if the table has no key. */
   #keysOf(table: string): readonly string[] {
     let keys = this.#keys.get(table);
     if (keys === undefined) {

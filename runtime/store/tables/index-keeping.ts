@@ -1,8 +1,8 @@
 /**
- * Virtual tables never keep a merged row out of its table, as an index would: they are each node's own, and
- * one that was written to by hand may refuse what another takes. Where a row goes in only without the
- * triggers that tell of it, it goes in without them; before the transaction ends they are back, and their
- * virtual tables are made anew from the rows that there are.
+ * Unlike an index, a virtual table must never keep a merged row out of its table: each node has its own, and one that
+ * was written to by hand may reject a row that other nodes accept. If a write succeeds only without the triggers that
+ * feed virtual tables, they are dropped. Before the transaction ends they are restored, and their virtual tables are
+ * rebuilt from the current rows.
  */
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -16,39 +16,42 @@ import { type IndexTrigger, VirtualTriggers } from "../sql/virtual-triggers.ts";
 
 export class IndexKeeping {
   readonly #db: Db;
-  /** Triggers that are away. */
-  readonly #away = new Map<string, IndexTrigger>();
+  /** Triggers that are temporarily dropped. */
+  readonly #dropped = new Map<string, IndexTrigger>();
 
   constructor(db: Db) {
     this.#db = db;
   }
 
-  /** What was done since the transaction began is taken back. */
+  /** Call when the transaction is rolled back. */
   forget(): void {
-    this.#away.clear();
+    this.#dropped.clear();
   }
 
-  /** Writes rows of a table with such triggers, by one statement. @throws what SQLite has against the rows themselves */
+  /**
+   * Runs a single-statement write to a table with such triggers.
+   * @throws SQLite's error if it rejects the rows themselves
+   */
   write<T>(triggers: readonly IndexTrigger[], work: () => T): T {
     try {
       return work();
     } catch (error) {
       if (!isAboutRow(error)) throw error;
-      return this.#whole(() => {
+      return this.#atomically(() => {
         for (const { name } of triggers) this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(name)}`);
         const done = work();
-        for (const trigger of triggers) this.#away.set(trigger.name, trigger);
+        for (const trigger of triggers) this.#dropped.set(trigger.name, trigger);
         return done;
       });
     }
   }
 
-  /** As `write`, by several statements. */
+  /** Like `write`, for several statements. */
   writeSome<T>(triggers: readonly IndexTrigger[], work: () => T): T {
-    return this.write(triggers, () => this.#whole(work));
+    return this.write(triggers, () => this.#atomically(work));
   }
 
-  #whole<T>(work: () => T): T {
+  #atomically<T>(work: () => T): T {
     this.#db.exec("SAVEPOINT patina_kept");
     try {
       return work();
@@ -60,21 +63,21 @@ export class IndexKeeping {
     }
   }
 
-  /** Before a transaction ends. */
+  /** Restores the dropped triggers and rebuilds their virtual tables. Call before the transaction ends. */
   mend(): void {
-    if (this.#away.size === 0) return;
+    if (this.#dropped.size === 0) return;
     const search = new SearchTables(this.#db, storedSchema(this.#db));
     const into = new Set<string>();
-    for (const { name, sql, into: tables } of this.#away.values()) {
+    for (const { name, sql, into: tables } of this.#dropped.values()) {
       this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(name)}; ${sql}`);
       for (const table of tables) into.add(table);
     }
     for (const table of into) search.refill(table);
-    this.#away.clear();
+    this.#dropped.clear();
   }
 }
 
-/** A table of which virtual tables are told. */
+/** A table whose triggers feed virtual tables. */
 export class KeptTable extends RowTable {
   readonly #triggers: readonly IndexTrigger[];
   readonly #keeping: IndexKeeping;
@@ -102,7 +105,7 @@ export class KeptTable extends RowTable {
   }
 }
 
-/** By folded name of the table that they stand on. */
+/** The triggers that feed virtual tables, by the folded name of the table they are on. */
 export function indexTriggersOf(db: Db): ReadonlyMap<string, readonly IndexTrigger[]> {
   const objects = storedSchema(db);
   if (!objects.some(({ kind }) => kind === "virtual")) return new Map();

@@ -1,12 +1,11 @@
 /**
- * Chooses the keys that an INSERT leaves out, in tables with an INTEGER PRIMARY KEY. SQLite would take
- * the one above the greatest, and so would every other node at the same moment. Here each node begins
- * each table at a random place and counts up from there, so that its keys rise as people expect and two
- * nodes meet only where one of them comes to begin amid what the other has not sent yet: among a
- * thousand nodes that insert a thousand rows each into an empty table at once, that has a chance of one
- * in two million.
+ * Generates the keys that an INSERT omits, in tables with an INTEGER PRIMARY KEY. SQLite would take the largest key
+ * plus one, and so would every other node at the same moment. Instead each node starts each table at a random key and
+ * counts up, so its keys rise as people expect. Two nodes collide only if one starts inside a run that the other has
+ * not sent yet. If a thousand nodes each insert a thousand rows into an empty table at once, the chance is one in two
+ * million.
  *
- * A copy of the file would go on where this one does. So each opening goes on a random way further up.
+ * A copy of the file would continue at the same key, so each open skips ahead by a random distance.
  */
 import { quoteText } from "../sql/quoting.ts";
 import { createHash } from "node:crypto";
@@ -16,21 +15,23 @@ import { maxRangeKey } from "../clocks/clock-ranges.ts";
 import type { Db, StatementCache } from "../file/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
-/** Keys are above those that people give themselves, and numbers that JavaScript and our own clocks can hold. */
+/**
+ * Generated keys are above those that people choose by hand, and small enough for JavaScript numbers and our clocks.
+ */
 const leastKey = 2 ** 48;
 const mostKey = maxRangeKey;
-/** A table is begun somewhere in so many keys; above them there is room for 200,000 openings. */
+/** A table's first key falls in a range of this size. That leaves enough keys above it for 200,000 opens. */
 const firstRoom = 2 ** 51;
 const nextRoom = 2 ** 34;
-/** Where so few are free before those of another, a run goes on elsewhere. */
+/** If fewer keys than this are free before the next existing row, the run moves elsewhere. */
 const leastFree = 2 ** 16;
-/** Written ahead, so that it is not written with every transaction. */
+/** Keys reserved in advance, so that `patina_key` is not written in every transaction. */
 const keysAhead = 2 ** 20;
 
 export const keyTableSql =
   "CREATE TABLE IF NOT EXISTS patina_key (n INTEGER PRIMARY KEY, next INTEGER NOT NULL)";
 
-/** What SQL says for the next key of a table. */
+/** The SQL expression for the next key of a table. */
 export function nextKeySql(table: string): string {
   return `patina_next_key(${quoteText(table)})`;
 }
@@ -38,20 +39,20 @@ export function nextKeySql(table: string): string {
 interface Run {
   readonly plan: TablePlan;
   next: number;
-  /** The first key above that some row has. */
+  /** The first key from `next` on that a row already has. */
   end: number;
-  /** `patina_key` says that all keys below this are given; 0: it is to say it anew. */
+  /** `patina_key` reserves all keys below this; 0 if it must be written again. */
   saved: number;
 }
 
 export class KeyRuns {
   readonly #statements: StatementCache;
-  /** Random, and another at each opening of a file. */
+  /** Random, and different each time the file is opened. */
   #seed: string;
   /** By folded name of the table. */
   readonly #runs = new Map<string, Run>();
-  /** Those that were written in a transaction that is not committed. */
-  readonly #unsure = new Set<Run>();
+  /** Runs saved in a transaction that has not committed yet. */
+  readonly #uncommitted = new Set<Run>();
 
   constructor(db: Db, statements: StatementCache, seed: string) {
     this.#statements = statements;
@@ -63,19 +64,19 @@ export class KeyRuns {
     });
   }
 
-  /** Tables may have changed. */
+  /** Drops all runs, because the tables may have changed. */
   forget(): void {
     this.#runs.clear();
-    this.#unsure.clear();
+    this.#uncommitted.clear();
   }
 
-  /** The file goes on under another name, and what it was copied from may go on too. */
+  /** Reseeds when the file continues under a new identity: the file it was copied from may still be in use. */
   renew(seed: string): void {
     this.#seed = seed;
     this.forget();
   }
 
-  /** To be called inside a transaction before each statement that may ask for keys of the table. */
+  /** Finds free keys. Call inside a transaction, before each statement that may need keys for the table. */
   look(plan: TablePlan): void {
     const table = foldCase(plan.schema.name);
     let run = this.#runs.get(table);
@@ -85,40 +86,40 @@ export class KeyRuns {
     }
     run.end = this.#firstTaken(run);
     while (run.end - run.next < leastFree) {
-      run.next = this.#further(plan, run.end);
+      run.next = this.#skipAhead(plan, run.end);
       run.end = this.#firstTaken(run);
     }
   }
 
-  /** Inside a transaction, after its last statement. */
+  /** Call inside the transaction, after its last statement. */
   save(): void {
     for (const run of this.#runs.values()) {
       if (run.next <= run.saved) continue;
       run.saved = run.next + keysAhead;
-      this.#unsure.add(run);
+      this.#uncommitted.add(run);
       this.#statements.get("REPLACE INTO patina_key VALUES (?, ?)").run(run.plan.n, run.saved);
     }
   }
 
   committed(): void {
-    this.#unsure.clear();
+    this.#uncommitted.clear();
   }
 
-  /** Something was rolled back, and perhaps what `save` wrote. */
+  /** Call after a rollback, which may have undone what `save` wrote. */
   failed(): void {
-    for (const run of this.#unsure) run.saved = 0;
-    this.#unsure.clear();
+    for (const run of this.#uncommitted) run.saved = 0;
+    this.#uncommitted.clear();
   }
 
-  /** The next key of a table, which was looked at. */
+  /** The next key of a table. Call `look` first. */
   take({ schema }: TablePlan): number {
     return this.#next(this.#runs.get(foldCase(schema.name)) as Run);
   }
 
   #next(run: Run): number {
-    // More than 65,536 in one statement may reach another's rows; nobody can look for them meanwhile.
+    // A statement that takes over 65,536 keys may reach existing rows, and the table cannot be queried while it runs.
     if (run.next >= run.end) {
-      run.next = this.#further(run.plan, run.end);
+      run.next = this.#skipAhead(run.plan, run.end);
       run.end = mostKey;
     }
     return run.next++;
@@ -126,17 +127,17 @@ export class KeyRuns {
 
   #begin(plan: TablePlan): number {
     const saved = this.#statements.pluck("SELECT next FROM patina_key WHERE n = ?").get(plan.n);
-    if (saved !== undefined) return this.#further(plan, saved as number);
+    if (saved !== undefined) return this.#skipAhead(plan, saved as number);
     return leastKey + this.#random(plan, 0, firstRoom);
   }
 
-  #further(plan: TablePlan, from: number): number {
+  #skipAhead(plan: TablePlan, from: number): number {
     const next = from + 1 + this.#random(plan, from, nextRoom);
     if (next < mostKey - leastFree) return next;
     return leastKey + this.#random(plan, next, firstRoom);
   }
 
-  /** From 0 to below `limit`, a power of two up to 2^51; another for each `from`. */
+  /** A number in [0, `limit`), different for each `from`. `limit` is a power of two up to 2^51. */
   #random(plan: TablePlan, from: number, limit: number): number {
     const hash = createHash("sha256").update(`${this.#seed} ${from} ${plan.schema.name}`).digest();
     return Number(hash.readBigUInt64LE() % BigInt(limit));

@@ -1,7 +1,7 @@
 /**
- * INSERTs that leave the key of a row to SQLite, in a replicated table with an INTEGER PRIMARY KEY, are
- * rewritten so that they ask `key-runs.ts` for it: the key may be missing among the columns, be NULL,
- * or come as NULL from a parameter or a SELECT. Everything else is left as it is written.
+ * Rewrites INSERTs that leave the key to SQLite, in a replicated table with an INTEGER PRIMARY KEY, to get the key from
+ * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a
+ * SELECT. Everything else is left as written.
  */
 import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -13,19 +13,19 @@ import { rowidNames } from "./rowid-clocks.ts";
 import { type Edit, edited } from "../sql/sql-edits.ts";
 import { columnsInOrder } from "./table-columns.ts";
 
-/** A table for which keys are chosen. */
+/** A table whose keys are generated. */
 export interface KeyedTable {
   readonly name: string;
   /** Its INTEGER PRIMARY KEY. */
   readonly key: string;
-  /** As `columnsInOrder` tells them. */
+  /** As returned by `columnsInOrder`. */
   readonly columns: readonly string[];
 }
 
-/** By its name, however that is written; null: its keys are not chosen here. */
+/** Finds a table by name, ignoring case. Null if its keys are not generated here. */
 export type FindTable = (name: string) => KeyedTable | null;
 
-/** Of replicated tables, those whose keys are chosen here. */
+/** A lookup of the replicated tables whose keys are generated here. */
 export function keyedTables(db: Db, schemas: Iterable<TableSchema>): FindTable {
   const tables = new Map<string, KeyedTable>();
   for (const { name, columns, keyColumns, rowidKey } of schemas) {
@@ -41,7 +41,7 @@ export interface AskingStatement {
   readonly table: KeyedTable;
 }
 
-/** @param tokens of `sql`, without directives. @returns null when the statement leaves no key open. */
+/** @param tokens of `sql`, without directives. @returns null if the statement needs no generated key. */
 export function askForKey(
   sql: string,
   tokens: readonly Token[],
@@ -52,7 +52,7 @@ export function askForKey(
   return table === null || edits.length === 0 ? null : { sql: edited(sql, edits), table };
 }
 
-/** The same for all statements in the body of a trigger. @returns `sql` itself when none leaves a key open. */
+/** Like `askForKey`, for all statements in a trigger body. @returns `sql` itself if none needs a generated key. */
 export function askInTrigger(sql: string, find: FindTable): string {
   const tokens = tokenize(sql).filter(({ kind }) => kind !== "directive");
   const edits: Edit[] = [];
@@ -65,7 +65,7 @@ export function askInTrigger(sql: string, find: FindTable): string {
   return edited(sql, edits);
 }
 
-/** Where the statement itself begins, behind its WITH. */
+/** Index of the statement's main keyword, after any WITH clause. */
 export function mainVerb(tokens: readonly Token[]): number {
   if (!isWord(tokens[0], "WITH")) return 0;
   let at = isWord(tokens[1], "RECURSIVE") ? 2 : 1;
@@ -102,12 +102,12 @@ class Insert {
     this.#find = find;
   }
 
-  /** @returns the table that rows are inserted into; null: its keys are not chosen here. */
+  /** Adds the edits for this statement. @returns the target table; null if its keys are not generated here. */
   ask(edits: Edit[]): KeyedTable | null {
     let at = this.#from;
     if (!this.#isWord(at, "INSERT") && !this.#isWord(at, "REPLACE")) return null;
     at += this.#isWord(at + 1, "OR") ? 4 : 2;
-    // The name may follow that of the database.
+    // The table name may be qualified with a database name.
     if (this.#is(at + 1, ".")) {
       if (!this.#isWord(at, "MAIN")) return null;
       at += 2;
@@ -132,12 +132,12 @@ class Insert {
     if (place < 0) this.#insert(edits, (list as number) + 1, `${quoteName(table.key)}, `);
     const end = this.#endOfRows(at);
     const rows = this.#isWord(at, "VALUES") ? this.#valuesOf(at + 1, end) : null;
-    if (rows === null) this.#askInSelect(edits, at, end, place, count, next);
-    else for (const row of rows) this.#askInRow(edits, row, place, rows.length > 1 ? next : once);
+    if (rows === null) this.#rewriteSelect(edits, at, end, place, count, next);
+    else for (const row of rows) this.#rewriteRow(edits, row, place, rows.length > 1 ? next : once);
     return table;
   }
 
-  /** Where among the columns that are listed the key stands; −1: it is not. @param end behind the list. */
+  /** Position of the key in the column list; −1 if it is not listed. @param end the token index after the list. */
   #placeOf({ key, columns }: KeyedTable, list: number, end: number): number {
     const named = new Set(columns.map(foldCase));
     const names = [foldCase(key), ...rowidNames.filter((name) => !named.has(name))];
@@ -150,7 +150,7 @@ class Insert {
     return place;
   }
 
-  /** Behind the VALUES or the SELECT. */
+  /** Index of the first token after the VALUES or the SELECT. */
   #endOfRows(from: number): number {
     for (let at = from; at < this.#tokens.length; at++) {
       if (this.#is(at, "(")) at = closing(this.#tokens, at);
@@ -160,14 +160,14 @@ class Insert {
     return this.#tokens.length;
   }
 
-  /** A join may be ON a column of that name. */
+  /** Tells ON CONFLICT from a join ON a column named `conflict`. */
   #isUpsert(at: number): boolean {
     if (!this.#isWord(at, "CONFLICT")) return false;
     const behind = this.#is(at + 1, "(") ? closing(this.#tokens, at + 1) + 1 : at + 1;
     return this.#isWord(behind, "DO") || this.#isWord(behind, "WHERE");
   }
 
-  /** Where each row of VALUES opens; null: something else stands there too. */
+  /** Index of the opening parenthesis of each VALUES row; null if there is more than a plain list of rows. */
   #valuesOf(from: number, end: number): number[] | null {
     const rows: number[] = [];
     for (let at = from; ; at++) {
@@ -179,7 +179,7 @@ class Insert {
     }
   }
 
-  #askInRow(edits: Edit[], open: number, place: number, next: string): void {
+  #rewriteRow(edits: Edit[], open: number, place: number, next: string): void {
     if (place < 0) {
       this.#insert(edits, open + 1, `${next}, `);
       return;
@@ -191,15 +191,15 @@ class Insert {
       if (this.#is(at, "(")) at = closing(this.#tokens, at);
       if (!this.#is(at, ",")) continue;
       if (left-- === 0) {
-        this.#askInValue(edits, from, at, next);
+        this.#rewriteValue(edits, from, at, next);
         return;
       }
       from = at + 1;
     }
-    if (left === 0) this.#askInValue(edits, from, close, next);
+    if (left === 0) this.#rewriteValue(edits, from, close, next);
   }
 
-  #askInValue(edits: Edit[], from: number, end: number, next: string): void {
+  #rewriteValue(edits: Edit[], from: number, end: number, next: string): void {
     const [first, last] = [this.#tokens[from] as Token, this.#tokens[end - 1] as Token];
     const isAlone = end - from === 1;
     if (last.kind === "number" && (isAlone || end - from === 2)) return;
@@ -211,8 +211,10 @@ class Insert {
     edits.push({ at: last.end, end: last.end, text: `, ${next})` });
   }
 
-  /** The rows of any other SELECT get their keys one after the other, in its order: SQLite runs what has an OFFSET by itself. */
-  #askInSelect(
+  /**
+   * Wraps any other SELECT so that its rows get keys in its order. SQLite does not flatten a subquery with an OFFSET.
+   */
+  #rewriteSelect(
     edits: Edit[],
     from: number,
     end: number,
@@ -229,7 +231,7 @@ class Insert {
     edits.push({ at: last.end, end: last.end, text: ") LIMIT -1 OFFSET 0) WHERE true" });
   }
 
-  /** Before the token at this index. */
+  /** Inserts text before the token at this index. */
   #insert(edits: Edit[], at: number, text: string): void {
     edits.push({ at: this.#at(at), end: this.#at(at), text });
   }

@@ -1,6 +1,6 @@
 /**
- * Why rows stand aside whose values SQLite does not take into their table: `patina_reason`. A row
- * that stands aside without a reason there has lost a UNIQUE constraint.
+ * `patina_reason` records why SQLite rejected a row that stands aside. A row that stands aside without an entry there
+ * lost a UNIQUE conflict.
  */
 import { quoteText } from "../sql/quoting.ts";
 import type { SqlValue } from "../file/sql-value.ts";
@@ -12,13 +12,13 @@ export const reasonTableSql =
 
 /** An SQL expression that names a row by its key. @param keys SQL of its key columns. */
 export function rowNameSql(keys: readonly string[]): string {
-  // A text in quotes ends at its first NUL.
+  // quote() cuts text at its first NUL, so text is written as hex.
   return keys
     .map((key) => `CASE typeof(${key}) WHEN 'text' THEN hex(${key}) ELSE quote(${key}) END`)
     .join(" || ',' || ");
 }
 
-/** @param aside the table where the row stands, quoted. @param key as parameters. */
+/** @param aside the quoted name of the aside table. @param key as SQL parameters. */
 export function keepReason(
   statements: StatementCache,
   plan: TablePlan,
@@ -33,7 +33,7 @@ export function keepReason(
   statements.get(sql).run([why, ...key]);
 }
 
-/** Before the row leaves its place aside. */
+/** Call before the row is removed from the aside table. */
 export function dropReason(
   statements: StatementCache,
   plan: TablePlan,
@@ -47,7 +47,7 @@ export function dropReason(
   statements.get(sql).run([...key]);
 }
 
-/** A condition: the row that stands aside, and whose key these are, is refused. @param keys SQL of its key columns */
+/** An SQL condition: SQLite rejected the aside row with this key. @param keys SQL of its key columns */
 export function isRefusedSql({ schema }: TablePlan, keys: readonly string[]): string {
   const same = `"table" = ${quoteText(schema.name)} AND "key" = ${rowNameSql(keys)}`;
   return `EXISTS (SELECT 1 FROM patina_reason WHERE ${same})`;

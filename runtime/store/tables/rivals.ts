@@ -1,6 +1,6 @@
 /**
- * For which row each one waits that stands aside: `patina_rival`. Only in tables where SQLite alone tells
- * whose unique values are equal; elsewhere the values of a row tell who waits for it.
+ * `patina_rival` records which row each aside row is waiting for. It is used only for tables where only SQLite can
+ * detect unique conflicts. In other tables, waiting rows are found by their values.
  */
 import { decodeKey, encodeKey } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -42,7 +42,7 @@ export function waitingFor(
   return keys.map((bytes) => decodeKey(bytes, keyAffinities) as Value[]);
 }
 
-/** Whoever waits for one row waits for its heir from now on. */
+/** Makes the rows that wait for `rival` wait for `heir` instead. */
 export function inheritRivals(
   statements: StatementCache,
   { n }: TablePlan,

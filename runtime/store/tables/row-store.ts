@@ -1,7 +1,4 @@
-/**
- * Where the living rows of one replicated table stand: in the table itself, or aside
- * (`row-places.ts`).
- */
+/** The live rows of one replicated table, stored either in the table itself or aside (`row-places.ts`). */
 import { CorruptionError } from "../file/store-error.ts";
 import { quoteName } from "../sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -19,7 +16,7 @@ export interface StoredRow {
   readonly aside: boolean;
 }
 
-/** SQLite does not take a merged row into its table, which has no place aside yet. Nothing of the merge may stay. */
+/** SQLite rejected a merged row, and its table has no aside table yet. The whole merge must be rolled back. */
 export class NoPlaceAside extends Error {
   override name = "NoPlaceAside";
   readonly table: string;
@@ -33,11 +30,11 @@ export class NoPlaceAside extends Error {
 export class RowStore {
   readonly plan: TablePlan;
   readonly table: RowTable;
-  /** Null: no row had to stand aside yet, and there is no UNIQUE constraint. */
+  /** Null if the table has no UNIQUE constraint and no row has had to stand aside yet. */
   readonly aside: RowTable | null;
   readonly #statements: StatementCache;
   readonly #changes: ChangeFeed;
-  /** Rows that stand aside. */
+  /** How many rows stand aside. */
   asideCount = 0;
 
   constructor(
@@ -63,7 +60,7 @@ export class RowStore {
     this.asideCount = count as number;
   }
 
-  /** Living rows. @throws CorruptionError when one stands nowhere. */
+  /** Reads live rows. @throws CorruptionError if one is neither in the table nor aside. */
   read(keys: readonly (readonly Value[])[]): StoredRow[] {
     return this.table.read(keys).map((values, i) => {
       if (values !== null) return { values, aside: false };
@@ -71,7 +68,7 @@ export class RowStore {
     });
   }
 
-  /** A living row that does not stand in the table. @throws CorruptionError when it stands nowhere. */
+  /** Reads a live row that is not in the table. @throws CorruptionError if it is not aside either. */
   readAside(key: readonly Value[]): Value[] {
     const beside = this.asideCount > 0 ? (this.aside?.read([key])[0] ?? null) : null;
     if (beside !== null) return beside;
@@ -79,9 +76,9 @@ export class RowStore {
     throw new CorruptionError(`table ${table} has lost the row with key ${describeKey(key)}`);
   }
 
-  /** A local transaction did this to a row. */
+  /** Records that a local transaction moved a row between the table and the aside table. */
   moved(key: readonly Value[], stoodAside: boolean, standsAside: boolean): void {
-    // What was inserted over it has taken its place.
+    // A row inserted under the same key has replaced the aside row.
     if (stoodAside && !standsAside && this.aside?.read([key])[0]) {
       this.takeAside(key);
       return;
@@ -91,8 +88,8 @@ export class RowStore {
   }
 
   /**
-   * @param why SQLite does not take it into the table; null: it has lost a UNIQUE constraint.
-   * @param rival the key of the row that it waits for, where the table `worksOut`.
+   * @param why SQLite's reason for rejecting the row; null if it lost a UNIQUE conflict.
+   * @param rival the key of the row it waits for, if `plan.worksOut`.
    */
   putAside(row: NewRow, why: string | null, rival: readonly Value[] | null = null): void {
     const { aside, plan } = this;

@@ -1,6 +1,6 @@
 /**
- * Reads and writes rows of one replicated table past the capture: what merges do. Values go in
- * normalised and come out exact.
+ * Reads and writes rows of one replicated table for merges, bypassing capture. Values go in normalised and come out
+ * exact.
  */
 import { assert } from "../../../core/base/assert.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
@@ -34,7 +34,7 @@ export class RowTable {
   readonly #statements: StatementCache;
   readonly #insertAtOnce: number;
 
-  /** @param name the table itself, or another with its columns; quoted. */
+  /** @param name quoted: the table itself, or another with the same columns. */
   constructor(plan: TablePlan, name: string, statements: StatementCache) {
     this.#plan = plan;
     this.name = name;
@@ -43,7 +43,7 @@ export class RowTable {
     this.#insertAtOnce = Math.max(1, Math.min(rowsAtOnce, Math.floor(maxParameters / width)));
   }
 
-  /** Data columns of these rows; null where one is not there. */
+  /** The data columns of these rows; null for a missing row. */
   read(keys: readonly (readonly Value[])[]): (Value[] | null)[] {
     const rows: (Value[] | null)[] = [];
     for (let from = 0; from < keys.length; ) {
@@ -58,14 +58,14 @@ export class RowTable {
       const parameters = this.#keyParameters(keys, from, count);
       const found = allWith(statement.raw(), parameters) as unknown[][];
       for (let k = 0; k < count; k++) {
-        rows.push(this.#take(keys[from + k] as readonly Value[], found[k] as unknown[]));
+        rows.push(this.#decodeRow(keys[from + k] as readonly Value[], found[k] as unknown[]));
       }
       from += count;
     }
     return rows;
   }
 
-  /** Rows whose keys are integers one after another. */
+  /** Reads rows with consecutive integer keys. */
   #readRun(
     keys: readonly (readonly Value[])[],
     from: number,
@@ -89,7 +89,7 @@ export class RowTable {
       else {
         at++;
         raw[0] = 1;
-        rows.push(this.#take(keys[from + k] as readonly Value[], raw));
+        rows.push(this.#decodeRow(keys[from + k] as readonly Value[], raw));
       }
     }
   }
@@ -106,20 +106,20 @@ export class RowTable {
     return `SELECT ${columns.join(", ")} FROM (VALUES ${placeholders(keyNames.length, count)}) LEFT JOIN ${this.name} AS t ON ${on}`;
   }
 
-  #take(key: readonly Value[], raw: unknown[]): Value[] | null {
+  #decodeRow(key: readonly Value[], raw: unknown[]): Value[] | null {
     const { dataAffinities } = this.#plan;
     if (raw[0] !== 1) return null;
-    // A list that grows takes several times the room.
+    // Copied with slice: an array grown by push takes several times the memory.
     const values = raw.slice(1) as Value[];
     for (let i = 0; i < dataAffinities.length; i++) {
       const affinity = dataAffinities[i] ?? "blob";
-      if (isAmbiguous(values[i], affinity)) return this.#takeExact(key);
+      if (isAmbiguous(values[i], affinity)) return this.#readExact(key);
       values[i] = fromSql(values[i], affinity);
     }
     return values;
   }
 
-  #takeExact(key: readonly Value[]): Value[] {
+  #readExact(key: readonly Value[]): Value[] {
     const { keyNames, dataNames } = this.#plan;
     const where = keyNames.map((name) => `${name} = ?`).join(" AND ");
     const sql = `SELECT ${dataNames.join(", ")} FROM ${this.name} WHERE ${where} -- exact`;
@@ -132,7 +132,7 @@ export class RowTable {
     return found.map(fromSqlExact);
   }
 
-  /** @returns their rowids; 0 where one is too large, and in a table that has none. */
+  /** @returns the rowids of the rows; 0 if one is too large, or if the table has none. */
   insert(rows: readonly NewRow[]): number[] {
     const rowids: number[] = [];
     for (let from = 0; from < rows.length; ) {
@@ -149,7 +149,7 @@ export class RowTable {
     return rowids;
   }
 
-  /** Rows get the rowids above the greatest that there is, unless some row has the last one that there can be. */
+  /** New rows get consecutive rowids above the largest, unless some row has the maximum possible rowid. */
   #isGreatest(rowid: number): boolean {
     const sql = `SELECT max(${rowidName}) FROM ${this.name}`;
     return this.#statements.pluck(sql).get() === rowid;
@@ -181,8 +181,8 @@ export class RowTable {
   }
 
   /**
-   * Puts a row into the table where no other has its unique values, as SQLite itself works them out.
-   * @returns the key of one that has them; null: the row is there.
+   * Inserts a row unless another has its unique values, as computed by SQLite.
+   * @returns the key of a conflicting row; null if the row was inserted.
    */
   claim(row: NewRow): Value[] | null {
     const sql = this.#plan.sql(`${this.name} claim`, () => {
@@ -196,7 +196,7 @@ export class RowTable {
     return encodeKeyText(key) === encodeKeyText(row.key) ? null : key;
   }
 
-  /** Sets columns of rows that are there, the same of each. @param columns data columns, by position. */
+  /** Sets the same columns in each of these existing rows. @param columns data columns, by position. */
   update(rows: readonly NewRow[], columns: readonly number[]): void {
     assert(columns.length > 0, "an update sets something");
     const { dataAffinities, keyNames } = this.#plan;
@@ -235,7 +235,7 @@ export class RowTable {
     });
   }
 
-  /** What data column `i` of a row holds, byte by byte; null: there is no such row. */
+  /** The raw bytes of data column `i` of a row; null if there is no such row. */
   bytesOf(key: readonly Value[], i: number): Uint8Array | null {
     const { keyNames, dataNames } = this.#plan;
     const sql = this.#plan.sql(`${this.name} bytes ${i}`, () => {
@@ -246,7 +246,7 @@ export class RowTable {
     return (bytes as Uint8Array | undefined) ?? null;
   }
 
-  /** Works out the CHECKs of a row that stands here, kept or broken. @throws what SQLite has against its values */
+  /** Evaluates the CHECKs of a stored row; a false result is fine. @throws SQLite's error if one cannot be evaluated */
   verify(key: readonly Value[]): void {
     const { checks, keyNames } = this.#plan;
     if (checks.length === 0) return;
@@ -257,7 +257,7 @@ export class RowTable {
     this.#statements.get(sql).get(this.#keyParameters([key], 0, 1));
   }
 
-  /** Writes the key of a row over itself, in the form that it has here. */
+  /** Overwrites a row's stored key with the equal key in the given form. */
   rewriteKey(key: readonly Value[]): void {
     const { keyNames } = this.#plan;
     const sql = this.#plan.sql(`${this.name} rewrite key`, () => {
@@ -282,7 +282,7 @@ export class RowTable {
     );
     for (let from = 0; from < keys.length; ) {
       const to = schema.rowidKey ? endOfRun(keys, from) : from + 1;
-      // Between them no other row can stand.
+      // The keys are consecutive, so the range holds no other row.
       const { changes } =
         to - from >= leastRun
           ? this.#statements
@@ -321,10 +321,10 @@ export class RowTable {
   }
 }
 
-/** Rows whose keys are integers one after another are read and deleted together from so many on. */
+/** The shortest run of consecutive integer keys that is read or deleted as a range. */
 const leastRun = 8;
 
-/** Behind the last key from `from` on that is the next integer after the one before it. */
+/** The index just past the run of consecutive integer keys that starts at `from`. */
 function endOfRun(keys: readonly (readonly Value[])[], from: number): number {
   let to = from + 1;
   let last = keys[from]?.[0];

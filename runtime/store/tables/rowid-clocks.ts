@@ -1,14 +1,13 @@
 /**
- * Clocks of living rows under the rowids of their rows, where the key is no rowid itself: a rowid
- * takes three bytes where a key takes twenty, and rows inserted together have rowids in a row, so
- * that all of them share one span. `patina_clock_TABLE` has the tombstones then, which have no rowid,
- * and the clocks of rows that came or changed by a merge; what stands there hides what is said of the
- * row's rowid. Whoever puts a row into the table gives it a clock, under its key or under its rowid:
- * so nothing that is left of another row, which had the same rowid before, is ever taken for its clock.
+ * Stores the clocks of live rows by rowid, in tables whose key is not the rowid. A rowid takes three bytes where a key
+ * takes twenty, and rows inserted together have consecutive rowids, so they share one span. `patina_clock_TABLE` then
+ * holds the tombstones, which have no rowid, and the clocks of rows inserted or changed by a merge. An entry there
+ * overrides the one under the row's rowid. Every insert gives the row a clock, by key or by rowid, so a stale entry
+ * from an earlier row with the same rowid is never mistaken for its clock.
  *
- * A rowid stays with its row for good. An UPDATE that sets one is refused, and VACUUM numbers only
- * rows of tables without any index anew, though its page promises less: it copies indexes as they
- * are, and they point to rowids. A table whose key is no rowid has an index.
+ * A row's rowid never changes. An UPDATE that sets one is refused. VACUUM renumbers only tables without any index,
+ * though its documentation promises less: it copies indexes unchanged, and they point to rowids. A table whose key is
+ * not the rowid always has an index.
  */
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -21,10 +20,10 @@ import type { TablePlan } from "./table-plan.ts";
 export const rowidNames = ["rowid", "_rowid_", "oid"];
 export const rowidName = "_rowid_";
 
-/** Greater ones are no number of their own in JavaScript; clocks of such rows stand under their keys. */
+/** Larger rowids are not safe as JavaScript numbers; the clocks of such rows are stored by key. */
 const mostRowid = 2 ** 52;
 
-/** What SQLite told of a rowid; 0: nothing can stand under it. */
+/** Converts a rowid returned by SQLite; 0 if no clock can be stored under it. */
 export function rowidOf(told: unknown): number {
   const rowid = Number(told);
   return rowid >= 1 && rowid <= mostRowid ? rowid : 0;
@@ -73,25 +72,25 @@ export function hasRowids(db: Db, { name }: TableSchema): boolean {
   return isTable(db, rowidClockNameOf(name));
 }
 
-/** Looks it up by name, where `sqlite_schema` would be read through: there may be thousands. */
+/** Looks the table up by name instead of scanning `sqlite_schema`, which may have thousands of rows. */
 export function isTable(db: Db, name: string): boolean {
   return db.prepare("SELECT 1 FROM pragma_table_info(?) LIMIT 1").get(name) !== undefined;
 }
 
-/** An SQL expression: the clock that stands under the rowid of row `t`; NULL: none does. */
+/** An SQL expression: the clock stored under the rowid of row `t`, or NULL. */
 export function rowidClockSql({ rowids }: TablePlan): string {
   const place = rowids as ClockPlace;
   const rowid = `t.${rowidName}`;
   return `ifnull((SELECT c FROM ${place.clock} WHERE k0 = ${rowid}), ${rangeClockSql(place, rowid)})`;
 }
 
-/** An SQL condition: no clock stands under the key of row `t`. */
+/** An SQL condition: no clock is stored under the key of row `t`. */
 export function hasNoKeyedClockSql({ clock, clockKeys, keyNames }: TablePlan): string {
   const same = clockKeys.map((k, i) => `${k} = t.${keyNames[i]}`).join(" AND ");
   return `NOT EXISTS (SELECT 1 FROM ${clock} WHERE ${same})`;
 }
 
-/** What brings all clocks under the keys of their rows. Nothing may wait to be folded. */
+/** Statements that move all clocks from rowids to keys. All buffered clocks must be folded first. */
 export function leaveRowidsSql(plan: TablePlan): string[] {
   const keys = plan.keyNames.map((name) => `t.${name}`).join(", ");
   return [

@@ -1,6 +1,6 @@
 /**
- * Keeps virtual tables (`virtual-table.ts`) level with the rows that they are about. A trigger tells of changes alone. So a virtual table that is new, or of which a trigger is new, is filled
- * by showing its triggers every row that there is, as if it were inserted now.
+ * Keeps virtual tables (`virtual-table.ts`) in sync with their source rows. Triggers see only changes. So a virtual
+ * table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an insert.
  */
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
@@ -16,14 +16,14 @@ export class SearchTables {
   readonly #objects: readonly SchemaObject[];
   readonly #triggers: VirtualTriggers;
 
-  /** @param objects all that the schema has. */
+  /** @param objects all objects of the schema. */
   constructor(db: Db, objects: readonly SchemaObject[]) {
     this.#db = db;
     this.#objects = objects;
     this.#triggers = new VirtualTriggers(objects);
   }
 
-  /** Why nothing would tell a virtual table of its rows, and what to do; null: it is told. */
+  /** Why nothing would keep this virtual table filled, and how to fix that; null if something does. */
   whyNotKept(object: SchemaObject): string | null {
     const { shows, content } = readVirtual(object);
     const name = foldCase(object.name);
@@ -37,15 +37,16 @@ export class SearchTables {
   }
 
   /**
-   * Once all of the schema is made. @param made whether an object is new, or made anew.
-   * @param attempt runs what may fail because of an object.
+   * Call once all schema objects exist.
+   * @param made whether an object was just created or recreated.
+   * @param attempt runs work that may fail because of an object.
    */
   finish(
     made: (object: SchemaObject) => boolean,
     attempt: (object: SchemaObject, work: () => void) => void,
   ): void {
-    const fresh = this.#makeKeepers(attempt);
-    this.#tellFirst();
+    const fresh = this.#createSyncTriggers(attempt);
+    this.#orderTriggers();
     for (const object of this.#triggers.virtual.values()) {
       const name = foldCase(object.name);
       const isNew = made(object);
@@ -61,7 +62,7 @@ export class SearchTables {
     }
   }
 
-  /** Makes a virtual table anew from the rows that there are. */
+  /** Rebuilds a virtual table from the current rows. */
   refill(name: string): void {
     const object = this.#triggers.virtual.get(foldCase(name));
     if (object === undefined || object.local) return;
@@ -69,7 +70,9 @@ export class SearchTables {
     this.#fill(object);
   }
 
-  /** A virtual table is gone: what told it of rows would fail from now on, and every other trigger with it. */
+  /**
+   * Drops the generated triggers of a dropped virtual table. They would now fail, and every other trigger with them.
+   */
   forget(name: string): void {
     for (const event of ["insert", "delete", "update"]) {
       this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(`${keeperPrefix}${event}_${name}`)}`);
@@ -82,8 +85,13 @@ export class SearchTables {
     );
   }
 
-  /** Triggers for tables with `content=` that no trigger of the schema writes to. @returns those that have new ones. */
-  #makeKeepers(attempt: (object: SchemaObject, work: () => void) => void): ReadonlySet<string> {
+  /**
+   * Generates triggers for tables with `content=` that no schema trigger writes to.
+   * @returns the tables that got new triggers.
+   */
+  #createSyncTriggers(
+    attempt: (object: SchemaObject, work: () => void) => void,
+  ): ReadonlySet<string> {
     const found = this.#db
       .prepare("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND name LIKE ?")
       .all(`${keeperPrefix}%`) as { readonly name: string; readonly sql: string }[];
@@ -94,7 +102,7 @@ export class SearchTables {
       const isWritten = this.#triggers.isWritten(name);
       if (object.local || isWritten || readVirtual(object).content === null) continue;
       attempt(object, () => {
-        for (const [trigger, sql] of this.#keepersOf(object)) {
+        for (const [trigger, sql] of this.#syncTriggersOf(object)) {
           const isThere = old.get(trigger) === sql;
           if (isThere) old.delete(trigger);
           else {
@@ -109,8 +117,8 @@ export class SearchTables {
     return fresh;
   }
 
-  /** As FTS5's page has them (sqlite.org/fts5.html, section 4.4.3). */
-  #keepersOf(object: SchemaObject): [name: string, sql: string][] {
+  /** The triggers given in the FTS5 documentation (sqlite.org/fts5.html, section 4.4.3). */
+  #syncTriggersOf(object: SchemaObject): [name: string, sql: string][] {
     const { content, contentRowid } = readVirtual(object);
     const table = quoteName(this.#table(content ?? "")?.name ?? "");
     const search = quoteName(object.name);
@@ -136,10 +144,10 @@ export class SearchTables {
   }
 
   /**
-   * Of the triggers of a table SQLite fires the newest first. Those that write into virtual tables must
-   * be the first: another may change the row once more, of which they would then be told before.
+   * SQLite fires a table's newest trigger first. Triggers that write to virtual tables must fire first: another trigger
+   * may change the row again, and they would then see the two changes in the wrong order.
    */
-  #tellFirst(): void {
+  #orderTriggers(): void {
     const found = this.#db
       .prepare(
         "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid",
@@ -172,8 +180,8 @@ export class SearchTables {
   }
 
   /**
-   * Shows a trigger every row of its table. It stands on a table that keeps nothing, as its last word
-   * ends each insert; and rows that the virtual table does not take are left out, as OR IGNORE says.
+   * Runs a trigger's statements for every row of its table. They run on a temporary table that stays empty, because
+   * RAISE(IGNORE) cancels each insert. OR IGNORE skips rows that the virtual table rejects.
    */
   #replay(trigger: TriggerText, virtual: string): void {
     const db = this.#db;

@@ -1,8 +1,8 @@
 import type { Db } from "../file/db.ts";
 
 /**
- * The columns of a table that an INSERT without a list of columns gives, in the order in which it gives
- * them: that of the file, where those that were added later come last, wherever the schema has them.
+ * The columns that an INSERT without a column list fills, in order. This is the order in the file: columns added later
+ * come last, wherever the schema lists them.
  */
 export function columnsInOrder(db: Db, table: string): string[] {
   return db

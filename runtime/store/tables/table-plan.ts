@@ -1,4 +1,4 @@
-/** What the store needs to know of one replicated table, worked out once from its schema. */
+/** What the store needs to know about one replicated table, computed once from its schema. */
 import { hashText } from "../../../core/base/hash.ts";
 import { type ClockPlace } from "../clocks/clock-ranges.ts";
 import { quoteName } from "../sql/quoting.ts";
@@ -19,16 +19,18 @@ import { affinitiesOf, type SqlValue, toSql, typeOfAffinity } from "../file/sql-
 import type { UniqueIndex } from "./unique-index.ts";
 import type { IndexTrigger } from "../sql/virtual-triggers.ts";
 
-/** Since when a column exists: its rank among the table's, and the last log id before it. */
+/**
+ * When a column was added: its position among the table's columns in order of creation, and the last log id before it.
+ */
 export interface ColumnBirth {
   readonly slot: number;
   readonly since: number;
 }
 
-/** By what versions call a data column. */
+/** Keyed by the name that versions use for a data column. */
 export type ColumnBirths = ReadonlyMap<string, ColumnBirth>;
 
-/** A clock takes some 10 bytes: rows so many and so close share their pages. */
+/** A clock takes about 10 bytes, so this many rows this close together share their pages. */
 const leastDense = 16;
 const mostGap = 8;
 
@@ -53,33 +55,33 @@ export class TablePlan implements ClockShape, ClockPlace {
   /** Quoted, in declared order. */
   readonly dataNames: readonly string[];
   readonly dataAffinities: readonly Affinity[];
-  /** What versions call the table, and its data columns. */
+  /** The names that versions use for the table and its data columns. */
   readonly id: string;
   readonly idHash: number;
   readonly columns: readonly string[];
-  /** For each data column "not told", to begin a row with of which little is known. */
+  /** An "unknown" placeholder for each data column: the starting values of a row that is only partly known. */
   readonly unknown: Value[];
-  /** Some column's merge may leave another value than the one written: max, min, counter. */
+  /** Whether any column merges by max, min or counter, so that the result may differ from the value written. */
   readonly hasPolicies: boolean;
   readonly uniques: readonly UniqueIndex[];
-  /** Data columns that some UNIQUE constraint is about. */
+  /** Data columns that some UNIQUE constraint depends on. */
   readonly uniqueColumns: readonly number[];
-  /** SQLite alone tells which rows have equal values in some of `uniques`. */
+  /** Whether some index in `uniques` is one in which only SQLite can detect conflicts. */
   readonly worksOut: boolean;
-  /** There is a table for rows that cannot stand in this one. */
+  /** Whether the table has an aside table. */
   readonly hasAside: boolean;
-  /** Conditions of CHECK constraints that SQLite cannot work out for some values. */
+  /** CHECK conditions that SQLite fails to evaluate for some values. */
   readonly checks: readonly string[];
   readonly byInteger: boolean;
   /** A row may be changed while it is being changed; see `entangled.ts`. */
   entangled = false;
-  /** All that the plan depends on: equal for equal plans. */
+  /** Everything the plan was built from; equal for equal plans. */
   madeFrom = "";
-  /** They tell virtual tables of its rows; see `index-keeping.ts`. */
+  /** Triggers that feed its rows to virtual tables; see `index-keeping.ts`. */
   indexTriggers: readonly IndexTrigger[] = [];
-  /** Where clocks stand under the rowids of their rows; null: the table has none such. */
+  /** Where clocks are stored by rowid; null if the table stores none that way. */
   readonly rowids: ClockPlace | null;
-  /** Some living row's clock may stand under its key, though the table has `rowids`. */
+  /** Whether some live row's clock may be stored by key even though the table has `rowids`. */
   keyed = true;
   readonly #rowidKey: boolean;
   readonly #sql = new Map<string, string>();
@@ -90,7 +92,7 @@ export class TablePlan implements ClockShape, ClockPlace {
 
   /** Digest over living rows, kept up to date by each transaction. */
   readonly sum = new StateSum();
-  /** Rows of the clock table that are tombstones; none: what is inserted for the first time is new. */
+  /** Number of tombstones in the clock table. If 0, an inserted key cannot have existed before. */
   dead = 0;
   /** Clocks that are newer than the clock table's and not yet folded into it. */
   readonly overlay = new ClockIndex();
@@ -142,12 +144,12 @@ export class TablePlan implements ClockShape, ClockPlace {
     this.#rowidKey = schema.rowidKey;
   }
 
-  /** Rows that ever were. */
+  /** Live rows plus tombstones. */
   get known(): number {
     return this.sum.rows + this.dead;
   }
 
-  /** The text of a statement about this table, put together once. */
+  /** The text of a statement on this table, built once and cached. */
   sql(name: string, make: () => string): string {
     let text = this.#sql.get(name);
     if (text === undefined) {
@@ -170,7 +172,7 @@ export class TablePlan implements ClockShape, ClockPlace {
     return a !== this.#a || b !== this.#b || rows !== this.#rows || this.dead !== this.#dead;
   }
 
-  /** Rows with keys from `first` to `last` are neighbours, so many that they fill pages of their own. */
+  /** Whether `count` rows with keys from `first` to `last` are many and close enough to fill pages of their own. */
   isDense(first: RowKey, last: RowKey, count: number): boolean {
     if (count < leastDense || typeof first !== "number" || typeof last !== "number") return false;
     return last - first <= count * mostGap;
@@ -187,7 +189,7 @@ export class TablePlan implements ClockShape, ClockPlace {
   }
 }
 
-/** The table of rows that cannot stand in `table`. */
+/** The name of the table that holds the rows of `table` that stand aside. */
 export function asideNameOf(table: string): string {
   return `patina_aside_${table}`;
 }
@@ -209,7 +211,7 @@ export function clockTableSql(schema: TableSchema): string {
   return `CREATE TABLE ${name} (${keys.join(", ")}, c INTEGER NOT NULL, PRIMARY KEY (${names})) WITHOUT ROWID`;
 }
 
-/** The births of a table's columns after it came to have those of `schema`, at log id `now`. */
+/** The column births once the table has the columns of `schema`. New columns are born at log id `now`. */
 export function birthsAfter(before: ColumnBirths, schema: TableSchema, now: number): ColumnBirths {
   const births = new Map(before);
   let slot = before.size;

@@ -8,11 +8,11 @@ import type { Db } from "../file/db.ts";
 
 export interface UniqueIndex {
   readonly name: string;
-  /** The stored columns that decide what it says of a row; of a plain one in index order. */
+  /** The stored columns that the index depends on; in index order for a plain index. */
   readonly columns: readonly string[];
-  /** As SQLite compares each column of a plain one: BINARY, NOCASE or RTRIM. */
+  /** The collation of each column of a plain index: BINARY, NOCASE or RTRIM. */
   readonly collations: readonly string[];
-  /** It has expressions, generated columns or a WHERE: SQLite alone tells which rows are equal in it. */
+  /** Whether it has expressions, generated columns or a WHERE, so that only SQLite can detect conflicts in it. */
   readonly workedOut: boolean;
 }
 
@@ -49,7 +49,7 @@ export function uniqueIndexesOf(db: Db, schema: TableSchema): UniqueIndex[] {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** The stored columns among `names`, and those from which the generated ones among them are worked out. */
+/** The stored columns among `names`, plus those that the generated ones among them are computed from. */
 function columnsRead(db: Db, schema: TableSchema, names: readonly string[]): string[] {
   const generated = generatedColumns(db, schema.name);
   const read = new Set<string>();
@@ -63,7 +63,7 @@ function columnsRead(db: Db, schema: TableSchema, names: readonly string[]): str
   return schema.columns.map(({ name }) => name).filter((name) => read.has(foldCase(name)));
 }
 
-/** By folded name, the names in their expressions. */
+/** The names in each column's generating expression, by folded column name. */
 function generatedColumns(db: Db, table: string): ReadonlyMap<string, readonly string[]> {
   const sql = statementOf(db, "table", table);
   const { columns } = new TableParser(sql, tokenize(sql)).table();
@@ -83,7 +83,7 @@ function statementOf(db: Db, type: "table" | "index", name: string): string {
   return (sql.get(type, name) as string | null) ?? "";
 }
 
-/** Those that may be columns: no functions, types and collations. */
+/** The names that may be columns, leaving out functions, types and collations. */
 function namesIn(tokens: readonly Token[]): string[] {
   return tokens.flatMap((token, i) => {
     if (token.kind !== "name" || isPunctuation(tokens[i + 1], "(")) return [];

@@ -1,17 +1,19 @@
 /**
- * When what was received is acknowledged (RFC 9000, section 13.2.1). quiche acknowledges in the next
- * packet that it is asked for. Short packets wait a moment for that, so that one answers several, or
- * goes with something that is said anyway: a packet costs more than the bytes in it.
+ * Delayed acknowledgements (RFC 9000, section 13.2.1). quiche acknowledges in the next packet that it is asked to
+ * build. After small packets we wait briefly before asking, so that one acknowledgement covers several or rides along
+ * with outgoing data. The cost is per packet more than per byte.
  */
 import type { Contention } from "../contention.ts";
 import { basePacketBytes } from "./packets.ts";
 
-/** At the latest after this long where the machine has time, and this long where it has none… */
+/** The longest delay on an idle machine, and (below) on a saturated one. */
 const delayMs = 30;
 const busyDelayMs = 50;
-/** What peers are told: this long they wait for an acknowledgement before they ask for it. The rest is for a loop that is late. */
+/**
+ * The maximum delay announced to peers, who wait this long before they probe. The margin allows for a late event loop.
+ */
 export const announcedDelayMs = busyDelayMs + 10;
-/** …and at once when so many packets have come, or so many bytes as one has: a bulk transfer must not wait. */
+/** Acknowledge at once after this many packets, or a full packet's worth of bytes: a bulk transfer must not wait. */
 const maxPackets = 2;
 const busyMaxPackets = 8;
 
@@ -19,9 +21,9 @@ export class AckDelay {
   readonly #contention: Contention;
   #packets = 0;
   #bytes = 0;
-  /** Something of ours is to be sent. */
+  /** Whether we have data of our own to send. */
   #wrote = false;
-  /** When what was received is acknowledged, by `performance.now()`; Infinity: nothing waits for that. */
+  /** When the pending acknowledgement is due, by `performance.now()`; Infinity if none is pending. */
   dueMs = Number.POSITIVE_INFINITY;
 
   constructor(contention: Contention) {
@@ -33,12 +35,12 @@ export class AckDelay {
     this.#bytes += bytes;
   }
 
-  /** There is something to be sent that does not wait. */
+  /** Records that there is data to send without delay. */
   wrote(): void {
     this.#wrote = true;
   }
 
-  /** Packets are made of all that there is. */
+  /** Records that everything pending is being sent. */
   sent(): void {
     this.#packets = 0;
     this.#bytes = 0;
@@ -46,7 +48,7 @@ export class AckDelay {
     this.dueMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Whether all that could be sent has time. @param read something has just come. */
+  /** Whether sending can be delayed. @param read whether data was just received. */
   mayWait(read: boolean): boolean {
     if (!read || this.#wrote) return false;
     const { busy } = this.#contention;

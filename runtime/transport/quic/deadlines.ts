@@ -1,15 +1,16 @@
-/** One timer for all connections of a carrier: set for whichever wants to be called first. */
+/** One timer for all connections of a carrier, set for the earliest deadline. */
 import { performance } from "node:perf_hooks";
 import type { Contention } from "../contention.ts";
 
 export interface Timed {
-  /** When it wants to be called, by `performance.now()`; infinity: not at all. */
+  /** The next deadline, by `performance.now()`; Infinity for none. */
   readonly deadlineMs: number;
 }
 
 /**
- * When quiche is to be called again. @param leftMs whole milliseconds, the rest cut off: a timer that is early by it
- * finds nothing due, and would be counted as a packet that nobody answered. Null: not at all.
+ * When to call quiche next. Adds 1 ms, because a timer that fires early finds nothing due and would count as an
+ * unanswered packet.
+ * @param leftMs the time left, rounded down to whole milliseconds; null for no timeout.
  */
 export function dueMs(nowMs: number, leftMs: number | null): number {
   return leftMs === null ? Number.POSITIVE_INFINITY : nowMs + leftMs + 1;
@@ -21,7 +22,7 @@ export class Deadlines<T extends Timed> {
   readonly #due: (one: T) => void;
   #timer: NodeJS.Timeout | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
-  /** For whom the timer was set. */
+  /** The connection whose deadline the timer is set for. */
   #timerFor: T | null = null;
   #closed = false;
 
@@ -31,12 +32,12 @@ export class Deadlines<T extends Timed> {
     this.#due = due;
   }
 
-  /** The deadline of one may have changed. */
+  /** Call when a connection's deadline may have changed. */
   note(one: T): void {
     if (one.deadlineMs < this.#timerMs) this.#arm(one);
   }
 
-  /** What was waited for may have come: no need to wake up for it. */
+  /** Re-arms the timer if its deadline has moved later, to avoid a needless wake-up. */
   settle(): void {
     const waits = this.#timerFor;
     if (waits !== null && waits.deadlineMs > this.#timerMs) this.#armNext();
@@ -63,10 +64,10 @@ export class Deadlines<T extends Timed> {
     this.#timerFor = one;
     const now = performance.now();
     const ms = Math.min(Math.max(1, Math.ceil(deadlineMs - now)), 0x7fff_ffff);
-    this.#timer = setTimeout(() => this.#rang(now + ms), ms);
+    this.#timer = setTimeout(() => this.#onTimer(now + ms), ms);
   }
 
-  #rang(setForMs: number): void {
+  #onTimer(setForMs: number): void {
     this.#timer = null;
     this.#timerMs = Number.POSITIVE_INFINITY;
     this.#timerFor = null;

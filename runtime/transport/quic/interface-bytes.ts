@@ -1,6 +1,6 @@
 /**
- * How long a UDP packet may be so that an interface carries it whole: a longer one is cut into fragments, each of which
- * may be lost, and firewalls drop them. Linux tells how much an interface carries; elsewhere it is taken for Ethernet.
+ * The largest UDP packet that an interface can send without fragmenting it. Any one fragment may be lost, and firewalls
+ * drop fragments. Linux reports an interface's MTU; elsewhere Ethernet's is assumed.
  */
 import { createSocket } from "node:dgram";
 import { readdirSync, readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const headerBytes = 48;
 const narrowestForMs = 10_000;
 const interfaces = "/sys/class/net";
 
-/** Calls `found` once with what the interface carries by which packets to this address leave. */
+/** Calls `found` once with the largest UDP payload of the interface that routes to this address. */
 export function bytesTo(ip: string, port: number, found: (bytes: number) => void): void {
   const socket = createSocket(isIPv6(ip) ? "udp6" : "udp4");
   const told = (bytes: number): void => {
@@ -23,7 +23,7 @@ export function bytesTo(ip: string, port: number, found: (bytes: number) => void
   };
   socket.once("error", () => told(ethernetBytes));
   try {
-    // Nothing is sent: the system only looks up the way, and takes the address of the interface that begins it.
+    // Connecting a UDP socket sends nothing. It only looks up the route and picks the local address.
     socket.connect(port, ip, () => told(carriedBy(interfaceOf(socket.address().address))));
   } catch {
     // Not an address to which anything could be sent.
@@ -31,7 +31,7 @@ export function bytesTo(ip: string, port: number, found: (bytes: number) => void
   }
 }
 
-/** The addresses of this machine by interface; none where the system does not let the process ask. */
+/** This machine's addresses by interface; empty if the system does not let the process list them. */
 export function ownAddresses(): (readonly [name: string, address: string])[] {
   try {
     return Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
@@ -57,7 +57,7 @@ export function carriedBy(name: string | null): number {
 
 let narrowest = { bytes: 0, untilMs: 0 };
 
-/** What every interface of the machine carries: for answers to somebody whose way here nobody has looked up. */
+/** The largest UDP payload that every interface can send. For replies to peers whose route has not been looked up. */
 export function narrowestBytes(nowMs: number): number {
   if (nowMs < narrowest.untilMs) return narrowest.bytes;
   let least = ethernetBytes;

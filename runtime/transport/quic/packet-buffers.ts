@@ -1,12 +1,11 @@
 /**
- * Where packets are made: large buffers that are used again, from their first byte, when the kernel has
- * taken every packet in them. So a fast sender makes no garbage, and a node that sends a packet now and then
- * goes by the same few pages of memory.
+ * Slabs for building outgoing packets. A slab is reused from its start once the kernel has taken all its packets. A
+ * fast sender therefore creates no garbage, and an occasional sender keeps using the same few pages of memory.
  */
 import { Buffer } from "node:buffer";
 
 const slabBytes = 512 * 1024;
-/** Kept for later; more are left to the garbage collector. */
+/** Free slabs kept for reuse. Any more are left to the garbage collector. */
 const maxFree = 8;
 
 export interface Slab {
@@ -14,7 +13,7 @@ export interface Slab {
   used: number;
   /** Packets that the kernel has not taken yet. */
   waiting: number;
-  /** Told for each packet when the kernel has taken or refused it. */
+  /** Called for each packet once the kernel has taken or refused it. */
   readonly taken: (error: Error | null) => void;
 }
 
@@ -28,7 +27,7 @@ export class PacketBuffers {
     this.#current = this.#make();
   }
 
-  /** The slab that has room for so many bytes after those used. */
+  /** Returns a slab with this many bytes free after `used`. */
   room(bytes: number): Slab {
     if (this.#current.used + bytes <= slabBytes) return this.#current;
     const full = this.#current;

@@ -1,13 +1,15 @@
 /**
- * How long the packets of one connection are: as long as its handshake agreed, and the base when
- * those get lost (a black hole, RFC 8899, section 4.3). After a while the longer ones are tried
- * again, each time later: the peer may only have stood still.
+ * The packet size of one connection: the size agreed in the handshake, or the base size if those packets get lost (a
+ * black hole, RFC 8899, section 4.3). The larger size is retried with growing delays, because the peer may only have
+ * been stalled.
  */
 import { basePacketBytes } from "./packets.ts";
 
-/** Timeouts in a row, with nothing heard, after which the length is suspected. quiche doubles its wait with each. */
+/**
+ * Consecutive timeouts, with nothing received, before the packet size is suspected. quiche doubles its wait each time.
+ */
 const suspiciousTimeouts = 3;
-/** Lost packets that are no accident when they are half of all bytes. */
+/** This many lost packets suggest a black hole, if they are at least half of the bytes sent. */
 const suspiciousLosses = 3;
 const firstRetryMs = 5000;
 const lastRetryMs = 600_000;
@@ -26,7 +28,7 @@ export class PathLength {
   #retryAtMs = Number.POSITIVE_INFINITY;
   #before: PathCounts = { sentBytes: 0, lost: 0, lostBytes: 0 };
 
-  /** Longer packets are to be tried again. */
+  /** Whether a retry of the larger size is pending. */
   get waits(): boolean {
     return this.#retryAtMs < Number.POSITIVE_INFINITY;
   }
@@ -46,7 +48,7 @@ export class PathLength {
     return this.#timeouts >= suspiciousTimeouts && this.packetBytes > basePacketBytes;
   }
 
-  /** @returns whether it did. */
+  /** Falls back to the base size. @returns whether the size changed. */
   shrink(nowMs: number): boolean {
     if (this.packetBytes <= basePacketBytes) return false;
     this.packetBytes = basePacketBytes;
@@ -55,10 +57,10 @@ export class PathLength {
     return true;
   }
 
-  /** Looks at what became of the packets since the last look. @returns whether the length has changed. */
+  /** Checks the losses since the last call, and retries the larger size when due. @returns whether the size changed. */
   look(counts: PathCounts, nowMs: number): boolean {
     const before = this.#before;
-    // The caller's object may hold more, and live long.
+    // Copy the fields: the caller's object may hold more, which would be kept alive.
     this.#before = { sentBytes: counts.sentBytes, lost: counts.lost, lostBytes: counts.lostBytes };
     const lost = counts.lost - before.lost;
     const lostBytes = counts.lostBytes - before.lostBytes;

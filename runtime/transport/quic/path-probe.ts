@@ -1,8 +1,7 @@
 /**
- * How long packets may be on the way to a host: before the first connection, packets of several
- * sizes are sent, and whichever arrive are confirmed with a short answer (compare RFC 8899). They are
- * no QUIC packets and carry no meaning beyond their length. A path that shrinks later is noticed by
- * the connection itself (`quic-pipe.ts`).
+ * Path MTU discovery. Before the first connection to a host, probes of several sizes are sent, and the host confirms
+ * each one that arrives with a short answer (compare RFC 8899). Probes are not QUIC packets, and only their length
+ * matters. If the path shrinks later, the connection itself notices (`quic-pipe.ts`).
  *
  *     probe   1 byte 0x01, "patina" , 8 bytes nonce, padding
  *     answer  1 byte 0x02, "patina" , 8 bytes nonce, 2 bytes the probe's length
@@ -18,13 +17,13 @@ const nonceBytes = 8;
 const headBytes = 1 + mark.length + nonceBytes;
 const answerBytes = headBytes + 2;
 
-/** Paths with longer packets are short: whoever is farther away than this is not waited for. */
+/** How long to wait for answers. Paths that allow large packets are short, so a longer wait is not worth it. */
 const waitMs = 50;
 const rememberedMs = 600_000;
-/** Nobody answered: it may not have run. */
+/** A shorter cache time if no probe was answered: the peer may not have been running. */
 const forgottenMs = 30_000;
 const maxRemembered = 4096;
-/** Answers a second, whoever asks. */
+/** The limit on answers per second, across all senders. */
 const maxAnswersPerSecond = 500;
 
 export type SendPacket = (packet: Uint8Array, ip: string, port: number) => void;
@@ -45,14 +44,17 @@ export class PathProbes {
   #second = 0;
   #answers = 0;
 
-  /** @param maxBytes nothing longer is tried. @param carried how much leaves this machine whole */
+  /**
+   * @param maxBytes the largest size to probe.
+   * @param carried finds the largest packet that the local interface sends unfragmented
+   */
   constructor(maxBytes: number, send: SendPacket, carried = bytesTo) {
     this.#maxBytes = maxBytes;
     this.#send = send;
     this.#bytesTo = carried;
   }
 
-  /** The longest packet that is known to pass, without asking. */
+  /** The cached packet size for this address, or null. */
   known(ip: string, nowMs: number): number | null {
     const known = this.#known.get(ip);
     return known !== undefined && known.untilMs > nowMs ? known.bytes : null;
@@ -62,7 +64,7 @@ export class PathProbes {
   measure(ip: string, port: number, nowMs: number, done: (bytes: number) => void): void {
     const host = unmapped(ip);
     if (isLocal(host) && carriedBy("lo") >= maxPacketBytes + 48) {
-      // Nothing to find out: packets do not leave the machine.
+      // No need to probe: packets do not leave the machine.
       this.learn(ip, maxPacketBytes, nowMs);
       done(maxPacketBytes);
       return;
@@ -70,7 +72,7 @@ export class PathProbes {
     this.#bytesTo(host, port, (carried) => this.#probe(ip, port, carried, nowMs, done));
   }
 
-  /** Tries all that the machine's own interface carries: longer packets would be cut in pieces, not lost. */
+  /** Probes only sizes that the local interface supports. Larger probes would be fragmented and still arrive. */
   #probe(
     ip: string,
     port: number,
@@ -99,7 +101,7 @@ export class PathProbes {
     const expired = (): void => {
       if (this.#open.has(key)) finish(measurement.found);
     };
-    // A loop that was busy comes to its timers first: what has arrived meanwhile is read before this.
+    // A busy event loop runs timers before I/O, so let it read the answers that have arrived first.
     const timer = setTimeout(() => setImmediate(expired), waitMs);
     this.#open.set(key, measurement);
     for (const size of sizes) this.#send(encodeProbe(nonce, size), ip, port);
@@ -110,7 +112,7 @@ export class PathProbes {
     this.#known.set(ip, { bytes, untilMs: nowMs + forMs });
   }
 
-  /** A packet that is not QUIC. @returns whether it was a probe or an answer. */
+  /** Handles a packet that is not QUIC. @returns whether it was a probe or an answer. */
   received(packet: Uint8Array, ip: string, port: number, nowMs: number): boolean {
     if (packet.length < answerBytes || !mark.equals(packet.subarray(1, 1 + mark.length))) {
       return false;
@@ -130,7 +132,7 @@ export class PathProbes {
   }
 
   #answer(probe: Uint8Array, ip: string, port: number, nowMs: number): void {
-    // Longer ones would pass, but this node takes none.
+    // The path allows this size, but this node does not.
     if (probe.length > this.#maxBytes) return;
     const second = Math.floor(nowMs / 1000);
     if (second !== this.#second) {
@@ -155,7 +157,7 @@ export function encodeProbe(nonce: Uint8Array, bytes: number): Buffer {
   return probe;
 }
 
-/** The nonce, in hexadecimal digits, and the length of the probe that was answered; null: it is no answer. */
+/** Returns the nonce in hex and the length of the answered probe, or null if the packet is not an answer. */
 export function decodeAnswer(
   packet: Uint8Array,
 ): { readonly nonce: string; readonly bytes: number } | null {

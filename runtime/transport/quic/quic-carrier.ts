@@ -1,13 +1,13 @@
 /**
- * All QUIC connections of a node over one UDP socket: finds the connection of a packet, makes new
- * ones, keeps strangers at a distance, and drives quiche's clocks. Packets are handled as they come;
- * what is to be sent is gathered until the event loop has read all that was waiting.
+ * Runs all of a node's QUIC connections over one UDP socket: routes packets to connections, creates new connections,
+ * limits handshakes from unknown peers, and drives quiche's timers. Packets are handled as they arrive. Sending is
+ * batched until the event loop has read all waiting packets.
  */
 import { Buffer } from "node:buffer";
 import type { RemoteInfo, Socket } from "node:dgram";
 import { isIPv4, isIPv6 } from "node:net";
 import { performance } from "node:perf_hooks";
-// The package's own way in loads a hundred files beside quiche.
+// The package's main entry point would load a hundred files besides quiche.
 import { quiche } from "@matrixai/quic/native/index.js";
 import { formatHostPort, unmapped, withoutZone } from "../address.ts";
 import type { Credentials } from "../credentials.ts";
@@ -37,9 +37,9 @@ import { RetryTokens } from "./retry-token.ts";
 import { endsInToken, StatelessResets } from "./stateless-reset.ts";
 import { openSocket, sendPacket } from "./udp-socket.ts";
 
-/** Packets that wait for the kernel; past it, connections wait too. */
+/** The limit on bytes queued for the kernel. Beyond it, connections wait too. */
 const maxSendQueueBytes = 4 * 1024 * 1024;
-/** Connections that ended lately: their stragglers are no strangers. */
+/** How many ids of recently ended connections are kept, so that their late packets are not taken for strangers'. */
 const maxEnded = 4096;
 
 type Header = ReturnType<typeof quiche.Header.fromSlice>;
@@ -58,9 +58,9 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   readonly #handshakeLimits = new HandshakeLimits();
   readonly #probes: PathProbes;
   readonly #maxBytes: number;
-  /** By each connection id that it answers to. */
+  /** Keyed by each of the pipe's connection ids. */
   readonly #pipes = new Map<string, QuicPipe>();
-  /** By where its packets come from, for resets. */
+  /** Keyed by remote address, for stateless resets. */
   readonly #byRemote = new Map<string, Set<QuicPipe>>();
   readonly #keys = new Map<QuicPipe, string[]>();
   readonly #handshakes = new Set<QuicPipe>();
@@ -73,7 +73,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     this.contention,
     (pipe) => this.#guard(pipe, () => pipe.timeout()),
   );
-  readonly #buffers = new PacketBuffers((error) => this.#notSent(error));
+  readonly #buffers = new PacketBuffers((error) => this.#onSendError(error));
   #closed = false;
 
   constructor(socket: Socket, owner: CarrierOwner, credentials: Credentials, maxBytes: number) {
@@ -86,7 +86,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     this.#resets = new StatelessResets(credentials.tls.key);
     this.#maxBytes = Math.min(Math.max(maxBytes, minInitialBytes), maxPacketBytes);
     this.#probes = new PathProbes(this.#maxBytes, (packet, ip, to) => this.#send(packet, ip, to));
-    socket.on("message", (packet, from) => this.#arrived(packet, from));
+    socket.on("message", (packet, from) => this.#onMessage(packet, from));
     socket.on("error", (error) =>
       this.#owner.rejected(formatHostPort(address, port), String(error)),
     );
@@ -125,7 +125,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     } else if (known !== null) {
       setImmediate(begin, known);
     } else {
-      // The answer may be at hand, and the caller does not expect it before this call has returned.
+      // Deferred, because `measure` may call back at once, and no event may fire before `dial` returns.
       setImmediate(() => this.#probes.measure(pipe.ip, port, performance.now(), begin));
     }
     return pipe;
@@ -154,7 +154,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     });
   }
 
-  // What pipes ask
+  // Calls from pipes
 
   dirty(pipe: QuicPipe): void {
     this.#dirty.add(pipe);
@@ -162,15 +162,15 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   }
 
   established(pipe: QuicPipe): void {
-    this.#shook(pipe);
+    this.#endHandshake(pipe);
     if (pipe.dialled) return;
     const events = this.#owner.accepted(pipe);
     if (events === null) pipe.close(1, "too many connections");
     else pipe.events = events;
   }
 
-  /** Its handshake is over, one way or the other. */
-  #shook(pipe: QuicPipe): void {
+  /** Stops counting the pipe's handshake, whether it succeeded or failed. */
+  #endHandshake(pipe: QuicPipe): void {
     if (this.#handshakes.delete(pipe)) this.#handshakeLimits.end(pipe.ip);
   }
 
@@ -179,7 +179,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   }
 
   ended(pipe: QuicPipe): void {
-    this.#shook(pipe);
+    this.#endHandshake(pipe);
     this.#dirty.delete(pipe);
     for (const key of this.#keys.get(pipe) ?? []) {
       this.#pipes.delete(key);
@@ -206,8 +206,8 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     sendPacket(this.#socket, slab.bytes, at, bytes, pipe, slab.taken);
   }
 
-  /** Most errors are as a lost packet, which is sent again; one tells that packets are too long. */
-  #notSent(
+  /** Most send errors act like packet loss, which QUIC repairs. Only EMSGSIZE matters: packets are too large. */
+  #onSendError(
     error: NodeJS.ErrnoException & { readonly address?: string; readonly port?: number },
   ): void {
     if (error.code !== "EMSGSIZE" || error.address === undefined) return;
@@ -221,55 +221,55 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
 
   // Packets
 
-  /** Whatever a stranger sends, and from wherever: what is thrown for it stays here. */
-  #arrived(packet: Buffer, from: RemoteInfo): void {
+  /** Handles an incoming packet. No exception escapes, whatever the packet contains or claims as its source. */
+  #onMessage(packet: Buffer, from: RemoteInfo): void {
     if (from.port === 0) {
-      this.#turnAway(from, "it sends from port 0, where nobody can be answered");
+      this.#reject(from, "it sends from port 0, where nobody can be answered");
       return;
     }
     try {
-      this.#packet(packet, from);
+      this.#routePacket(packet, from);
     } catch (error) {
       this.#owner.fault(remoteOf(from), error);
     }
   }
 
-  /** Runs what is done for one connection. A fault ends that one alone. */
+  /** Runs work for one connection. An exception ends only that connection. */
   #guard(pipe: QuicPipe, work: () => unknown): void {
     try {
       work();
     } catch (error) {
       this.#owner.fault(pipe.remote, error);
-      // Its ids are free before anybody is told of its end.
+      // `drop` frees the ids before it calls any handler, so this recursion ends.
       if (!pipe.over) this.#guard(pipe, () => pipe.drop("a fault of this node"));
     }
   }
 
-  #packet(packet: Buffer, from: RemoteInfo): void {
+  #routePacket(packet: Buffer, from: RemoteInfo): void {
     this.traffic.bytesReceived += packet.length;
     this.#budget.packet();
     switch (formOf(packet)) {
       case "short": {
         const pipe = this.#pipes.get(packet.toString("latin1", 1, 1 + connectionIdBytes));
         if (pipe !== undefined) this.#guard(pipe, () => pipe.receive(packet));
-        else this.#stray(packet, from);
+        else this.#onStrayPacket(packet, from);
         return;
       }
       case "long":
-        this.#long(packet, from);
+        this.#onLongHeader(packet, from);
         return;
       default:
         if (this.#probes.received(packet, from.address, from.port, performance.now())) return;
-        this.#garbage(from);
+        this.#rejectGarbage(from);
     }
   }
 
-  #long(packet: Buffer, from: RemoteInfo): void {
+  #onLongHeader(packet: Buffer, from: RemoteInfo): void {
     let header: Header;
     try {
       header = quiche.Header.fromSlice(packet, connectionIdBytes);
     } catch {
-      this.#garbage(from);
+      this.#rejectGarbage(from);
       return;
     }
     const key = keyOf(header.dcid);
@@ -286,22 +286,25 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     }
     const initial = ours && header.ty === quiche.Type.Initial;
     if (!initial || packet.length < minInitialBytes || header.dcid.length < connectionIdBytes) {
-      this.#garbage(from);
+      this.#rejectGarbage(from);
       return;
     }
-    this.#stranger(header, packet, from);
+    this.#onInitial(header, packet, from);
   }
 
-  #garbage(from: RemoteInfo): void {
-    this.#turnAway(from, "not a packet of ours");
+  #rejectGarbage(from: RemoteInfo): void {
+    this.#reject(from, "not a packet of ours");
   }
 
-  #turnAway(from: RemoteInfo, why: string): void {
+  #reject(from: RemoteInfo, why: string): void {
     this.#owner.rejected(remoteOf(from), why);
   }
 
-  /** A short packet of no connection: one that its peer forgot, or that ours told us is forgotten. */
-  #stray(packet: Buffer, from: RemoteInfo): void {
+  /**
+   * Handles a short-header packet of no known connection: either the peer's stateless reset, or a packet that needs
+   * ours.
+   */
+  #onStrayPacket(packet: Buffer, from: RemoteInfo): void {
     const remote = remoteOf(from);
     for (const pipe of this.#byRemote.get(remote) ?? []) {
       if (!endsInToken(packet, pipe.expectedReset)) continue;
@@ -316,8 +319,8 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     }
   }
 
-  /** Somebody wants to connect. */
-  #stranger(header: Header, packet: Buffer, from: RemoteInfo): void {
+  /** Handles the Initial packet of a new connection. */
+  #onInitial(header: Header, packet: Buffer, from: RemoteInfo): void {
     const source = remoteOf(from);
     const now = performance.now();
     const hasToken = header.token !== undefined && header.token.length > 0;
@@ -348,14 +351,14 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     const id = firstId === null ? randomId() : Uint8Array.from(header.dcid);
     const pipe = new QuicPipe(this, from.address, from.port, null);
     const hinted = hintedBytes(header.scid);
-    // Longer ones were tried by who dials.
+    // The dialling side has already probed sizes above the base.
     const whole = hinted === basePacketBytes ? narrowestBytes(performance.now()) : hinted;
     const sent = Math.min(hinted, whole, this.#maxBytes);
     setPacketBytes(this.#config, sent, this.#maxBytes);
     const remote = { host: withoutZone(from.address), port: from.port };
     const connection = quiche.Connection.accept(id, firstId, this.#local, remote, this.#config);
     this.#add(pipe, id);
-    // Until the answer arrives there, packets come to the id that the other side chose.
+    // Until our reply arrives, the peer sends to the id that it chose.
     if (firstId === null) this.#add(pipe, header.dcid);
     this.#handshakes.add(pipe);
     this.#handshakeLimits.begin(pipe.ip);
@@ -392,7 +395,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     else there.add(pipe);
   }
 
-  /** As the socket's own family writes it. */
+  /** The address in the form that the socket's address family needs. */
   #dialable(ip: string): string {
     return this.#v6 && isIPv4(ip) ? `::ffff:${ip}` : ip;
   }
@@ -403,7 +406,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     sendPacket(this.#socket, bytes, 0, bytes.length, { ip, port }, () => undefined);
   }
 
-  // Time
+  // Flushing
 
   #flush(): void {
     this.#flushing = null;
@@ -411,7 +414,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     const pipes = this.#dirty;
     this.#dirty = new Set();
     if (this.#socket.getSendQueueSize() > maxSendQueueBytes) {
-      // The kernel has enough for now.
+      // The kernel's send queue is full. Retry shortly.
       for (const pipe of pipes) this.#dirty.add(pipe);
       setTimeout(() => {
         this.#flushing ??= setImmediate(() => this.#flush());
@@ -429,7 +432,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
       if (bytes > 0 && this.#dirty.delete(pipe)) served.push(pipe);
       this.#deadlines.note(pipe);
     }
-    // Behind those that were not read in this turn.
+    // Requeue the pipes that were read behind those that were not.
     for (const pipe of served) this.#dirty.add(pipe);
     this.#deadlines.settle();
   }

@@ -1,6 +1,6 @@
-/** How quiche is set up: mutual TLS 1.3 with Ed25519, and bounds on what a peer may make us keep. */
+/** Configures quiche: mutual TLS 1.3 with Ed25519, and limits on what a peer can make us buffer. */
 import { Buffer } from "node:buffer";
-// The package's own way in loads a hundred files beside quiche.
+// The package's main entry point would load a hundred files besides quiche.
 import { quiche } from "@matrixai/quic/native/index.js";
 import type { Credentials } from "../credentials.ts";
 import { idleMs } from "../limits.ts";
@@ -13,14 +13,16 @@ export type QuicheConnection = ReturnType<typeof quiche.Connection.connect>;
 /** The protocol's name in the TLS handshake (ALPN). */
 export const protocolName = "patina/1";
 
-/** Bytes under way on one lane, and on all: what a receiver keeps at the most before it reads. */
+/** Flow control windows per lane and per connection: the most unread data that a receiver buffers. */
 const laneWindowBytes = 4 * 1024 * 1024;
 const connectionWindowBytes = 12 * 1024 * 1024;
 
-/** Datagrams that wait in one direction; more are lost, as datagrams may be. */
+/** Datagrams queued in each direction. Further ones are dropped, which datagrams allow. */
 const datagramQueue = 512;
 
-/** The lanes that a side may open: control, host and sync are shared, swim and gossip are each side's own. */
+/**
+ * The streams that a side may open. Control, host and sync are bidirectional; swim and gossip have one per direction.
+ */
 const sharedLanes = 3;
 const ownLanes = 2;
 
@@ -37,7 +39,7 @@ export function makeConfig(credentials: Credentials): QuicheConfig {
   );
   config.setApplicationProtos([protocolName]);
   config.grease(false);
-  // The session ends an idle connection in good order before this.
+  // The session closes an idle connection gracefully before this timeout.
   config.setMaxIdleTimeout(idleMs + 60_000);
   config.setMaxAckDelay(announcedDelayMs);
   config.setInitialMaxData(connectionWindowBytes);
@@ -55,8 +57,8 @@ export function makeConfig(credentials: Credentials): QuicheConfig {
 }
 
 /**
- * Both sides keep to the smaller of what one sends and the other takes: who dials knows the path. What
- * a side sends must not be set longer than will be agreed; why, `connection-id.ts` tells.
+ * Each side uses the smaller of its own send size and the peer's receive size; the dialling side knows the path. `sent`
+ * must not exceed the size that will be agreed. See `connection-id.ts` for why.
  */
 export function setPacketBytes(config: QuicheConfig, sent: number, taken: number): void {
   config.setMaxSendUdpPayloadSize(sent);

@@ -1,4 +1,4 @@
-/** QUIC's and TLS's error codes as a person can read them. */
+/** Readable messages for QUIC and TLS error codes. */
 
 import { Buffer } from "node:buffer";
 import type { QuicheConnection } from "./quic-config.ts";
@@ -23,7 +23,7 @@ const alerts: Readonly<Partial<Record<number, string>>> = {
   120: "it does not speak Patina's protocol",
 };
 
-/** `whose`: who found the fault; the certificate is the other's. */
+/** @param whose the side that raised the error. A certificate in the message is the other side's. */
 export function describeError(error: ConnectionError, whose: "ours" | "theirs"): string {
   const subject = whose === "ours" ? "turned away" : "it turned this node away";
   if (!error.isApp && error.errorCode >= 0x100 && error.errorCode <= 0x1ff) {
@@ -34,7 +34,7 @@ export function describeError(error: ConnectionError, whose: "ours" | "theirs"):
   return `${subject}: ${reason === "" ? `QUIC error ${error.errorCode}` : reason}`;
 }
 
-/** How a connection that is over came to its end: the code of the peer's session if that closed it, and why. */
+/** How a closed connection ended: the close code, if the peer's session closed it, and the reason. */
 export function endOf(connection: QuicheConnection): [code: number | null, why: string] {
   const theirs = connection.peerError();
   if (theirs?.isApp) return [theirs.errorCode, Buffer.from(theirs.reason).toString()];

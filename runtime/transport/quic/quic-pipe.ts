@@ -1,6 +1,6 @@
 /**
- * One QUIC connection: quiche's state machine, fed with packets and time by the carrier, and the
- * lanes of a pipe on its streams.
+ * One QUIC connection as a pipe. It wraps quiche's state machine, which the carrier feeds with packets and timeouts,
+ * and maps lanes to QUIC streams.
  */
 import { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
@@ -24,27 +24,29 @@ import { ownLanes } from "./streams.ts";
 
 /** What a pipe needs of its carrier. */
 export interface QuicPipeOwner {
-  /** Of its timers. */
+  /** CPU contention, which sets the acknowledgement delay. */
   readonly contention: Contention;
   dirty(pipe: QuicPipe): void;
-  /** The handshake is complete; `events` of a pipe that was accepted are set now. */
+  /** The handshake is complete. For an accepted pipe, this call sets `events`. */
   established(pipe: QuicPipe): void;
   /** The handshake failed on this side. */
   handshakeFailed(pipe: QuicPipe, why: string): void;
-  /** It is over: its ids are free. */
+  /** The pipe has ended, and its connection ids can be released. */
   ended(pipe: QuicPipe): void;
-  /** The next packet's bytes go into this; then `sendPacket` with how many. */
+  /** A buffer for the next packet. Fill it, then call `sendPacket` with the length. */
   packetBuffer(bytes: number): Buffer;
   sendPacket(pipe: QuicPipe, bytes: number): void;
   resetTokenOf(connectionId: Uint8Array): Uint8Array;
 }
 
-/** Sent in one go; then other connections, and what has arrived, have their turn: a few milliseconds of sealing. */
+/**
+ * The most sent in one burst, a few milliseconds of encryption. Then other connections and incoming data get a turn.
+ */
 const maxBurstBytes = 256 * 1024;
 
-/** Packets after a lost one from which quiche knows that it is lost (RFC 9002, section 6.1.1). */
+/** quiche declares a packet lost once this many later ones are acknowledged (RFC 9002, section 6.1.1). */
 const searchPackets = 3;
-/** What was sent to find a lost packet may get lost itself. */
+/** Rounds of loss probes after a write. The probes themselves may be lost. */
 const maxSearches = 3;
 
 const emptyFrame = Buffer.alloc(4);
@@ -59,7 +61,7 @@ export class QuicPipe implements Pipe {
   readonly bufferedBytes = 0;
   certificate: X509Certificate | null = null;
   heardMs = performance.now();
-  /** When it wants to be called again, by `performance.now()`. */
+  /** The next deadline, by `performance.now()`. */
   deadlineMs = Number.POSITIVE_INFINITY;
   events: PipeEvents | null;
   expectedReset: Uint8Array = new Uint8Array(0);
@@ -67,25 +69,25 @@ export class QuicPipe implements Pipe {
   over = false;
   readonly #owner: QuicPipeOwner;
   readonly #outStreams: readonly number[];
-  /** The other side's, by lane. */
+  /** The peer's stream ids, by lane. */
   readonly #inStreams: readonly number[];
   readonly #reader: LaneReader;
   readonly #path = new PathLength();
-  readonly #meaning = new UnaccountedBytes();
+  readonly #unaccounted = new UnaccountedBytes();
   #connection: QuicheConnection | null = null;
-  /** By which the other side calls it. */
+  /** The connection id that the peer sends to. */
   #id: Uint8Array = new Uint8Array(0);
   #info: Parameters<QuicheConnection["recv"]>[1] | null = null;
   #failed = false;
   readonly #ack: AckDelay;
-  /** When quiche wants to be called again. */
+  /** quiche's next timeout. */
   #quicheMs = Number.POSITIVE_INFINITY;
-  /** Something was sent or received since the path was looked at. */
+  /** Whether anything was sent or received since the last `checkPath`. */
   #active = true;
-  /** How often what was written last is still looked for. */
-  #searches = 0;
-  /** Why the other side, or a rule, ended it in the midst of reading. */
-  #broken: string | null = null;
+  /** Rounds of loss probes left for the last write. */
+  #lossProbesLeft = 0;
+  /** The protocol violation that ended the connection during a read, or null. */
+  #violation: string | null = null;
 
   constructor(owner: QuicPipeOwner, ip: string, port: number, events: PipeEvents | null) {
     this.#owner = owner;
@@ -98,7 +100,7 @@ export class QuicPipe implements Pipe {
     this.#outStreams = this.dialled ? ownLanes.dialled : ownLanes.accepted;
     this.#inStreams = this.dialled ? ownLanes.accepted : ownLanes.dialled;
     assert(this.#outStreams.length === laneCount, "each lane has a stream");
-    this.#reader = new LaneReader(this.#inStreams, this.#meaning, this.#sink());
+    this.#reader = new LaneReader(this.#inStreams, this.#unaccounted, this.#sink());
   }
 
   /** The longest packet that is sent. */
@@ -115,11 +117,14 @@ export class QuicPipe implements Pipe {
   }
 
   get rttMs(): number | null {
-    // Whole milliseconds: 0 is less than one.
+    // In whole milliseconds, so 0 means under 1 ms.
     return this.#connection?.pathStats()[0]?.rtt ?? null;
   }
 
-  /** `local` as given when the connection was made: where packets really came from does not matter, their seal does. */
+  /**
+   * `local` must be the address that the connection was created with. A packet's real source is ignored, as packets are
+   * authenticated.
+   */
   begin(
     connection: QuicheConnection,
     id: Uint8Array,
@@ -140,7 +145,7 @@ export class QuicPipe implements Pipe {
         this.#outStreams[lane] as number,
       );
     } catch {
-      // The other side has not opened a shared lane yet, or wants no more of it.
+      // The peer has not opened this shared lane yet, or has stopped it.
       return 0;
     }
   }
@@ -153,7 +158,7 @@ export class QuicPipe implements Pipe {
       false,
     );
     assert(taken === bytes.length, "a stream takes what its capacity tells");
-    this.#searches = maxSearches;
+    this.#lossProbesLeft = maxSearches;
     this.#ack.wrote();
     this.#owner.dirty(this);
   }
@@ -195,13 +200,13 @@ export class QuicPipe implements Pipe {
     this.#end();
   }
 
-  // What the carrier brings
+  // Calls from the carrier
 
   receive(packet: Uint8Array): void {
     const connection = this.#connection;
-    if (connection === null || this.over || this.#broken !== null) return;
+    if (connection === null || this.over || this.#violation !== null) return;
     const opened = this.opened || connection.isEstablished();
-    const excess = this.#meaning.packet(packet.length, opened);
+    const excess = this.#unaccounted.packet(packet.length, opened);
     if (excess !== null) {
       this.#exceeded(excess);
       return;
@@ -221,7 +226,7 @@ export class QuicPipe implements Pipe {
 
   #exceeded(why: string): void {
     if (this.opened) {
-      this.#break(why);
+      this.#closeForViolation(why);
       this.#owner.dirty(this);
       return;
     }
@@ -231,8 +236,8 @@ export class QuicPipe implements Pipe {
 
   /**
    * Reads, lets the session write, and sends.
-   * @param most bytes of messages that are read: the rest is for another turn.
-   * @returns how many were read.
+   * @param most the most message bytes to read; the rest waits for another turn.
+   * @returns the bytes read.
    */
   process(most: number): number {
     const connection = this.#connection;
@@ -242,7 +247,7 @@ export class QuicPipe implements Pipe {
     let bytes = 0;
     if (this.opened && !this.over) {
       read = this.#reader.atOnce(connection);
-      // What came before its end is all read now.
+      // A closing connection is read in full, whatever the budget.
       const ends = connection.isClosed() || connection.isDraining();
       const room = ends ? Number.POSITIVE_INFINITY : most;
       bytes = this.#reader.messages(connection, room);
@@ -254,8 +259,8 @@ export class QuicPipe implements Pipe {
   }
 
   #afterReading(connection: QuicheConnection, read: boolean): void {
-    if (this.#broken !== null || !this.#ack.mayWait(read)) this.#transmit(connection);
-    if (this.#broken !== null) this.#finish(null, this.#broken);
+    if (this.#violation !== null || !this.#ack.mayWait(read)) this.#transmit(connection);
+    if (this.#violation !== null) this.#finish(null, this.#violation);
     else if (connection.isClosed() || connection.isDraining()) this.#finish(...endOf(connection));
     else this.#schedule(connection);
   }
@@ -268,7 +273,7 @@ export class QuicPipe implements Pipe {
       connection.onTimeout();
       if (this.opened && this.#path.timedOut()) this.shrink();
     }
-    // What waited to be acknowledged goes too.
+    // Also send any delayed acknowledgement.
     this.#ack.wrote();
     this.#owner.dirty(this);
   }
@@ -278,7 +283,7 @@ export class QuicPipe implements Pipe {
     this.#finish(null, "it has restarted");
   }
 
-  /** Ends it without a word, for a handshake that takes too long. */
+  /** Ends the connection without notifying the peer, for example when its handshake takes too long. */
   drop(why: string): void {
     this.#finish(null, why);
   }
@@ -292,34 +297,34 @@ export class QuicPipe implements Pipe {
     this.#checkStreams(connection);
     const stats = connection.pathStats()[0];
     if (stats === undefined) return false;
-    if (stats.rtt > lateRttMs && this.#searches > 0) this.#search(connection);
+    if (stats.rtt > lateRttMs && this.#lossProbesLeft > 0) this.#sendLossProbes(connection);
     return this.#path.look(stats, performance.now());
   }
 
   /**
-   * The last packet of what was written is missed by quiche after a round trip or more, as it believes
-   * it to be. That of a packet before is seen when three later ones have arrived: here they are.
+   * Speeds up loss detection. quiche notices the loss of the last packet only after its own round-trip estimate, which
+   * is far too high here. It notices an earlier loss once three later packets have arrived, so send three.
    */
-  #search(connection: QuicheConnection): void {
-    this.#searches--;
+  #sendLossProbes(connection: QuicheConnection): void {
+    this.#lossProbesLeft--;
     for (let packets = 0; packets < searchPackets; packets++) {
       connection.sendAckEliciting();
       this.#transmit(connection);
     }
   }
 
-  /** What comes on a stream without a meaning is never read; the window of one bounds it. */
+  /** Detects data on unknown streams. Such data is never read, and the stream's flow control window bounds it. */
   #checkStreams(connection: QuicheConnection): void {
     if (!connection.isReadable()) return;
     for (const stream of connection.readable()) {
       if (this.#inStreams.includes(stream)) continue;
-      this.#break("it opened a stream that has no meaning");
+      this.#closeForViolation("it opened a stream that has no meaning");
       this.#owner.dirty(this);
       return;
     }
   }
 
-  /** Packets are too long for the path. */
+  /** Falls back to the base size, because packets are too large for the path. */
   shrink(): void {
     if (!this.#path.shrink(performance.now())) return;
     const most = this.maxDatagramBytes;
@@ -347,19 +352,19 @@ export class QuicPipe implements Pipe {
   }
 
   #sink(): LaneSink {
-    const ended = (): boolean => this.over || this.#broken !== null;
+    const ended = (): boolean => this.over || this.#violation !== null;
     return {
       get ended() {
         return ended();
       },
       data: (lane, bytes) => this.events?.data(lane, bytes),
       datagram: (bytes) => this.events?.datagramReceived(bytes),
-      broke: (why) => this.#break(why),
+      broke: (why) => this.#closeForViolation(why),
     };
   }
 
-  #break(why: string): void {
-    this.#broken = why;
+  #closeForViolation(why: string): void {
+    this.#violation = why;
     try {
       this.#connection?.close(true, 1, Buffer.from(why));
     } catch {
@@ -367,7 +372,7 @@ export class QuicPipe implements Pipe {
     }
   }
 
-  /** Sends what there is; if that is much, the rest in the next turn. */
+  /** Sends pending packets, up to `maxBurstBytes`. The rest goes in the next turn. */
   #transmit(connection: QuicheConnection): void {
     this.#active = true;
     this.#ack.sent();
@@ -395,7 +400,7 @@ export class QuicPipe implements Pipe {
   #handshakeError(connection: QuicheConnection, thrown: string): void {
     const local = connection.localError();
     if (local === null && connection.peerError() === null) {
-      // Not one packet of a stranger made sense.
+      // None of the peer's packets was valid.
       if (!this.dialled) this.#failed = true;
       if (!this.dialled) this.#finish(null, thrown);
       return;

@@ -1,29 +1,30 @@
 /**
- * How many bytes of messages are read in one turn of the event loop, of all connections together. What
- * is read is unpacked, checked and handed on, which takes several times as long as taking a packet in;
- * between two turns pings are answered. The socket is a queue: a ping waits behind the packets that
- * came before it. So while it has more packets than one turn takes in, messages are not read at all.
+ * Limits the message bytes read per event loop turn, across all connections, so that pings are answered between turns.
+ * Decoding, checking and delivering a message takes several times longer than receiving its packet. The socket is a
+ * queue, in which a ping waits behind all earlier packets. So while the socket holds more packets than one turn can
+ * receive, no messages are read at all.
  */
 
 import { turnBytes } from "../limits.ts";
 
-/** libuv takes so many packets in one turn at the most (`uv__udp_recvmsg` in its source). */
+/** The most packets that libuv receives in one turn (`uv__udp_recvmsg` in its source). */
 const turnPackets = 32;
-/** In this many turns a full socket buffer is taken in, if its packets are long; messages wait no longer. */
+/** The longest that messages are paused. This many turns drain a full socket buffer of large packets. */
 export const maxPausedTurns = 8;
 
 export class ReadBudget {
   #packets = 0;
   #paused = 0;
 
-  /** A packet was taken in. */
+  /** Counts a received packet. */
   packet(): void {
     this.#packets++;
   }
 
   /**
-   * A turn begins. @param behind what was read before is not dealt with yet.
-   * @returns bytes of messages that are read in it.
+   * Starts a turn.
+   * @param behind whether earlier messages are still being processed.
+   * @returns the message bytes that may be read in this turn.
    */
   turn(behind: boolean): number {
     const more = this.#packets >= turnPackets;

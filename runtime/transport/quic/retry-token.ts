@@ -1,7 +1,7 @@
 /**
- * Tokens by which a stranger proves, under load, that it receives what is sent to its address
- * (RFC 9000, section 8.1.2): the time, the connection id that it chose first, and a MAC over both
- * and its address. Nothing is kept for it until it comes back with one.
+ * Retry tokens, with which a new client proves under load that it can receive at its address (RFC 9000, section 8.1.2).
+ * A token holds the time, the client's original connection id, and a MAC over both and its address. No state is kept
+ * for the client until it returns with a token.
  */
 import { Buffer } from "node:buffer";
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
@@ -20,7 +20,7 @@ export class RetryTokens {
     return Buffer.concat([this.#mac(source, head), head]);
   }
 
-  /** The connection id chosen first, or null when the token is not one of ours for this source and time. */
+  /** Returns the original connection id, or null if the token is not ours, is for another source, or has expired. */
   check(source: string, token: Uint8Array, nowMs: number): Uint8Array | null {
     if (token.length <= macBytes + timeBytes) return null;
     const head = Buffer.from(token.subarray(macBytes));

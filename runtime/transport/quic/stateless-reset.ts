@@ -1,18 +1,17 @@
 /**
- * How a node that has restarted tells its peers so (compare RFC 9000, section 10.3). Peers go on
- * sending on connections of which it knows nothing any more. It answers such a packet with noise
- * that ends in a token, derived from its key and the connection id in the packet; the peer was told
- * the token when the connection was made. QUIC itself tells tokens in one direction only: a server
- * to its client. Here both tell theirs in their introductions.
+ * Stateless resets: how a restarted node tells peers that their connections are gone (compare RFC 9000, section 10.3).
+ * Peers keep sending on connections that the node no longer knows. It answers such a packet with random bytes that end
+ * in a token, derived from its key and the packet's connection id. The peer received that token when the connection was
+ * made. QUIC itself sends tokens only from server to client, so here both sides send theirs in their introductions.
  */
 import { Buffer } from "node:buffer";
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { connectionIdBytes } from "./packets.ts";
 
 const resetTokenBytes = 16;
-/** The least that looks like any other short packet. */
+/** The smallest size that looks like any other short-header packet. */
 const resetBytes = 24;
-/** Answers a second, whoever asks: they are a help, not a service. */
+/** The limit on resets per second, across all senders. They are best effort. */
 const maxPerSecond = 100;
 
 export class StatelessResets {
@@ -20,7 +19,7 @@ export class StatelessResets {
   #second = 0;
   #count = 0;
 
-  /** `secret`: the same after a restart. */
+  /** @param secret must stay the same across restarts. */
   constructor(secret: string) {
     this.#key = derive(secret);
   }
@@ -32,7 +31,10 @@ export class StatelessResets {
       .subarray(0, resetTokenBytes);
   }
 
-  /** The answer to a short packet of an unknown connection, or null: it is shorter, so that two nodes cannot answer each other for ever. */
+  /**
+   * The reset for a short-header packet of an unknown connection, or null. A reset is always smaller than the packet it
+   * answers, so that two nodes cannot reset each other forever.
+   */
   answer(packet: Uint8Array, nowMs: number): Buffer | null {
     if (packet.length <= resetBytes) return null;
     const second = Math.floor(nowMs / 1000);

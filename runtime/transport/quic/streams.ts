@@ -1,8 +1,8 @@
-/** The lanes of a pipe on QUIC's streams, and reading from them. */
+/** Maps the lanes of a pipe to QUIC streams, and reads from them. */
 import { Buffer } from "node:buffer";
 import type { QuicheConnection } from "./quic-config.ts";
 
-/** QUIC stream ids by lane: bit 0 says who opened it, bit 1 that it carries bytes in one direction. */
+/** QUIC stream ids by lane. Bit 0 says which side opened the stream, and bit 1 that it is unidirectional. */
 export const ownLanes = { dialled: [0, 2, 6, 4, 8], accepted: [0, 3, 7, 4, 8] } as const;
 
 export const streamReadBuffer = Buffer.allocUnsafe(256 * 1024);
@@ -15,7 +15,7 @@ export function nextDatagram(connection: QuicheConnection): Uint8Array | null {
   }
 }
 
-/** Into `streamReadBuffer`, no more than `most` bytes. Null: nothing more for now. */
+/** Reads at most `most` bytes into `streamReadBuffer`. Null if there is nothing more for now. */
 export function readPart(
   connection: QuicheConnection,
   stream: number,

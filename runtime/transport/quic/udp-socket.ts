@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import type { Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 
-/** The kernel's buffers: a burst of long packets fits (the system may allow less). */
+/** Kernel buffer size, enough for a burst of large packets. The system may grant less. */
 const bufferBytes = 4 * 1024 * 1024;
 
 /** @throws Error of the system when the address cannot be used. */
@@ -12,7 +12,7 @@ export async function openSocket(host: string, port: number): Promise<Socket> {
     type: isIPv6(host) ? "udp6" : "udp4",
     recvBufferSize: bufferBytes,
     sendBufferSize: bufferBytes,
-    // Addresses are resolved before; the socket's own way costs a turn of the event loop a packet.
+    // Addresses are already resolved. The default lookup would cost one event loop turn per packet.
     lookup: (ip, _options, found) => found(null, ip, isIPv6(ip) ? 6 : 4),
   });
   await new Promise<void>((resolve, reject) => {
@@ -26,8 +26,8 @@ export async function openSocket(host: string, port: number): Promise<Socket> {
 }
 
 /**
- * Sends a packet. Some addresses the socket finds wrong by itself, before it asks the system, and
- * throws: that too is told to `taken`, like any other packet that did not leave.
+ * Sends a packet. For some invalid addresses, the socket throws before it calls the system. Such errors go to `taken`
+ * too, like any other send failure.
  */
 export function sendPacket(
   socket: Socket,

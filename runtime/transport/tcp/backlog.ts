@@ -1,7 +1,6 @@
 /**
- * What a socket has brought for the lanes of messages and nobody has been handed yet. Datagrams and
- * what sessions say to each other share the socket with them, and are handed on as soon as they are
- * read; messages take longer to deal with, so no more of them is handed on than a turn's bound.
+ * Message data that was read from a socket but not delivered yet. Datagrams and control frames share the socket and are
+ * delivered at once. Messages take longer to process, so only a limited amount is delivered per turn.
  */
 interface Part {
   readonly lane: number;
@@ -19,7 +18,7 @@ export class Backlog {
     this.bytes += bytes.length;
   }
 
-  /** Hands on `most` bytes at the most, in the order in which they came. @returns how many. */
+  /** Delivers at most `most` bytes, in arrival order. @returns the bytes delivered. */
   take(most: number, data: (lane: number, bytes: Uint8Array) => void): number {
     let left = most;
     while (left > 0 && this.bytes > 0) {

@@ -1,21 +1,20 @@
 /**
- * How much is read in one turn of the event loop, of all TCP connections together, so that pings are
- * answered between two turns. Reading itself is cheap, unsealing included; what becomes of messages
- * is not. So sockets are read well ahead, since a ping stands behind all that was sent before it, and
- * the messages found on the way wait. Where too many wait their socket is left alone for a while, and
- * TCP's window keeps the other side from sending ever more.
+ * Limits how much is read per event loop turn, across all TCP connections, so that pings are answered between turns.
+ * Reading and decrypting are cheap; processing messages is not. A ping sits behind everything sent before it, so
+ * sockets are read well ahead and the messages are queued. If a queue grows too long, its socket is paused, and TCP's
+ * flow control holds back the sender.
  */
 import { turnBytes } from "../limits.ts";
 
-/** Taken from sockets in one turn: some milliseconds of unsealing. */
+/** Bytes read from sockets per turn: a few milliseconds of decryption. */
 export const turnReadBytes = 512 * 1024;
-/** Of one connection: as QUIC keeps of a lane. */
+/** The limit on one connection's queued message bytes, the same as QUIC's window for a lane. */
 export const maxWaitingBytes = 4 * 1024 * 1024;
 
 export interface ReadingPipe {
-  /** Messages that have been read and not handed on. */
+  /** Message bytes that were read but not delivered yet. */
   readonly waitingBytes: number;
-  /** Hands on so many bytes of messages at the most. @returns how many. */
+  /** Delivers at most `most` bytes of messages. @returns the bytes delivered. */
   handOn(most: number): number;
   pause(): void;
   resume(): void;
@@ -23,18 +22,18 @@ export interface ReadingPipe {
 
 export class Reading {
   readonly #behind: () => boolean;
-  /** Of whom messages wait; who was served last is last. */
+  /** Pipes with queued messages, least recently served first. */
   readonly #waiting = new Set<ReadingPipe>();
   readonly #paused = new Set<ReadingPipe>();
   #readLeft = turnReadBytes;
   #turn: NodeJS.Immediate | null = null;
 
-  /** @param behind what was handed on before is not dealt with yet. */
+  /** @param behind whether earlier messages are still being processed. */
   constructor(behind: () => boolean) {
     this.#behind = behind;
   }
 
-  /** So much was read from the socket of a pipe. */
+  /** Records bytes read from a pipe's socket. */
   arrived(pipe: ReadingPipe, bytes: number): void {
     this.#readLeft -= bytes;
     if (pipe.waitingBytes > 0) this.#waiting.add(pipe);
@@ -45,7 +44,7 @@ export class Reading {
     this.#schedule();
   }
 
-  /** A pipe is over. */
+  /** Removes a pipe that has ended. */
   forget(pipe: ReadingPipe): void {
     this.#waiting.delete(pipe);
     this.#paused.delete(pipe);
@@ -67,7 +66,7 @@ export class Reading {
   #run(): void {
     this.#readLeft = turnReadBytes;
     let left = this.#behind() ? 0 : turnBytes;
-    // Those of whom something waits still go behind those whose turn has not come.
+    // Round-robin: a served pipe with data left goes behind those not served yet.
     const inTurn = [...this.#waiting];
     for (const pipe of inTurn) {
       if (left <= 0) break;

@@ -13,7 +13,7 @@ export const recordHeaderBytes = 4;
 export const datagramLane = 15;
 /** The longest record that is written, and read. */
 export const maxRecordBytes = 64 * 1024;
-/** What a datagram may hold. TCP would carry more, but what one transport takes the others should. */
+/** The largest datagram. TCP could carry more, but what one transport accepts, the others should accept too. */
 export const maxTcpDatagramBytes = 16 * 1024;
 
 export function recordHeader(lane: number, length: number): Buffer {
@@ -31,8 +31,8 @@ export class RecordReader {
   #datagram: Uint8Array | null = null;
 
   /**
-   * Calls `data` with parts of lanes, which are pieces of `bytes`, and `datagram` with whole ones, which
-   * belong to the callee. @returns false when the bytes are no records.
+   * Calls `data` with lane data, as views into `bytes`, and `datagram` with whole datagrams, which the callee owns.
+   * @returns false if the bytes are not valid records.
    */
   push(
     bytes: Uint8Array,

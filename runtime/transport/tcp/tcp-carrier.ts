@@ -16,7 +16,7 @@ import { TcpPipe } from "./tcp-pipe.ts";
 
 /** The protocol's name in the TLS handshake (ALPN). */
 const protocolName = "patina/1";
-/** Connections that the system keeps for us before we take them. */
+/** Connections that the system queues until we accept them. */
 const backlog = 511;
 
 export class TcpCarrier implements RotatingCarrier {
@@ -27,7 +27,9 @@ export class TcpCarrier implements RotatingCarrier {
   readonly #handshakeLimits = new HandshakeLimits();
   readonly #pipes = new Set<TcpPipe>();
   readonly #reading: Reading;
-  /** Sockets whose TLS handshake goes on, by where they come from: the one that comes out of it is another object. */
+  /**
+   * Sockets in their TLS handshake. Keyed by remote address, because the resulting TLS socket is a different object.
+   */
   readonly #opening = new Map<string, Socket>();
   #credentials: Credentials | null;
 
@@ -49,7 +51,7 @@ export class TcpCarrier implements RotatingCarrier {
       this.#server.on("tlsClientError", (error: Error, socket: TLSSocket) =>
         this.#guard(socket, () => {
           const why = refusalOf(socket) ?? reasonOf(error);
-          if (!wentAway(why)) this.#owner.handshakeRefused(remoteOf(beneath(socket)), why);
+          if (!wentAway(why)) this.#owner.handshakeRefused(remoteOf(underlyingSocket(socket)), why);
         }),
       );
     }
@@ -72,7 +74,7 @@ export class TcpCarrier implements RotatingCarrier {
         resolve();
       });
     });
-    // Later ones, such as too many open files, end no more than one connection.
+    // Later errors, such as too many open files, affect only one connection.
     carrier.#server.on("error", (error) => owner.rejected(`${host}:${port}`, error.message));
     return carrier;
   }
@@ -83,7 +85,7 @@ export class TcpCarrier implements RotatingCarrier {
 
   rotate(credentials: Credentials): void {
     this.#credentials = credentials;
-    // Only a server with TLS has credentials to exchange.
+    // Only a TLS server has credentials to replace.
     (this.#server as ReturnType<typeof createTlsServer>).setSecureContext(
       serverOptions(credentials),
     );
@@ -102,7 +104,7 @@ export class TcpCarrier implements RotatingCarrier {
             key: credentials.tls.key,
             minVersion: "TLSv1.3",
             ALPNProtocols: [protocolName],
-            // The session checks the name: by what the peer calls itself, not by what was dialled.
+            // The session checks the certificate against the peer's advertised address, not the dialled one.
             checkServerIdentity: () => undefined,
           });
     const pipe = this.#pipe(socket, { ip, port }, events);
@@ -120,7 +122,7 @@ export class TcpCarrier implements RotatingCarrier {
   }
 
   look(): void {
-    // Sockets have events of their own for all that may happen.
+    // Nothing to poll: sockets have events for everything.
   }
 
   async close(): Promise<void> {
@@ -133,7 +135,7 @@ export class TcpCarrier implements RotatingCarrier {
     await closed;
   }
 
-  /** Whatever a stranger does: what is thrown for it ends that connection alone. */
+  /** Runs work for one socket. An exception ends only that connection, whatever the peer sent. */
   #guard(socket: Socket, work: () => void): void {
     try {
       work();
@@ -143,12 +145,12 @@ export class TcpCarrier implements RotatingCarrier {
     }
   }
 
-  /** Whether anything is begun with who has just connected. */
-  #knock(socket: Socket): boolean {
+  /** Applies the handshake limits to a new connection. Returns whether it may proceed. */
+  #admit(socket: Socket): boolean {
     const ip = socket.remoteAddress;
     socket.on("error", () => socket.destroy());
     if (ip === undefined) {
-      // It has gone before it was taken.
+      // The peer disconnected before we accepted it.
       socket.destroy();
       return false;
     }
@@ -163,29 +165,29 @@ export class TcpCarrier implements RotatingCarrier {
   }
 
   #handshake(socket: Socket): void {
-    if (!this.#knock(socket)) return;
+    if (!this.#admit(socket)) return;
     const remote = remoteOf(socket);
     const ip = socket.remoteAddress ?? "";
     this.#opening.set(remote, socket);
     this.#handshakeLimits.begin(ip);
-    // A socket that a handshake left behind would stay for ever.
+    // Without a timeout, the socket of an abandoned handshake would stay open forever.
     const late = setTimeout(() => {
       if (this.#opening.get(remote) === socket) socket.destroy();
     }, helloTimeoutMs);
     socket.once("close", () => {
       clearTimeout(late);
-      if (this.#opening.get(remote) === socket) this.#opened(remote, ip);
+      if (this.#opening.get(remote) === socket) this.#endHandshake(remote, ip);
     });
   }
 
-  /** A handshake is over, one way or the other. */
-  #opened(remote: string, ip: string): void {
+  /** Stops counting a handshake, whether it succeeded or failed. */
+  #endHandshake(remote: string, ip: string): void {
     if (this.#opening.delete(remote)) this.#handshakeLimits.end(ip);
   }
 
   #accept(socket: Socket): void {
-    if (this.#credentials === null && !this.#knock(socket)) return;
-    this.#opened(remoteOf(socket), socket.remoteAddress ?? "");
+    if (this.#credentials === null && !this.#admit(socket)) return;
+    this.#endHandshake(remoteOf(socket), socket.remoteAddress ?? "");
     const { remoteAddress = "", remotePort = 0 } = socket;
     const pipe = this.#pipe(socket, { ip: remoteAddress, port: remotePort }, null);
     const events = this.#owner.accepted(pipe);
@@ -225,15 +227,18 @@ function serverOptions(credentials: Credentials): TlsOptions {
   };
 }
 
-/** Why the certificate of who dialled was not accepted: Node.js tells the server of a broken connection. */
+/**
+ * Why the client's certificate was rejected. The error that Node.js gives the server only says that the connection
+ * broke.
+ */
 function refusalOf({ authorizationError }: TLSSocket): string | null {
-  // Declared as an error, it is the code of one.
+  // Typed as an Error, but really an error code.
   const code: unknown = authorizationError;
   return typeof code === "string" ? reasonOf(Object.assign(new Error(code), { code })) : null;
 }
 
-/** The socket below TLS, which knows still where it came from when it is closed. Not documented, so it may be missing. */
-function beneath(socket: TLSSocket & { readonly _parent?: Socket | null }): Socket {
+/** The TCP socket under TLS, which still knows its remote address after closing. Undocumented, so it may be missing. */
+function underlyingSocket(socket: TLSSocket & { readonly _parent?: Socket | null }): Socket {
   return socket._parent ?? socket;
 }
 

@@ -1,9 +1,9 @@
-/** Errors of sockets and of TLS as a person can read them. */
+/** Readable messages for socket and TLS errors. */
 
 const ours = "turned away: ";
 const theirs = "it turned this node away: ";
 
-/** It went away; nobody turned it away. */
+/** The peer disconnected; neither side rejected the other. */
 const broke = "the connection broke";
 
 const system: Readonly<Partial<Record<string, string>>> = {
@@ -44,7 +44,7 @@ export function reasonOf(error: Error): string {
   return code.startsWith("ERR_SSL") ? ours + code : (system[code] ?? `${code}: ${error.message}`);
 }
 
-/** Whether the other side went away, as who dials does when another way was faster, or when it has waited long enough. */
+/** Whether the peer just disconnected, as a dialling node does when another connection wins or it times out. */
 export function wentAway(reason: string): boolean {
   return reason === broke;
 }

@@ -21,15 +21,17 @@ import {
   RecordReader,
 } from "./records.ts";
 
-/** What a socket keeps before its lanes wait: enough for the path, little enough that datagrams are not late. */
+/** Bytes that a socket buffers before lanes must wait: enough to fill the path, few enough not to delay datagrams. */
 const highWaterBytes = 256 * 1024;
-/** A datagram that would wait behind more than this is dropped. It is more than lanes fill: else they would shut datagrams out. */
+/**
+ * A datagram is dropped if more than this is buffered. Above the lanes' limit, so that they cannot starve datagrams.
+ */
 const datagramWaterBytes = 384 * 1024;
 
-/** What a pipe tells its carrier. */
+/** A pipe's callbacks to its carrier. */
 export interface TcpPipeOwner {
   over(pipe: TcpPipe): void;
-  /** A handler threw over what came, and the connection was cut for it. */
+  /** A handler threw while processing received data, and the connection is closed for it. */
   fault(pipe: TcpPipe, error: unknown): void;
 }
 
@@ -72,10 +74,10 @@ export class TcpPipe implements Pipe, ReadingPipe {
     this.#reading = reading;
     this.#owner = owner;
     socket.setNoDelay(true);
-    socket.on("data", (bytes: Buffer) => this.#guard(() => this.#data(bytes)));
+    socket.on("data", (bytes: Buffer) => this.#guard(() => this.#onData(bytes)));
     socket.on("drain", () => this.#guard(() => this.#writable()));
-    socket.on("error", (error) => this.#guard(() => this.#broke(reasonOf(error))));
-    socket.on("close", () => this.#guard(() => this.#broke("the connection was closed")));
+    socket.on("error", (error) => this.#guard(() => this.#onDisconnect(reasonOf(error))));
+    socket.on("close", () => this.#guard(() => this.#onDisconnect("the connection was closed")));
   }
 
   get waitingBytes(): number {
@@ -151,14 +153,14 @@ export class TcpPipe implements Pipe, ReadingPipe {
   }
 
   expectReset(_token: Uint8Array): void {
-    // The operating system tells when the other side has restarted.
+    // Not needed: TCP itself reports that the peer has restarted.
   }
 
   close(_code: CloseCode, _reason: string): void {
     if (this.over) return;
     this.events = null;
     this.#end();
-    // What was written still goes out; whoever never reads it is cut off.
+    // Flush what was written, but cut off a peer that never reads it.
     this.#socket.end();
     this.#socket.removeAllListeners("data");
     this.#socket.resume();
@@ -173,7 +175,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
     this.#end();
     const { events } = this;
     this.events = null;
-    // A good end never comes to this: the other side's "done" is read before.
+    // A graceful close never gets here, because the peer's `done` is read first.
     events?.closed(null, reason);
   }
 
@@ -184,7 +186,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
     this.#owner.over(this);
   }
 
-  /** What is thrown over what the other side did ends this connection, and nothing else. */
+  /** Runs work for this connection. An exception ends only this connection. */
   #guard(work: () => void): void {
     try {
       work();
@@ -193,19 +195,19 @@ export class TcpPipe implements Pipe, ReadingPipe {
       try {
         this.finish("a fault of this node");
       } catch (again) {
-        // The socket is gone before anybody is told of its end.
+        // `finish` destroys the socket before it calls any handler, so only the error is left to report.
         this.#owner.fault(this, again);
       }
     }
   }
 
-  /** What came before its end is all handed on. */
-  #broke(reason: string): void {
+  /** Delivers everything that was received, then ends the pipe. */
+  #onDisconnect(reason: string): void {
     if (!this.over) this.handOn(Number.POSITIVE_INFINITY);
     this.finish(reason);
   }
 
-  /** Frames of one turn of the event loop leave together. */
+  /** Batches the writes of one event loop turn. */
   #cork(): void {
     if (this.#writing) return;
     this.#writing = true;
@@ -220,8 +222,8 @@ export class TcpPipe implements Pipe, ReadingPipe {
     if (this.opened && !this.over) this.events?.writable();
   }
 
-  /** @param bytes belong to us. */
-  #data(bytes: Buffer): void {
+  /** @param bytes owned by this pipe, so they need no copy. */
+  #onData(bytes: Buffer): void {
     this.#traffic.bytesReceived += bytes.length;
     this.heardMs = performance.now();
     const well = this.#records.push(

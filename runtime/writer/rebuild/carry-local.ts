@@ -1,38 +1,40 @@
-/** What a node that is rebuilt takes from its former file beside versions: its local tables, and the keys of authors. */
+/**
+ * Copies what a rebuilt node keeps from its former file besides versions: its local tables and authors' credentials.
+ */
 import type { Db } from "../../store/file/db.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { SearchTables } from "../../store/tables/search-tables.ts";
 
-/** @param db of the snapshot, and about to be closed. The local tables that it has are those of another node. */
+/** @param db the snapshot, which is about to be closed. Its local tables hold another node's rows. */
 export function carryLocal(formerPath: string, db: Db): void {
   const objects = storedSchema(db);
   db.pragma("foreign_keys = OFF");
-  // Else the tables behind a virtual one cannot be written.
+  // Needed to write the shadow tables of a virtual table.
   db.unsafeMode(true);
   db.prepare("ATTACH ? AS former").run(formerPath);
   db.transaction(() => {
-    // Nobody else may have heard of an author whose versions come along.
+    // This may be the only node that knows the author of a version that is carried over.
     db.exec("INSERT OR IGNORE INTO main.patina_credential SELECT * FROM former.patina_credential");
     let hasTriggers = false;
     for (const { kind, name, local } of objects) {
       if (local && kind === "virtual") copyVirtual(db, name);
       else if (local && kind === "table" && copyTable(db, name)) hasTriggers = true;
     }
-    // Those triggers may keep a full-text index.
+    // The triggers that did not fire may maintain a full-text index.
     const searches = new SearchTables(db, objects);
     for (const { name } of hasTriggers ? objects : []) searches.refill(name);
   })();
   db.exec("DETACH former");
 }
 
-/** Without firing its triggers. @returns whether it has some */
+/** Copies a table without firing its triggers. @returns whether it has triggers */
 function copyTable(db: Db, name: string): boolean {
   const table = quoteName(name);
   const triggers = db
     .prepare("SELECT name, sql FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = ?")
     .all(name) as { readonly name: string; readonly sql: string }[];
-  // The table may have got or lost columns while this node was away.
+  // The table may have gained or lost columns while this node was away.
   const columns = db
     .prepare(
       `SELECT name FROM pragma_table_xinfo(:name, 'main') WHERE hidden = 0
@@ -49,7 +51,7 @@ function copyTable(db: Db, name: string): boolean {
   return triggers.length > 0;
 }
 
-/** By its shadow tables, since not every virtual table gives back what was put into it. */
+/** Copies the shadow tables, since not every virtual table returns what was inserted into it. */
 function copyVirtual(db: Db, name: string): void {
   const [now, before] = ["main", "former"].map((schema) =>
     db.prepare(`SELECT sql FROM ${schema}.sqlite_schema WHERE name = ?`).pluck().get(name),

@@ -1,20 +1,20 @@
-/** The database with which a node is rebuilt (`install-snapshot.ts`), until it stands in the place of the former one. */
+/** File handling for a rebuild (`install-snapshot.ts`), up to the moment the new database replaces the former one. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-/** What SQLite keeps beside a database. */
+/** The suffixes of a database's files: the file itself, and those that SQLite keeps beside it. */
 export const besides = ["", "-wal", "-shm"] as const;
 
 export function removeDatabase(path: string): void {
   for (const suffix of besides) rmSync(path + suffix, { force: true });
 }
 
-/** It is ready to take the place of the one at `path`. */
+/** The path at which the new database waits to replace the one at `path`. */
 export function nextOf(path: string): string {
   return `${path}.next`;
 }
 
-/** Removes snapshots of databases that a node was giving or taking when it ended. Each is as large as a database. */
+/** Removes the snapshots that a node was sending or receiving when it stopped. Each is as large as a database. */
 export function removeSnapshots(path: string): void {
   if (!existsSync(path)) return;
   const [folder, prefix] = [dirname(path), `${basename(path)}.snapshot`];
@@ -26,24 +26,24 @@ export function removeSnapshots(path: string): void {
   }
 }
 
-/** Ends what a stop amid `installSnapshot` has left. */
+/** Completes or rolls back an interrupted `installSnapshot`. */
 export function finishInstall(path: string): void {
   const next = nextOf(path);
   if (!existsSync(next)) return;
   if (existsSync(path)) {
-    // It was not ready.
+    // The former file was not moved yet, so the new one may be incomplete.
     removeDatabase(next);
     return;
   }
-  // What subscriptions were told belongs to the former file.
+  // The log of live queries belongs to the former file.
   removeDatabase(`${path}-live`);
   moveLogAside(path);
   renameSync(next, path);
 }
 
 /**
- * A stop amid the move may have left the log of the former file, where another program had that open. SQLite would
- * take it for the log of the file that comes here.
+ * An interrupted move may leave the former file's write-ahead log behind, if another program had the file open. SQLite
+ * would take it for the log of the new file.
  */
 function moveLogAside(path: string): void {
   const prefix = `${basename(path)}.left-behind-`;

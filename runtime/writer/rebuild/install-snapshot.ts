@@ -1,7 +1,6 @@
 /**
- * Puts a snapshot of another node's database in the place of this node's own, which was left behind. What only
- * this one had written comes along (`core/node/write-unseen.ts`), and so do its local tables. The former file
- * stays beside the new one.
+ * Replaces the database of a node that was left behind with a snapshot of a peer's. Writes that only this node had are
+ * carried over (`core/node/write-unseen.ts`), and so are its local tables. The former file is kept beside the new one.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
@@ -20,15 +19,15 @@ import type { Proof } from "./verify-snapshot.ts";
 export interface Installed {
   /** Versions that only this node had. */
   readonly written: number;
-  /** Changes of rows in them that could not be written again, or not whole. */
+  /** Row changes in those versions that could not be rewritten, or only in part. */
   readonly leftOut: number;
-  /** Where its former database is; null: it held nothing. */
+  /** The path of the former database. Null if it was empty. */
   readonly aside: string | null;
 }
 
 /**
- * Gives a snapshot the schema of this node's files; it cannot have it where the others have columns that the files
- * lack. @throws StoreOpenError
+ * Applies this node's schema files to a snapshot. The result is `unfit` if the peers have columns that the files lack.
+ * @throws StoreOpenError
  */
 export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): Proof {
   try {
@@ -41,7 +40,8 @@ export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): 
 }
 
 /**
- * @param snapshot a whole backup, which is used up. @param signing null where versions are not signed.
+ * @param snapshot a complete backup; the file is consumed
+ * @param signing null if versions are not signed
  * @throws StoreOpenError, CertificateError
  */
 export function installSnapshot(
@@ -72,7 +72,7 @@ export function installSnapshot(
   return { written: versions.length, leftOut, aside };
 }
 
-/** @param schema null: that which the file has */
+/** @param schema null keeps the file's schema */
 function openWith(path: string, schema: readonly SchemaSource[] | null): SqliteStore {
   const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
   return new SqliteStore({ path, actor, node, schema, lock: false });

@@ -1,4 +1,4 @@
-/** Does one step of a rebuild on a thread of its own: it takes as long as the databases are large. */
+/** Runs one step of a rebuild on its own thread, because the time it takes grows with the size of the databases. */
 import { parentPort, workerData } from "node:worker_threads";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { storeError } from "../../store/file/store-error.ts";
@@ -10,15 +10,15 @@ import { type Proof, verifySnapshot, type Trust } from "./verify-snapshot.ts";
 
 export type RebuildStep = { readonly path: string; readonly snapshot: string } & (
   | {
-      /** The snapshot is made to fit this schema, and proven. */
+      /** Verify the snapshot and apply this schema to it. */
       readonly type: "fit";
       readonly schema: readonly SchemaSource[];
-      /** Null: whatever the peer says is believed. */
+      /** Null: trust the peer without checking signatures. */
       readonly trust: Trust | null;
-      /** SHA-256 of the snapshot, as its giver told it; null: it was looked at already. */
+      /** The snapshot's SHA-256 according to its sender; null if it was already checked. */
       readonly digest: string | null;
     }
-  /** It takes the place of the database. `signing`: null where versions are not signed. */
+  /** Replace the database with the snapshot. `signing` is null if versions are not signed. */
   | { readonly type: "install"; readonly signing: SigningKey | null }
 );
 
@@ -43,9 +43,9 @@ async function fit({
   } catch (error) {
     const told = storeError(snapshot, error);
     const isOfFile = told !== null || error instanceof StoreOpenError;
-    // Whatever a peer that lies has put into it ends this node no more than any other message.
+    // Like any other message, a snapshot from a malicious peer must not be able to crash this node.
     if (!isOfFile && trust === null) throw error;
-    // The disk may have no room for it now; another snapshot would need as much.
+    // A disk error such as a full disk is retried, not refused: another snapshot would need as much space.
     const why = (error as Error).message;
     return { type: told?.damaged === false ? "unfit" : "refused", why };
   }

@@ -1,7 +1,7 @@
 /**
- * Where versions are signed nothing else that a snapshot of another node's database says is believed: a database is
- * made anew from its versions, each of which its author proves. So whoever gives a snapshot can put no row into it
- * in another's name. It can leave rows out, as with false markers; anti-entropy finds that.
+ * If versions are signed, nothing else in a peer's snapshot is trusted: a new database is built from its versions, and
+ * each signature is checked. So the sender cannot add a row in another author's name. It can leave rows out, for
+ * example with false markers, but anti-entropy finds that.
  */
 import { renameSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
@@ -19,26 +19,30 @@ import { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { removeDatabase } from "./database-files.ts";
 
-/** What this node knows for certain. */
+/** What this node trusts, independently of the snapshot. */
 export interface Trust {
   readonly signing: SigningKey;
-  /** PEM of the authorities that prove whose a key is. */
+  /** PEM of the authorities that certify authors' keys. */
   readonly ca: string;
-  /** Where the others are, as enough of them say; a snapshot of a later era is one member's word. */
+  /** The era that enough members report. A snapshot of a later era rests on one member's claim. */
   readonly era: number;
 }
 
 export type Proof =
   | { readonly type: "proven" }
-  /** Another peer is to give one. */
+  /** The snapshot is invalid: fetch one from another peer. */
   | { readonly type: "refused"; readonly why: string }
   /** This node's schema lacks something that the others have. */
   | { readonly type: "unfit"; readonly why: string };
 
-/** Read, checked and merged at once. */
+/** Bytes read, checked and merged per batch. */
 const bytesAtOnce = 8 * 1024 * 1024;
 
-/** Puts what `snapshot` proves in its place. @param path this node's own database. @throws StoreOpenError */
+/**
+ * Replaces `snapshot` with a database built from its verified versions.
+ * @param path this node's own database
+ * @throws StoreOpenError
+ */
 export async function verifySnapshot(
   path: string,
   snapshot: string,
@@ -82,20 +86,20 @@ function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore
     schema,
     lock: false,
     synchronous: "normal",
-    // Of the snapshot: whatever somebody has put into its triggers and views.
+    // The snapshot's triggers and views are untrusted.
     ...(schema === null ? { prepare: (db) => void db.pragma("trusted_schema = OFF") } : {}),
   });
 }
 
-/** @returns what is wrong with one of these versions, or parts of them; null: their authors prove all of them */
+/** @returns what is wrong with one of the chunks; null if all their signatures are valid */
 type Check = (chunks: readonly Chunk[]) => Promise<string | null>;
 
-/** Learns from a snapshot whose keys are whose, as far as the authorities say so. */
+/** Builds the signature check from those of the snapshot's credentials that the authorities confirm. */
 function checkOf(from: SqliteStore, into: SqliteStore, { signing, ca }: Trust): Check {
   const { clusterId, cert } = signing;
   const authors = new Authors({ clusterId, cluster: readCertificate(cert).cluster, ca });
   for (const bytes of from.credentials()) {
-    // As to a node that joins with nothing, the giver may prove keys of former authorities.
+    // The sender may vouch for keys of former authorities, as it may for a node that joins empty.
     const learnt = authors.learn(bytes, () => true);
     if (learnt.type !== "learnt") continue;
     into.saveCredential(Buffer.from(learnt.credential.keyId, "hex"), learnt.credential.bytes);
@@ -111,7 +115,7 @@ function checkOf(from: SqliteStore, into: SqliteStore, { signing, ca }: Trust): 
   };
 }
 
-/** Makes `into`, which is empty, what `from` is, out of its versions alone. */
+/** Fills the empty store `into` from the versions of `from` alone. */
 export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check): Promise<Proof> {
   const waiting = quarantinedVersions(from.engine);
   const isWaiting = new Set(waiting.map(({ actor, version }) => `${actor}/${version}`));
@@ -125,14 +129,14 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
     }
     return null;
   };
-  // Of its own region this node keeps what it has (`core/node/carry-region.ts`).
+  // The node keeps its own copy of its region's data (`core/node/carry-region.ts`).
   const held = from.holdings().filter(({ actor }) => !from.engine.region.has(actor));
   const all = held.map(({ actor, head }) => ({ actor, from: 1, to: head }));
   into.engine.roots = new Roots(from.engine);
   let why = await take(all, ({ actor, version }) => !isWaiting.has(`${actor}/${version}`));
   into.engine.roots = null;
   const lacking = missingInSchema(into.engine);
-  // The giver knew nothing of their rows.
+  // Versions that the sender had in quarantine come last: it never applied their rows.
   const late = waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
   why ??= await take(late, () => true);
   if (why !== null) return { type: "refused", why };
