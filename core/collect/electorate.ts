@@ -1,7 +1,7 @@
 /**
- * Whether a round of collection may begin, and who takes part in it: every member that has not been down for long.
- * A round also needs a majority. So when a cluster is cut in two for long, at most one half forgets tombstones, and
- * the other half is the one that was left behind.
+ * Decides whether a round of collection may begin, and who takes part: every member that is alive. A round needs a
+ * majority, so if a cluster is split for long, at most one side forgets tombstones. A member that was shut down counts
+ * like one that failed: it can be started again where the others cannot see it.
  */
 import { type Address, compareIds } from "../base/ids.ts";
 import type { MemberNotice, Now } from "../node/event.ts";
@@ -12,21 +12,26 @@ export type Participants =
   | { readonly ok: true; readonly members: readonly Participant[] }
   | { readonly ok: false; readonly why: string };
 
-/** After so many times `forgetAfterMs` an absent member does not count for the majority any more. */
+/** An absent member counts for the majority for this many times `forgetAfterMs`. */
 const votesForTimes = 7;
 /**
- * A member that was stopped in order holds up rounds for this long at most. Most such stops are restarts and upgrades,
- * which should not cost the node its database.
+ * A member that was shut down blocks rounds for this long at most. Most such stops are restarts and upgrades, which
+ * should not cost the node its database.
  */
 const restartMs = 15 * 60_000;
+
+interface Absence {
+  readonly state: "down" | "left";
+  readonly sinceMs: number;
+}
 
 export class Electorate {
   readonly #forgetAfterMs: number;
   readonly #witnesses: number;
-  /** Members that are down, and since when. Kept here, because membership forgets them after a while. */
-  readonly #down = new Map<Address, Participant & { readonly sinceMs: number }>();
-  /** Members that left in order, and when. */
-  readonly #left = new Map<Address, number>();
+  /** In the order in which they went. Kept here, because membership forgets them after a while. */
+  readonly #absent = new Map<Address, Absence>();
+  /** The most other members that have been alive at once. */
+  #mostOthers = 0;
   /** Addresses that the node was started with: their nodes may be up where it cannot see them. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
@@ -48,38 +53,43 @@ export class Electorate {
     this.#startedMs = now.monoMs;
     this.#seeds = seeds;
     this.#known = known;
+    this.#mostOthers = Math.max(this.#mostOthers, known.length);
     for (const address of known) this.#meet(address);
   }
 
-  /** Something changed about another member than this node. */
-  memberChanged(now: Now, { about: address, nodeId, state }: MemberNotice): void {
+  /** Call when the state of another member changes. @param aliveCount of the others, after the change */
+  memberChanged(now: Now, { about: address, state }: MemberNotice, aliveCount: number): void {
     this.#meet(address);
-    if (state !== "down") this.#down.delete(address);
-    else if (!this.#down.has(address)) {
-      this.#down.set(address, { address, nodeId, sinceMs: now.monoMs });
+    this.#mostOthers = Math.max(this.#mostOthers, aliveCount + (state === "alive" ? 0 : 1));
+    if (state === "alive" || state === "suspect") {
+      this.#absent.delete(address);
+      return;
     }
-    if (state !== "left") this.#left.delete(address);
-    else if (!this.#left.has(address)) this.#left.set(address, now.monoMs);
+    if (this.#absent.get(address)?.state === state) return;
+    this.#absent.delete(address);
+    this.#absent.set(address, { state, sinceMs: now.monoMs });
+    // Bounds the map where nodes come and go under ever new addresses.
+    for (const oldest of this.#absent.keys()) {
+      if (this.#mayVote(now, oldest)) break;
+      this.#absent.delete(oldest);
+    }
   }
 
   /** @param members all that membership lists, this node included */
   participants(now: Now, members: readonly Member[], collection: Collection): Participants {
     const suspect = members.find(({ state }) => state === "suspect");
     if (suspect !== undefined) return { ok: false, why: `${suspect.address} is suspect` };
-    for (const member of this.#down.values()) {
-      const { address, sinceMs } = member;
-      if (now.monoMs - sinceMs < this.#forgetAfterMs)
-        return { ok: false, why: `${address} is down` };
-      if (!this.#mayVote(now, member)) this.#down.delete(address);
-    }
-    for (const [address, sinceMs] of this.#left) {
-      if (now.monoMs - sinceMs < Math.min(restartMs, this.#forgetAfterMs))
+    for (const [address, { state, sinceMs }] of this.#absent) {
+      const awayMs = now.monoMs - sinceMs;
+      if (awayMs >= this.#forgetAfterMs) continue;
+      if (state === "down") return { ok: false, why: `${address} is down` };
+      if (awayMs < restartMs)
         return { ok: false, why: `${address} was stopped, and may come back` };
     }
     const present = members
       .filter(({ state }) => state === "alive")
       .map(({ address, nodeId }): Participant => ({ address, nodeId }));
-    // Later a node that was left behind would ask so many members, and find nobody else who knows.
+    // A node that was left behind needs this many members to confirm it.
     if (present.length < this.#witnesses && this.#met.size >= this.#witnesses) {
       return { ok: false, why: "too few members are there" };
     }
@@ -98,37 +108,49 @@ export class Electorate {
   /** An address that this node was started with, and of which membership has not heard yet. */
   #unmet(members: readonly Member[]): Address | undefined {
     const listed = new Set(members.map(({ address }) => address));
-    const known = this.#known.find((address) => !listed.has(address) && !this.#left.has(address));
+    const known = this.#known.find((address) => !listed.has(address) && !this.#absent.has(address));
     if (known !== undefined) return known;
     const seeds = this.#seeds.filter((address) => !listed.has(address));
-    // As many members as there are such seeds may be these under other names.
+    // Members that are not seeds may be these seeds under other names.
     const others = [...listed].filter((address) => !this.#seeds.includes(address));
     return seeds.length > others.length ? seeds[0] : undefined;
   }
 
-  /**
-   * Whether more than half of the voters are present, or half of them and the first. Voters are the members of the
-   * last round; before the first round, all members that this node has known.
-   */
+  /** Whether more than half of the voters are present, or half of them including the one with the first address. */
   #isMajority(now: Now, present: readonly Participant[], { era, members }: Collection): boolean {
     const addresses = new Set(present.map(({ address }) => address));
     const nodes = new Set(present.map(({ nodeId }) => nodeId));
     // A node may have moved, or have a new disk.
     const isHere = ({ address, nodeId }: Participant): boolean =>
       addresses.has(address) || nodes.has(nodeId);
-    const known = era > 0 ? members : [...present, ...this.#down.values()];
-    const voters = known
-      .filter((one) => !this.#left.has(one.address) && (isHere(one) || this.#mayVote(now, one)))
-      .toSorted((a, b) => compareIds(a.address, b.address));
-    const [first] = voters;
-    const count = voters.filter(isHere).length;
-    if (first === undefined || 2 * count !== voters.length) return 2 * count >= voters.length;
-    return isHere(first);
+    const electors = era > 0 ? members : present;
+    const here = electors.filter(isHere).map(({ address }) => address);
+    const away =
+      era > 0
+        ? members.filter((one) => !isHere(one)).map(({ address }) => address)
+        : this.#missedBeforeFirstRound(addresses);
+    const votes = away.filter((address) => this.#mayVote(now, address));
+    if (here.length !== votes.length) return here.length > votes.length;
+    const [first] = [...here, ...votes].toSorted(compareIds);
+    return first === undefined || here.includes(first);
   }
 
-  /** An absent member has not been away for too long. One that this node never saw may have left when it started. */
-  #mayVote(now: Now, { address }: Participant): boolean {
-    const sinceMs = this.#down.get(address)?.sinceMs ?? this.#startedMs;
+  /**
+   * The absent voters while no round has listed any: all members that are down, and as many of the others as have not
+   * been replaced. Otherwise a fleet that replaces its machines daily would never have a majority.
+   */
+  #missedBeforeFirstRound(present: ReadonlySet<Address>): Address[] {
+    const latestFirst = new Set([...[...this.#absent.keys()].toReversed(), ...this.#known]);
+    const missed = [...latestFirst].filter((address) => !present.has(address));
+    const isDown = (address: Address): boolean => this.#absent.get(address)?.state === "down";
+    const down = missed.filter(isDown);
+    const places = Math.max(0, this.#mostOthers + 1 - present.size - down.length);
+    return [...down, ...missed.filter((address) => !isDown(address)).slice(0, places)];
+  }
+
+  /** Whether an absent member still counts. One that this node never saw may have gone just before this node started. */
+  #mayVote(now: Now, address: Address): boolean {
+    const sinceMs = this.#absent.get(address)?.sinceMs ?? this.#startedMs;
     return now.monoMs - sinceMs < votesForTimes * this.#forgetAfterMs;
   }
 }

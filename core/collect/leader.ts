@@ -52,7 +52,8 @@ export class Leader {
 
   memberChanged(now: Now, notice: MemberNotice, out: Effect[]): void {
     const { about, state } = notice;
-    if (about !== this.#options.self) this.#electorate.memberChanged(now, notice);
+    const { self, members } = this.#options;
+    if (about !== self) this.#electorate.memberChanged(now, notice, members.aliveCount);
     const round = this.#round;
     if (round === null || round.step === "begin" || state === "alive") return;
     if (round.members.some(({ address }) => address === about)) {

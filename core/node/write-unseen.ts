@@ -60,7 +60,8 @@ export function writeUnseen(
   let last: Hlc | null = null;
   const missing = missingIn(into, from);
   const inserts = from.ownInserts(missing);
-  const unrecorded = VersionSet.of(inserts.unrecorded);
+  // If this node's side has collected too, it has dropped the record of those inserts, believing that everybody had them.
+  const unrecorded = VersionSet.of([...inserts.unrecorded, ...from.collection.stable]);
   const unseen = read(from, missing);
   const rebuildAt = unseen.findIndex(({ chunks }) => changesIn(chunks).some(beginsAnew));
   for (const [at, { hlc, chunks }] of unseen.entries()) {

@@ -57,7 +57,7 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-lets-any-part-forget",
     file: "core/collect/electorate.ts",
-    find: "return 2 * count >= voters.length;",
+    find: "return here.length > votes.length;",
     replace: "return true;",
     fault: "the smaller part of a cluster that is cut in two forgets, too",
     sim: [],

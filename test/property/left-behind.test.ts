@@ -66,9 +66,13 @@ function sync(from: Store, to: Store): void {
 const contents = (store: Store) => tables.map((table) => [...store.rows(table)]);
 
 describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", (kind) => {
-  function check(own: Step[], others: Step[]): void {
+  /** @param bothCollect the side that is left behind has forgotten its tombstones, too */
+  function check(own: Step[], others: Step[], bothCollect = false): void {
     const open = (digit: string) => stores[kind](actorId(digit.repeat(32)));
     const [behind, snapshot, merged] = [open("a"), open("b"), open("c")];
+    // A store that does not sign drops the contents of versions that everybody seems to have.
+    if (bothCollect && behind instanceof SqliteStore)
+      behind.setSealer({ seal: () => Uint8Array.of(1) });
     const first = tables.flatMap((table) => shared.map((k): Op => ["insert", table, { k, v: -1 }]));
     behind.commit(1000, first);
     sync(behind, snapshot);
@@ -82,14 +86,11 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
     sync(behind, merged);
     sync(snapshot, merged);
 
-    snapshot.keepCollection({
-      era: 1,
-      stable: allOf(snapshot),
-      members: [],
-      free: true,
-      agreed: null,
-    });
-    while (snapshot.forgetDead(100));
+    for (const [era, store] of [[2, snapshot] as const, [1, behind] as const]) {
+      if (store === behind && !bothCollect) continue;
+      store.keepCollection({ era, stable: allOf(store), members: [], free: true, agreed: null });
+      while (store.forgetDead(100));
+    }
     snapshot.renew(actorId("d".repeat(32)));
     writeUnseen(behind, snapshot, 3000);
     expect(contents(snapshot)).toEqual(contents(merged));
@@ -108,6 +109,10 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
     check([[insert], [update(2)], "checkpoint"], []);
   });
 
+  test("CT06: keeps a row that it inserted where both sides have collected", () => {
+    check([[insert], "checkpoint"], [[remove]], true);
+  });
+
   test("CT06: brings back no row that it updated beside an insert", () => {
     check([[insert, update(1)]], [[remove]]);
   });
@@ -119,6 +124,9 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
   test("CT06: ends with the rows of a merge in which nothing was forgotten", () => {
     const own = history(ops(["insert", "update", "update", "delete"], keys));
     const others = history(ops(["update", "delete"], shared));
-    fc.assert(fc.property(own, others, check), { numRuns: deep(100) });
+    fc.assert(
+      fc.property(own, others, (a, b) => check(a, b)),
+      { numRuns: deep(100) },
+    );
   });
 });

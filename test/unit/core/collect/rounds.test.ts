@@ -187,6 +187,62 @@ describe("a round of collection", () => {
     expect(whys(cluster)).toContain("most members are gone");
   });
 
+  test.each([false, true])(
+    "CT03: of two halves that are stopped in turn, at most one forgets (after an earlier round: %s)",
+    (hasEra) => {
+      const cluster = withTombstone({ nodes: 4 });
+      const collect = (): void => {
+        for (let n = 0; n < 4; n++) cluster.handle(n, { type: "collect" });
+        cluster.run(1000);
+      };
+      const stop = (...half: number[]): void => {
+        for (const n of half) cluster.handle(n, { type: "leave" });
+        cluster.run(3000);
+        for (const n of half) cluster.node(n).down = true;
+      };
+      if (hasEra) collect();
+      const [first] = eras(cluster);
+      const known = cluster.nodes.map(({ identity }) => identity.address);
+      stop(2, 3);
+      cluster.run(forgetAfterMs);
+      collect();
+      stop(0, 1);
+      for (const n of [2, 3]) cluster.restart(n, known);
+      cluster.run(30_000 + forgetAfterMs);
+      collect();
+      expect(eras(cluster).map((era) => era !== first)).toEqual([true, true, false, false]);
+      expect(whys(cluster, 2).at(-1)).toBe("most members are gone");
+    },
+  );
+
+  test("CT03: the rest of a cluster that was made much smaller forgets after seven times the time", () => {
+    const cluster = withTombstone({ nodes: 5 });
+    for (const n of [2, 3, 4]) cluster.handle(n, { type: "leave" });
+    cluster.run(3000);
+    for (const n of [2, 3, 4]) cluster.node(n).down = true;
+    for (const times of [6, 1]) {
+      cluster.run(times * forgetAfterMs);
+      cluster.handle(0, { type: "collect" });
+    }
+    cluster.run(1000);
+    expect(whys(cluster)).toEqual(["most members are gone", null]);
+  });
+
+  test("CT03: members that have left and were replaced do not count", () => {
+    const cluster = withTombstone({ nodes: 7, absent: [3, 4, 5, 6] });
+    for (const n of [1, 2, 3, 4]) {
+      cluster.handle(n, { type: "leave" });
+      cluster.run(3000);
+      cluster.node(n).down = true;
+      cluster.join(n + 2, 0);
+      cluster.run(3000);
+    }
+    cluster.run(forgetAfterMs);
+    cluster.handle(0, { type: "collect" });
+    cluster.run(1000);
+    expect(whys(cluster)).toEqual([null]);
+  });
+
   test("CT08: a member that knows nothing of rounds holds them up", () => {
     const cluster = withTombstone({ nodes: 3 });
     cluster.loses = ({ to, effect }) => to === 1 && kinds.includes(effect.kind);

@@ -164,16 +164,16 @@ export class Cluster {
   }
 
   /** Joins a node that was absent through `seed`. */
-  join(n: number, seed: number): void {
+  join(n: number, seed: number, known: readonly Address[] = []): void {
     this.node(n).down = false;
-    this.handle(n, { type: "start", seeds: [this.node(seed).identity.address] });
+    this.handle(n, { type: "start", seeds: [this.node(seed).identity.address], known });
   }
 
-  /** Its process ends and starts again, with the store as it is. */
-  restart(n: number): void {
+  /** Its process ends and starts again, with the store as it is. @param known the peers that it remembers */
+  restart(n: number, known: readonly Address[] = []): void {
     const node = this.node(n);
     node.replica = node.boot(node.replica.membership.identity.epoch + 1);
-    this.join(n, (n + 1) % this.nodes.length);
+    this.join(n, (n + 1) % this.nodes.length, known);
   }
 
   /** Runs for so long. */
