@@ -15,7 +15,7 @@ const maxWindows = 3;
 const maxWindowedLength = 1000;
 
 /** Keywords that end a list of tables. */
-const endsTables = new Set(["WHERE", "GROUP", "ORDER", "HAVING", "LIMIT", "SET", "VALUES", "ON"]);
+const endsTables = new Set(["WHERE", "GROUP", "ORDER", "HAVING", "LIMIT", "SET", "VALUES"]);
 const writes = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
 /** A view or a trigger. */
@@ -59,12 +59,14 @@ export class EasyStatements {
     const size = { tables: 0, queries: 0, windows: 0 };
     const names: string[] = [];
     let inTables = false;
+    /** The value of `inTables` outside each open parenthesis: a list of tables goes on after a subquery. */
+    const outside: boolean[] = [];
     let isWrite = false;
     const take = (text: string, at: number): void => {
-      if (text === ",") {
-        if (inTables) size.tables++;
-        return;
-      }
+      if (text === "(") outside.push(inTables);
+      else if (text === ")") inTables = outside.pop() ?? inTables;
+      else if (text === "," && inTables) size.tables++;
+      if (text === "(" || text === ")" || text === ",") return;
       // One build of SQLite has variables such as $a(…), inside which a quote does not start a string.
       if (/^[:@$#]/.test(text) && /[(:]/.test(sql.charAt(at + text.length))) size.tables = Infinity;
       const word = text.toUpperCase();

@@ -29,6 +29,9 @@ test("whatever stands between its words, a statement with many tables is not tak
     "FROM b t0 JOIN b t1 JOIN b t2 JOIN b t3 JOIN b t4 JOIN b t5",
     "FROM b t0,b t1,b t2,b t3,b t4,b t5",
     'FROM "quads" t0, [quads] t1',
+    "FROM b t0 JOIN b t1 ON 1,b t2,b t3,b t4,b t5",
+    "FROM (SELECT 1 WHERE 1),b t1,b t2,b t3,b t4,b t5",
+    "FROM b constructor,b t1,(b t2,b t3),b t4,b t5",
   ];
   let understood = 0;
   fc.assert(
