@@ -100,8 +100,9 @@ export class Reloading {
       changes.push(`log level: ${config.log.level}`);
     }
     await api.settled();
-    changes.push(...needRestart(before, loaded));
-    this.#loaded = loaded;
+    for (const key of awaitingRestart(before, loaded))
+      changes.push(`${key}: takes effect at the next start`);
+    this.#loaded = inForce(before, loaded);
     const refused = changes.some((change) => change.includes(": refused: "));
     this.#log.log[refused ? "error" : "info"]({ changes }, "reloaded");
     return changes;
@@ -115,7 +116,7 @@ async function reloadCertificates(
   node: LocalNode,
   api: ApiFront,
 ): Promise<string | null> {
-  // Turning TLS on or off needs a restart, which `needRestart` reports.
+  // Turning TLS on or off needs a restart, which `awaitingRestart` reports.
   const both = gossip.tls !== null && before.gossip.tls !== null;
   const why = both ? await node.rotate(readTls(gossip.tls)) : null;
   if (why !== null) return why;
@@ -127,19 +128,36 @@ async function reloadCertificates(
   }
 }
 
-/** One line for each changed setting that needs a restart. */
-function needRestart(before: LoadedConfig, after: LoadedConfig): string[] {
+/** The settings whose new values need a restart. */
+function awaitingRestart(before: LoadedConfig, after: LoadedConfig): ReadonlySet<string> {
   const was = new Map(before.settings.map(({ key, value }) => [key, value]));
-  return (
-    after.settings
-      .filter(({ key }) => !live.has(key))
-      .filter(({ key, value }) => !isDeepStrictEqual(was.get(key), value))
-      // Different TLS files are reloaded. Turning TLS on or off is not.
-      .filter(
-        ({ key, value }) => !/\.tls\./.test(key) || (value === null) !== (was.get(key) === null),
-      )
-      .map(({ key }) => `${key}: takes effect at the next start`)
-  );
+  const changed = after.settings
+    .filter(({ key, value }) => !live.has(key) && !isDeepStrictEqual(was.get(key), value))
+    // Different TLS files are reloaded. Turning TLS on or off is not.
+    .filter(
+      ({ key, value }) => !/\.tls\./.test(key) || (value === null) !== (was.get(key) === null),
+    );
+  return new Set(changed.map(({ key }) => key));
+}
+
+/** What the node runs with after a reload. A rebuild restarts it with this, so it must not have a new `db.path`. */
+function inForce(before: LoadedConfig, after: LoadedConfig): LoadedConfig {
+  const [old, next] = [before.config, after.config];
+  const filesOf = <T>(was: T | null, is: T | null): T | null => (was === null ? null : (is ?? was));
+  const waiting = awaitingRestart(before, after);
+  return {
+    files: after.files,
+    settings: before.settings.map((setting, i) =>
+      waiting.has(setting.key) ? setting : (after.settings[i] ?? setting),
+    ),
+    config: {
+      ...old,
+      db: { ...old.db, schemaPaths: next.db.schemaPaths },
+      gossip: { ...old.gossip, tls: filesOf(old.gossip.tls, next.gossip.tls) },
+      api: { ...old.api, tokens: next.api.tokens, tls: filesOf(old.api.tls, next.api.tls) },
+      log: { ...old.log, level: next.log.level },
+    },
+  };
 }
 
 /** The texts of all certificates, to see whether one changed. */

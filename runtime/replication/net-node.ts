@@ -84,6 +84,7 @@ export class NetNode {
       const members = this.#parts.host?.replica.membership.members() ?? [];
       return members.find((member) => member.actor === actor)?.name ?? actor;
     });
+    this.#tls = options.tls;
     this.#requests = new NetRequests(this.#parts, (tls) => this.#rotate(tls));
     this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#rtts);
     this.#requests.snapshots = this.#snapshots;
@@ -104,6 +105,8 @@ export class NetNode {
   #moving = false;
   #collectedMs = -Infinity;
   #collectEveryMs = collectEveryMs;
+  /** The certificates in force. */
+  #tls: TransportTls | null;
   readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
@@ -448,11 +451,19 @@ export class NetNode {
   async #rotate(tls: TransportTls): Promise<string | null> {
     try {
       const signing = signingKeyOf({ ...this.#options, tls });
+      // The transport goes first because it checks the files. It goes back if the store refuses the key.
       this.#parts.transport?.rotate(tls);
-      if (signing === null || this.#signing === null) return null;
-      const why = await rotateSigning(this.#parts, signing, tls.ca);
-      if (why === null) this.#signing = signing;
-      return why;
+      const why =
+        signing === null || this.#signing === null
+          ? null
+          : await rotateSigning(this.#parts, signing, tls.ca);
+      if (why !== null) {
+        if (this.#tls !== null) this.#parts.transport?.rotate(this.#tls);
+        return why;
+      }
+      this.#tls = tls;
+      if (this.#signing !== null) this.#signing = signing;
+      return null;
     } catch (error) {
       return (error as Error).message;
     }

@@ -3,7 +3,16 @@
  * process inside a SQLite statement cannot answer messages. The file also holds the pid, so that a process that
  * outlived its parent can be found and killed.
  */
-import { closeSync, ftruncateSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  ftruncateSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { machineMs } from "../process/clock.ts";
 
 export interface Progress {
@@ -84,6 +93,8 @@ function killOrphan(path: string): void {
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
     // Older releases had the script in the folder "store-process".
     if (!/runtime.writer|store-process/.test(words)) return;
+    // A copy of a running node's folder names that node's store process.
+    if (!hasOpen(pid, path)) return;
   } catch {
     // No such file, or no such process.
     return;
@@ -93,4 +104,12 @@ function killOrphan(path: string): void {
   } catch {
     // It has just exited.
   }
+}
+
+function hasOpen(pid: number, path: string): boolean {
+  const { dev, ino } = statSync(path, { bigint: true });
+  return readdirSync(`/proc/${pid}/fd`).some((fd) => {
+    const open = statSync(`/proc/${pid}/fd/${fd}`, { bigint: true, throwIfNoEntry: false });
+    return open?.dev === dev && open.ino === ino;
+  });
 }

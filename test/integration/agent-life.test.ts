@@ -1,5 +1,5 @@
 /** The life of one node: how it refuses to start, reloads, is backed up, killed and stopped. */
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -79,6 +79,23 @@ test("a reload takes over schema, tokens and log level, and what is wrong change
   writeFileSync(configFile, text);
   const again = (await (await node.post("/v1/reload", {})).json()) as { changes: string[] };
   expect(again.changes).toEqual([]);
+
+  // It is not in force, however often it is read.
+  writeFileSync(configFile, text.replace(/^path = .*$/m, 'path = "elsewhere.db"'));
+  for (let i = 0; i < 2; i++) {
+    const answer = await node.post("/v1/reload", {});
+    expect(await answer.json()).toEqual({ changes: ["db.path: takes effect at the next start"] });
+  }
+});
+
+test("a node that starts on a copy of a running node's files leaves that node alone", async () => {
+  const cluster = await plannedCluster({ nodes: 2 });
+  const original = await cluster.start(0);
+  const [from, to] = cluster.plans.map(({ dbPath }) => `${dbPath}-progress`) as [string, string];
+  copyFileSync(from, to);
+  await cluster.start(1);
+  await original.transact(["INSERT INTO kv VALUES ('a', '1')"]);
+  expect(cluster.log(0)).not.toContain("the store process ended");
 });
 
 test("what runs under an idempotency key runs once, killed or not", async () => {

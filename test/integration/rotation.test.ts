@@ -1,5 +1,5 @@
 /** New certificates for a running node. */
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { connect } from "node:tls";
@@ -98,6 +98,20 @@ test("what keeps a node from taking new certificates over is told by the command
   const stranger = await patina([...words, "--dir", foreign]);
   expect([stranger.status, stranger.stderr]).toEqual([2, expect.stringContaining("authority")]);
   expect(readFileSync(join(cluster.dir, `${plan.name}.pem`), "utf8")).toBe(file);
+
+  // For another name: the store cannot sign with it, so peers must not be shown it either.
+  const own = (ending: string): string => join(cluster.dir, `${plan.name}.${ending}`);
+  const key = readFileSync(own("key"));
+  await patina(["tls", "node", "--dir", cluster.dir, "--name", "other", ...address]);
+  for (const ending of ["pem", "key"])
+    renameSync(join(cluster.dir, `other.${ending}`), own(ending));
+  const reloaded = await (await cluster.node(0).post("/v1/reload", {})).text();
+  expect([reloaded, await shownBy(plan.gossip)]).toEqual([
+    expect.stringContaining("certificates: refused"),
+    before,
+  ]);
+  writeFileSync(own("pem"), file);
+  writeFileSync(own("key"), key);
 
   rmSync(join(cluster.dir, "schema.sql"));
   const refused = await patina([...words, "--dir", cluster.dir]);
