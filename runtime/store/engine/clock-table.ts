@@ -308,7 +308,8 @@ export class ClockWriter {
 
   /** Adds the row to the current run if it continues it. @returns whether it did. */
   #extendRun(key: number, cell: number): boolean {
-    if (this.#count === 0 || key !== this.#last + 1 || Math.abs(key) > maxRangeKey) return false;
+    if (this.#count === 0 || key !== this.#last + 1) return false;
+    if (key > maxRangeKey || this.#last < -maxRangeKey) return false;
     if (this.#count === 1) this.#step = cell - this.#cell;
     else if (cell !== this.#cell + this.#step * this.#count) return false;
     this.#count++;

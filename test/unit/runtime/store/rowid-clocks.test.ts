@@ -31,6 +31,19 @@ describe("clocks under rowids", () => {
   const singles = () => look("SELECT k0 FROM patina_rowid_named ORDER BY k0");
   const keyed = () => look("SELECT k0 FROM patina_clock_named ORDER BY k0");
 
+  test.each([-(2 ** 52) - 1, -(2 ** 52) - 20, 2 ** 52 - 20])(
+    "CR1: no row of a run from %d on loses its clock at the edge of what spans hold",
+    (first) => {
+      const store = make("a", ["CREATE TABLE numbered (k INTEGER PRIMARY KEY, v)"]);
+      const run = "WITH RECURSIVE c(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM c WHERE i < 39)";
+      sql(store, [`${run} INSERT INTO numbered SELECT ? + i, 0 FROM c`, first]);
+      store.checkpoint();
+      const all = new Uint8Array(0);
+      expect(store.readRows("numbered", all, all, 1e9).rows).toHaveLength(40);
+      expect(store.check()).toEqual([]);
+    },
+  );
+
   test("CR1: rows that one version inserted share one row, whatever the order of their keys", () => {
     const store = files.open("a");
     insert(store, 1, 3000);
