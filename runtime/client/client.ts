@@ -202,7 +202,7 @@ export class PatinaClient {
   async *watchMembers(): AsyncGenerator<Member | "ready"> {
     const path = "/v1/members?watch=true";
     for await (const line of this.#connection.lines({ method: "GET", path })) {
-      const told = JSON.parse(line) as { member?: Member; ready?: true; error?: string };
+      const told = understood(() => JSON.parse(line) as { member?: Member; error?: string });
       if (told.error !== undefined) throw errorFrom(200, told);
       yield told.member ?? "ready";
     }
@@ -324,7 +324,8 @@ export class PatinaClient {
 
   async #post(path: string, body: unknown, node = this.#connection.node): Promise<unknown> {
     const request: Request = { method: "POST", path, body: JSON.stringify(body), node };
-    return JSON.parse(await this.#connection.text(request));
+    const text = await this.#connection.text(request);
+    return understood(() => JSON.parse(text) as unknown);
   }
 
   /** Only for requests that are safe to run more than once. */
