@@ -1,7 +1,7 @@
 /** `patina replay`: a trace in the visualizer, served on loopback or written as one HTML file. */
 import { BundleError, ensureBundle, readAssets } from "../replay/bundle.ts";
 import type { LiveSources } from "../replay/live-proxy.ts";
-import { type ReplayServer, startReplayServer } from "../replay/server.ts";
+import { isLoopback, type ReplayServer, startReplayServer } from "../replay/server.ts";
 import { singleFile } from "../replay/single-file.ts";
 import { whyNoTrace } from "../replay/trace-file.ts";
 import { CliError, exitCodes, systemReason, usageError } from "./exit-codes.ts";
@@ -96,6 +96,8 @@ async function serve(
   }
   terminal.print(json === true ? JSON.stringify({ url: server.url }) : server.url);
   terminal.talk("Open it in a browser; Ctrl-C ends it.");
+  if (live?.token != null && !isLoopback(host))
+    terminal.talk(`Anybody who reaches ${host} can now follow these nodes with your token.`);
   await new Promise<void>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => resolve());
   });
