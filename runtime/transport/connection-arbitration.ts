@@ -78,6 +78,8 @@ export class ConnectionArbitration {
       if (compareIds(self.address, who.address) < 0) {
         peer.held?.session.abort(closeCodes.duplicate, "a newer connection takes its place");
         peer.held = { session, who };
+        // A peer that has just started never got the first packets of this node's dial.
+        peer.dial.retry(session.startedMs);
         return;
       }
       const { dial } = peer;

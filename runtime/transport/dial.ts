@@ -30,7 +30,8 @@ export class Dial {
   readonly #owner: DialOwner;
   /** In the order in which they are tried. */
   readonly #carriers: readonly Carrier[];
-  readonly #sessions = new Set<Session>();
+  /** Each with the way to start it again. */
+  readonly #sessions = new Map<Session, () => void>();
   readonly #timers = new Set<NodeJS.Timeout>();
   #waiting = 0;
   #over = false;
@@ -63,8 +64,20 @@ export class Dial {
   /** Cancels the dial and aborts its sessions. */
   giveUp(why: string): void {
     this.#stop();
-    for (const session of this.#sessions) session.abort(closeCodes.duplicate, why);
+    for (const session of this.#sessions.keys()) session.abort(closeCodes.duplicate, why);
     this.#sessions.clear();
+  }
+
+  /**
+   * Starts over the handshakes that began before `sinceMs` and have had no answer. Call when the peer turns out to be
+   * up: they would resend only after a backoff of a second or more. The dial's deadline stays.
+   */
+  retry(sinceMs: number): void {
+    for (const [session, again] of Array.from(this.#sessions)) {
+      if (session.state !== "opening" || session.startedMs >= sinceMs) continue;
+      again();
+      session.abort(closeCodes.duplicate, "it is tried again");
+    }
   }
 
   /** Records why either side refused. That reason is reported instead of the less specific errors that follow. */
@@ -120,7 +133,7 @@ export class Dial {
   }
 
   #anyHandshakeDone(): boolean {
-    return [...this.#sessions].some(({ state }) => state !== "opening");
+    return [...this.#sessions.keys()].some(({ state }) => state !== "opening");
   }
 
   #dial(carrier: Carrier, ip: string, port: number): void {
@@ -130,7 +143,7 @@ export class Dial {
       return;
     }
     const session = new Session(this.#owner, this.to);
-    this.#sessions.add(session);
+    this.#sessions.set(session, () => this.#dial(carrier, ip, port));
     this.#owner.began(session, this);
     try {
       session.attach(carrier.dial(ip, port, session));
@@ -147,7 +160,7 @@ export class Dial {
   #fail(why: string): void {
     if (this.#over) return;
     this.#stop();
-    const sessions = [...this.#sessions];
+    const sessions = [...this.#sessions.keys()];
     this.#sessions.clear();
     for (const session of sessions) session.abort(closeCodes.broken, why);
     this.#owner.dialFailed(this, this.#refusal ?? why);

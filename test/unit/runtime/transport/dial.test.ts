@@ -17,7 +17,7 @@ interface Attempt {
 }
 
 /** @returns what is tried, and why the dial failed. */
-function dialled(): { readonly tried: Attempt[]; readonly failed: string[] } {
+function dialled(): { readonly dial: Dial; readonly tried: Attempt[]; readonly failed: string[] } {
   const tried: Attempt[] = [];
   const failed: string[] = [];
   const carrier = (kind: Carrier["kind"]): Carrier => ({
@@ -50,8 +50,8 @@ function dialled(): { readonly tried: Attempt[]; readonly failed: string[] } {
     violation() {},
   };
   const to = "127.0.0.1:9" as Address;
-  expect(new Dial(owner, to, [carrier("quic"), carrier("tcp")], "meet").over).toBe(false);
-  return { tried, failed };
+  const dial = new Dial(owner, to, [carrier("quic"), carrier("tcp")], "meet");
+  return { dial, tried, failed };
 }
 
 const kinds = (tried: readonly Attempt[]): readonly string[] => tried.map(({ kind }) => kind);
@@ -82,4 +82,17 @@ test("a handshake that was completed while this node was busy counts", async () 
   setTimeout(() => tried[0]?.events.opened(), 10);
   await vi.advanceTimersByTimeAsync(20);
   expect(kinds(tried)).toEqual(["quic"]);
+});
+
+test("a handshake without an answer starts over when the peer turns out to be up, within the same deadline", async () => {
+  const { dial, tried, failed } = dialled();
+  await vi.advanceTimersByTimeAsync(500);
+  dial.retry(0);
+  expect(kinds(tried)).toEqual(["quic"]);
+  dial.retry(Infinity);
+  expect([kinds(tried), failed]).toEqual([["quic", "quic"], []]);
+  tried[1]?.events.opened();
+  dial.retry(Infinity);
+  await vi.advanceTimersByTimeAsync(dialTimeoutMs - 500);
+  expect([kinds(tried), dial.over]).toEqual([["quic", "quic"], true]);
 });
