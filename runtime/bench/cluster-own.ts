@@ -12,6 +12,7 @@ import { cpuOfTree, useOf } from "./process-use.ts";
 /** Starting all at once would only make them wait for one another's start. */
 const startsAtOnce = 4;
 const joinTimeoutMs = 120_000;
+const patienceMs = 600_000;
 
 export class OwnCluster {
   readonly dir: string;
@@ -20,6 +21,8 @@ export class OwnCluster {
   readonly transport: TransportKind;
   /** What nodes are started from; undefined: the sources. */
   program: string | undefined;
+  /** Further words for the command line of node `i`. */
+  argsOf: (i: number) => readonly string[] = () => [];
 
   private constructor(dir: string, plans: readonly NodePlan[], transport: TransportKind) {
     this.dir = dir;
@@ -76,6 +79,7 @@ export class OwnCluster {
       name,
       configFile,
       logFile,
+      args: this.argsOf(i),
       // Compiled code is kept for sources alone, and would count as memory.
       ...(this.program && { program: this.program, env: { NODE_DISABLE_COMPILE_CACHE: "1" } }),
     });
@@ -127,6 +131,28 @@ export class OwnCluster {
     await this.stopAll();
     rmSync(this.dir, { recursive: true, force: true });
   }
+}
+
+/** What the benches read of `/v1/status`. */
+interface Status {
+  readonly db: { readonly rows: number };
+  readonly counters: Readonly<Record<"db_tombstones" | "transport_received_bytes_total", number>>;
+}
+
+export async function countersOf(node: NodeProcess): Promise<Status["counters"]> {
+  return (await node.get<Status>("/v1/status")).counters;
+}
+
+export async function untilStatus(
+  node: NodeProcess,
+  holds: (status: Status) => boolean,
+): Promise<void> {
+  for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
+    // A node that is rebuilt is away for a moment.
+    const status = await node.get<Status>("/v1/status").catch(() => null);
+    if (status?.db !== undefined && holds(status)) return;
+  }
+  throw new Error(`${node.name} did not get there within ${patienceMs / 1000} s`);
 }
 
 export interface Caught {

@@ -5,8 +5,8 @@
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { NodeProcess } from "../cluster/node-process.ts";
-import { fill, OwnCluster } from "./cluster-own.ts";
+import { fill, OwnCluster, untilStatus } from "./cluster-own.ts";
+import { buildProgram } from "./idle.ts";
 import { writeDuring } from "./steady-writes.ts";
 
 const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
@@ -15,7 +15,6 @@ const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
   --no-sign  nodes that do not sign their versions, and so believe a snapshot
 `;
 const aloneMs = 8000;
-const patienceMs = 600_000;
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -34,11 +33,12 @@ export async function run(args: readonly string[]): Promise<void> {
   const rows = Number(values.rows);
   const cluster = await OwnCluster.make(tmpdir(), 2, !values["no-sign"]);
   try {
+    cluster.program = await buildProgram(`${cluster.dir}/program`);
     const giver = await cluster.start(0);
     const write = (): Promise<unknown> =>
       giver.transact([["UPDATE bench SET v = random() WHERE id = ?", [1]]]);
     const join = async (): Promise<void> => {
-      await until(await cluster.start(1), ({ db }) => db.rows >= rows);
+      await untilStatus(await cluster.start(1), ({ db }) => db.rows >= rows);
     };
     const measure = async (what: string): Promise<void> => {
       await writeDuring("alone", () => sleep(aloneMs), Number(values.rate), write);
@@ -49,25 +49,11 @@ export async function run(args: readonly string[]): Promise<void> {
 
     await fill(giver, rows, rows + Math.max(1000, rows / 10));
     await giver.transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
-    await until(giver, ({ counters }) => counters.db_tombstones > 0);
-    await until(giver, ({ counters }) => counters.db_tombstones === 0);
+    await untilStatus(giver, ({ counters }) => counters.db_tombstones > 0);
+    await untilStatus(giver, ({ counters }) => counters.db_tombstones === 0);
     await cluster.wipe(1);
     await measure("a node joins by a snapshot");
   } finally {
     await cluster.dispose();
   }
-}
-
-interface Status {
-  readonly db: { readonly rows: number };
-  readonly counters: { readonly db_tombstones: number };
-}
-
-async function until(node: NodeProcess, holds: (status: Status) => boolean): Promise<void> {
-  for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
-    // A node that is rebuilt is away for a moment.
-    const status = await node.get<Status>("/v1/status").catch(() => null);
-    if (status?.db !== undefined && holds(status)) return;
-  }
-  throw new Error(`${node.name} did not get there within ${patienceMs / 1000} s`);
 }

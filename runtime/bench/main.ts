@@ -15,6 +15,8 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   net: () => import("./net.ts"),
   cluster: () => import("./cluster.ts"),
   once: () => import("./once.ts"),
+  regions: () => import("./regions.ts"),
+  schema: () => import("./schema.ts"),
   sign: () => import("./sign.ts"),
   sim: () => import("./sim.ts"),
   store: () => import("./store.ts"),
