@@ -2,8 +2,10 @@
  * The changes that operators have made to the cluster's schema. Each has a row in the table of the schema, so that all
  * nodes know which was the last, and which were taken back.
  */
+import { hashText } from "../base/hash.ts";
 import type { Op } from "../node/store.ts";
 import type { RowChange } from "../wire/changes.ts";
+import { asRestored } from "./schema-names.ts";
 import {
   type Declared,
   keyOfRow,
@@ -11,6 +13,7 @@ import {
   type SchemaRow,
   schemaTable,
 } from "./schema-rows.ts";
+import { idOf, type TableSchema } from "./schema.ts";
 import { rowsOf } from "./schema-to-rows.ts";
 import { oneLine } from "./sql-tokens.ts";
 import { realValue } from "./value.ts";
@@ -30,8 +33,10 @@ export interface SchemaStep {
   readonly anew: readonly Successor[];
   /** Then: up to which version of each author their rows have all that was written. */
   readonly held: Readonly<Record<string, number>>;
-  /** Its author has copied rows for it, in the versions before. Nobody applies it without them. */
+  /** Its author has copied rows for it, or recorded what its files said, in the versions before. Nobody applies it without them. */
   readonly copies: boolean;
+  /** Of a cluster's first change: `tablesDigest` of what its author had before. Else null. */
+  readonly from: string | null;
 }
 
 /** What versions call a table, and its columns, that has begun anew. */
@@ -45,12 +50,13 @@ export interface Successor {
 /** Stored before the name of that region, which may be empty. */
 const regionWord = "region ";
 
-type Rest = Pick<SchemaStep, "region" | "anew" | "held" | "copies">;
+type Rest = Pick<SchemaStep, "region" | "anew" | "held" | "copies" | "from">;
 
-const plainStep: Rest = { region: null, anew: [], held: {}, copies: false };
+const plainStep: Rest = { region: null, anew: [], held: {}, copies: false, from: null };
 
-function textOf({ region, anew, held, copies }: Rest): string {
-  if (anew.length > 0 || copies) return JSON.stringify({ region, anew, held, copies });
+function textOf({ region, anew, held, copies, from }: Rest): string {
+  if (anew.length > 0 || copies || from !== null)
+    return JSON.stringify({ region, anew, held, copies, from });
   return region === null ? "" : regionWord + region;
 }
 
@@ -59,12 +65,13 @@ function restOf(text: string): Rest {
   if (text.startsWith(regionWord)) return { ...plainStep, region: text.slice(regionWord.length) };
   if (!text.startsWith("{")) return plainStep;
   try {
-    const { region, anew, held, copies } = JSON.parse(text) as Partial<Rest>;
+    const { region, anew, held, copies, from } = JSON.parse(text) as Partial<Rest>;
     const isWhole = Array.isArray(anew) && typeof held === "object";
     return {
       ...plainStep,
       region: region ?? null,
       copies: copies === true,
+      from: from ?? null,
       ...(isWhole ? { anew, held } : {}),
     };
   } catch {
@@ -123,6 +130,15 @@ export function opOfStep({ id, atMs, undoes, ...rest }: SchemaStep): Op {
   return ["insert", schemaTable, { ...key, ...told }];
 }
 
+/** Equal for the same tables and columns, in any order. */
+export function tablesDigest(tables: readonly TableSchema[]): string {
+  const ids = tables.map((table) =>
+    JSON.stringify([idOf(table), table.columns.map(idOf).toSorted()]),
+  );
+  const { hi, lo } = hashText(ids.toSorted().join());
+  return `${(hi >>> 0).toString(16)}-${(lo >>> 0).toString(16)}`;
+}
+
 /** What people call a change. */
 export function nameOfStep(id: string): string {
   const [author = "", version = ""] = id.split("/");
@@ -146,14 +162,16 @@ export function standing(steps: readonly SchemaStep[]): readonly SchemaStep[] {
 }
 
 /**
- * The schema `now` without the change that led from `before` to `after`. Other changes, made at the same time or later,
+ * The schema `now` without the change that led from `wasBefore` to `wasAfter`. Other changes, made at the same time or later,
  * stay.
  */
 export function takenBack(
-  before: readonly Declared[],
-  after: readonly Declared[],
+  wasBefore: readonly Declared[],
+  wasAfter: readonly Declared[],
   now: readonly Declared[],
 ): readonly Declared[] {
+  const before = asRestored(wasBefore, wasAfter, now);
+  const after = asRestored(wasAfter, wasAfter, now);
   if (isSameSchema(after, now)) return before;
   const [had, got, has] = [byKey(before), byKey(after), byKey(now)];
   const rows: SchemaRow[] = [];

@@ -4,7 +4,7 @@
  */
 import { foldCase } from "./parse-schema.ts";
 import type { Declared, SchemaRow } from "./schema-rows.ts";
-import { takeApart, withIds } from "./schema-text.ts";
+import { type TableText, takeApart, withIds } from "./schema-text.ts";
 
 interface Named {
   readonly name: string;
@@ -65,6 +65,44 @@ export function withIdentities(
     );
     return { ...object, sql: withIds(object.sql, all.set(null, id)) };
   });
+}
+
+/**
+ * `schema` under the identities of `now`, for the tables and columns of `then` that were dropped and brought back since:
+ * they have their name again, but not their identity.
+ */
+export function asRestored(
+  schema: readonly Declared[],
+  then: readonly Declared[],
+  now: readonly Declared[],
+): Declared[] {
+  const [had, has] = [then, now].map((all) =>
+    all.filter(isTable).map(({ sql }) => takeApart(sql)),
+  ) as [TableText[], TableText[]];
+  const columnsOf = (tables: readonly TableText[], id: string): Named[] =>
+    tables.find((table) => idOf(table) === id)?.parts.flatMap(namedColumn) ?? [];
+  return schema.map((object) => {
+    if (!isTable(object)) return object;
+    const text = takeApart(object.sql);
+    const id = restoredId(idOf(text), had, has);
+    const [were, are] = [columnsOf(had, idOf(text)), columnsOf(has, id)];
+    const ids = new Map<string | null, string>(
+      text.parts.flatMap(namedColumn).map((one) => [one.name, restoredId(idOf(one), were, are)]),
+    );
+    return { ...object, sql: withIds(object.sql, ids.set(null, id)) };
+  });
+}
+
+function restoredId(id: string, then: readonly Named[], now: readonly Named[]): string {
+  if (now.some((one) => idOf(one) === id)) return id;
+  const name = then.find((one) => idOf(one) === id)?.name;
+  const heir = now.find((one) => one.name === name);
+  const isNew = heir !== undefined && then.every((one) => idOf(one) !== idOf(heir));
+  return isNew ? idOf(heir) : id;
+}
+
+function idOf({ name, was }: Named): string {
+  return was ?? name;
 }
 
 /** @param column null: the table itself */

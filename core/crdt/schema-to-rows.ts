@@ -1,5 +1,6 @@
 /** Writes a schema as the rows that replicate it (`schema-rows.ts`): which rows there are, and which have to change. */
 import type { Op } from "../node/store.ts";
+import type { RowChange } from "../wire/changes.ts";
 import { foldCase } from "./parse-schema.ts";
 import {
   type Declared,
@@ -18,7 +19,8 @@ import {
   takeApart,
   type TableText,
 } from "./schema-text.ts";
-import { realValue } from "./value.ts";
+import { oneLine } from "./sql-tokens.ts";
+import { realValue, type Value } from "./value.ts";
 
 type RowsByKey = ReadonlyMap<string, SchemaRow>;
 
@@ -56,6 +58,25 @@ export function rowsToWrite(
   return all.flatMap((row) => {
     const old = before.get(keyOfRow(row));
     return old !== undefined && isSame(old, row) ? [] : [opOf(row, old)];
+  });
+}
+
+/**
+ * The rows that are lacking for what this node has from its own files. They say what was there, not what somebody wants, so
+ * they are written with a copy stamp: a change that another node makes at the same time wins against them.
+ */
+export function rowsToRecord(
+  rows: readonly SchemaRow[],
+  now: readonly Declared[],
+  next: readonly Declared[],
+): SchemaRow[] {
+  const before = byKey(rows);
+  const wanted = byKey(rowsOf(next, before));
+  return rowsOf(now, before).flatMap((row) => {
+    if (before.has(keyOfRow(row))) return [];
+    // Another layout of the same definition is no change either.
+    const { sql } = wanted.get(keyOfRow(row)) ?? row;
+    return oneLine(sql) === oneLine(row.sql) ? { ...row, sql } : row;
   });
 }
 
@@ -141,6 +162,17 @@ export function opOf(row: SchemaRow, old: SchemaRow | undefined): Op {
     ...(gone === old.gone ? {} : { [end]: Number(gone) }),
   };
   return ["update", schemaTable, key, set];
+}
+
+/** An insert or update of `opOf` or `opOfStep` as a version has it. These rows are never deleted, so all are in their first life. */
+export function changeOfOp([, , row, set]: Op): RowChange {
+  const values: Readonly<Record<string, Value | undefined>> = { ...row, ...set };
+  const cells = ["name", "sql", "place", "gone", "dropped"].flatMap((column) => {
+    const value = values[column];
+    return value === undefined ? [] : { column, value };
+  });
+  const key = ["kind", "owner", "id"].map((column) => values[column] as Value);
+  return { table: schemaTable, key, causalLength: 1, cells };
 }
 
 function holdsData(kind: string): boolean {

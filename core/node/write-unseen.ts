@@ -74,8 +74,10 @@ export function writeUnseen(
     const rows = changesIn(chunks).flatMap((row) => {
       // Rows of the cluster's schema are never deleted.
       if (row.table === schemaTable) {
-        if (isOfRebuild) leftOut++;
-        return isOfRebuild ? [] : row;
+        // With a copy stamp they record what the node's files said, which earlier changes build on.
+        if (isCopy || !isOfRebuild) return row;
+        leftOut++;
+        return [];
       }
       const kept = keptOf(into, row, hlc, isOwnRow(row));
       const known = kept === null ? null : knownPart(into, kept);

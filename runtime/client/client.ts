@@ -282,6 +282,12 @@ export class PatinaClient {
     return changes;
   }
 
+  /** Takes over rows that wait for the node on which a key was changed, when it is gone for good. @returns what was done. */
+  async adoptRows(): Promise<readonly string[]> {
+    const { changes } = (await this.#post("/v1/schema/adopt", {})) as { changes: string[] };
+    return changes;
+  }
+
   /**
    * Controls canary tables.
    * - `start`: some nodes apply new writes to these tables, and all others hold them back.

@@ -375,6 +375,16 @@ export const schemas = {
       ...failed,
     },
   }),
+  schemaAdopt: described({
+    summary: "Takes over rows that wait for a node that changed a key and is gone",
+    response: {
+      200: json("What was taken over", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  }),
   schemaApply: described({
     summary: "Gives the whole cluster this schema",
     body: schemaFiles,

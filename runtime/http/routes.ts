@@ -168,6 +168,9 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     const options = { destructive: destructive ?? false, change };
     return { changes: await ctx.service.undoSchema(callerOf(request), options) };
   };
+  const adopt: Handler = async (request) => ({
+    changes: await ctx.service.adoptRows(callerOf(request)),
+  });
   const canary: Handler = async (request) => {
     const { order, tables, first = null, after = null } = jsonBody(request, canaryBody);
     const asked = { order, tables, first, after };
@@ -175,6 +178,7 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   };
   post(app, "/v1/canary", schemas.canary, canary, "admin");
   post(app, "/v1/schema/undo", schemas.schemaUndo, undo, "admin");
+  post(app, "/v1/schema/adopt", schemas.schemaAdopt, adopt, "admin");
   get(app, "/v1/schema", schemas.schema, schemaOf, "reader");
   post(app, "/v1/schema/plan", schemas.schemaPlan, plan, "admin");
   post(app, "/v1/schema/apply", schemas.schemaApply, apply, "admin");

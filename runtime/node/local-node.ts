@@ -327,6 +327,7 @@ export class LocalNode implements NodeService {
     this.#schemas.change({ type: "changeSchema", schema, options });
   readonly undoSchema: NodeService["undoSchema"] = (options) =>
     this.#schemas.change({ type: "undoSchema", options });
+  readonly adoptRows: NodeService["adoptRows"] = () => this.#schemas.change({ type: "adoptRows" });
   readonly orderCanary: NodeService["orderCanary"] = (order) =>
     this.#schemas.change({ type: "orderCanary", order });
 

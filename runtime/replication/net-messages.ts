@@ -93,6 +93,7 @@ export type NetRequest =
       readonly options: SchemaChangeOptions;
     }
   | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
+  | { readonly type: "adoptRows" }
   | { readonly type: "orderCanary"; readonly order: CanaryOrder }
   | { readonly type: "check" }
   | { readonly type: "rotate"; readonly tls: TransportTls }
@@ -104,7 +105,7 @@ export type NetRequest =
 /** Requests whose changes apply to the whole cluster. */
 export type ClusterRequest = Extract<
   NetRequest,
-  { type: "changeSchema" | "undoSchema" | "orderCanary" }
+  { type: "changeSchema" | "undoSchema" | "adoptRows" | "orderCanary" }
 >;
 
 export type NetCommand =
@@ -133,6 +134,7 @@ export interface NetReplies {
   readonly planSchema: PlanReply;
   readonly changeSchema: MigrateReply;
   readonly undoSchema: MigrateReply;
+  readonly adoptRows: MigrateReply;
   readonly orderCanary: MigrateReply;
   readonly check: readonly { readonly where: string; readonly what: string }[];
   /** Why the new certificates were refused; null if they are in use. */

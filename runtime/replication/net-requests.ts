@@ -94,6 +94,7 @@ export class NetRequests {
       case "changeSchema":
         return this.#changeSchema(request);
       case "undoSchema":
+      case "adoptRows":
         return this.#changeSchema(request);
       case "orderCanary":
         return this.#changeSchema(request);

@@ -499,6 +499,12 @@ export class ClientService {
     return await this.node.undoSchema(options);
   }
 
+  /** Takes over rows that wait for a node that rebuilt their table and is gone. @throws ServiceError */
+  async adoptRows(caller: Caller): Promise<readonly string[]> {
+    this.permissions.access(caller, "admin");
+    return await this.node.adoptRows();
+  }
+
   /** Starts, releases or stops a canary rollout for tables. @returns one line per action taken @throws ServiceError */
   async orderCanary(caller: Caller, request: CanaryRequest): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");

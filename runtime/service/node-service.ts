@@ -393,6 +393,8 @@ export interface NodeService {
   ): Promise<readonly string[]>;
   /** Undoes the last schema change, whoever made it. @throws ServiceError */
   undoSchema(options: SchemaUndoOptions): Promise<readonly string[]>;
+  /** Takes over rows that wait for a node that rebuilt their table and is gone. @throws ServiceError */
+  adoptRows(): Promise<readonly string[]>;
   /** @returns one line per action taken @throws ServiceError */
   orderCanary(order: CanaryOrder): Promise<readonly string[]>;
   backup(path: string): Promise<void>;

@@ -354,6 +354,8 @@ export class SqliteStore implements Store {
     const engine = this.#engine;
     this.#work.guard(() => {
       engine.inTransaction(() => {
+        if (collection.era !== engine.collected.collection.era)
+          this.schemaChanges.beforeCollecting();
         engine.collected.keep(collection);
         for (const { actor, from, to } of collection.stable) {
           const log = engine.actors.find(actor);

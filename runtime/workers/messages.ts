@@ -83,6 +83,7 @@ export interface Asks {
   readonly planSchema: Asked<Parameters<NodeService["planSchema"]>[0], SchemaPlan>;
   readonly changeSchema: Asked<Parameters<NodeService["changeSchema"]>, readonly string[]>;
   readonly undoSchema: Asked<SchemaUndoOptions, readonly string[]>;
+  readonly adoptRows: Asked<null, readonly string[]>;
   readonly orderCanary: Asked<CanaryOrder, readonly string[]>;
   readonly backup: Asked<string, null>;
   readonly reload: Asked<null, readonly string[]>;

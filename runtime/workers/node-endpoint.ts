@@ -58,6 +58,7 @@ export class NodeEndpoint {
       planSchema: (schema) => node.planSchema(schema),
       changeSchema: (given) => node.changeSchema(...given),
       undoSchema: (options) => node.undoSchema(options),
+      adoptRows: () => node.adoptRows(),
       orderCanary: (order) => node.orderCanary(order),
       backup: async (path) => {
         await node.backup(path);

@@ -207,6 +207,10 @@ export class RemoteNode implements NodeService {
     return this.#calls.ask("undoSchema", options);
   }
 
+  adoptRows(): Promise<readonly string[]> {
+    return this.#calls.ask("adoptRows", null);
+  }
+
   orderCanary(order: CanaryOrder): Promise<readonly string[]> {
     return this.#calls.ask("orderCanary", order);
   }

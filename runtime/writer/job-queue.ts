@@ -18,6 +18,7 @@ export function changes(command: StoreCommand): boolean {
     command.type === "migrate" ||
     command.type === "changeSchema" ||
     command.type === "undoSchema" ||
+    command.type === "adoptRows" ||
     command.type === "orderCanary"
   )
     return true;

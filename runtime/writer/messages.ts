@@ -86,6 +86,8 @@ export type StoreCommand =
   | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
   /** Undo the last schema change that is still in effect. */
   | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
+  /** Take over rows that wait for a node that rebuilt their table and is gone. */
+  | { readonly type: "adoptRows" }
   /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
   | {

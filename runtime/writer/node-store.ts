@@ -48,7 +48,7 @@ export class DestructiveError extends RangeError {
   constructor(loses: readonly string[], isUndo = false) {
     super(
       isUndo
-        ? `taking the change back would drop this: ${loses.join("; ")}; to go ahead, add --allow-destructive`
+        ? `taking the change back would drop this: ${loses.join("; ")}; other nodes may have more that has not arrived here; to go ahead, add --allow-destructive`
         : `the schema leaves out what the cluster has, and this would be dropped: ${loses.join("; ")}; put it back, or drop it with --allow-destructive`,
     );
   }
@@ -121,6 +121,7 @@ export class NodeStore {
     keptMs = 24 * 3_600_000,
   ) {
     this.sqlite = new SqliteStore(options);
+    this.sqlite.schemaChanges.upSinceMs = Date.now();
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.groups = new GroupRunner(this.sqlite, this.#outcomes, begins);
     this.maintenance = new Maintenance(this.sqlite, options.path, this.#outcomes, scrub);
@@ -240,6 +241,27 @@ export class NodeStore {
     const more = found.schema === null ? "" : "; run patina schema undo once in each other region";
     const line = `${tables}: the rows of this region are back${more}`;
     return { ...news, news: [...news.news, line], versions };
+  }
+
+  /** Takes over the rows that wait for a node that rebuilt their table and is gone. */
+  adoptRows(): SchemaNews & { readonly versions: readonly CommittedVersion[] } {
+    const { schemaChanges } = this.sqlite;
+    const versions: CommittedVersion[] = [];
+    const failures: string[] = [];
+    const { news, ...rest } = this.#runAndReport(() => {
+      for (const outcome of schemaChanges.adopt(Date.now())) {
+        // Not thrown: the versions so far are stored, and must be sent.
+        if (outcome.type === "failed") {
+          failures.push(
+            `stopped by ${outcome.code}: ${outcome.error}; mend that, and run it again`,
+          );
+          break;
+        }
+        versions.push(...versionsOf(outcome));
+      }
+    });
+    const told = [...schemaChanges.late.takeTold(), ...news, ...failures];
+    return { ...rest, news: [...told, ...schemaChanges.late.waiting()], versions };
   }
 
   /** Starts, releases or stops a canary rollout for tables. */

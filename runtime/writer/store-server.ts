@@ -155,6 +155,8 @@ export class StoreServer {
         return { type: "schemaChanged", ...node.undoSchema(command.options) };
       case "changeSchema":
         return { type: "schemaChanged", ...node.changeSchema(command.schema, command.options) };
+      case "adoptRows":
+        return { type: "schemaChanged", ...node.adoptRows() };
       case "orderCanary":
         return { type: "schemaChanged", ...node.orderCanary(command.order) };
       case "enterRegion": {

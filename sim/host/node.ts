@@ -450,8 +450,11 @@ export class SimNode {
     tellSchema(this.#replicaRunning(), store);
     const { chunks, summary } = outcome;
     if (chunks.length === 0) return false;
-    this.#world.altered(this, chunks, summary);
-    this.#handle({ type: "committed", chunks, summary }, cost.commitCost(chunks));
+    // A change may come with versions that it builds on.
+    for (const one of Map.groupBy(chunks, ({ actor, version }) => `${actor}/${version}`).values()) {
+      this.#world.altered(this, one, summary);
+      this.#handle({ type: "committed", chunks: one, summary }, cost.commitCost(one));
+    }
     return true;
   }
 

@@ -1,9 +1,16 @@
 /** The cluster's schema (`core/crdt/schema-rows.ts`) in a store in memory: tables alone, which is all that it knows. */
+import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { canaryKind } from "../../core/crdt/canary.ts";
 import { parseSchema } from "../../core/crdt/parse-schema.ts";
 import { releaseRow, type SentValue, transferRow } from "../../core/crdt/row-transfer.ts";
 import { encodeKeyText, normaliseKey } from "../../core/crdt/key.ts";
-import { nextStep, opOfStep, stepsIn } from "../../core/crdt/schema-history.ts";
+import {
+  needsCopies,
+  nextStep,
+  opOfStep,
+  stepsIn,
+  tablesDigest,
+} from "../../core/crdt/schema-history.ts";
 import { withIdentities } from "../../core/crdt/schema-names.ts";
 import {
   type Declared,
@@ -14,12 +21,12 @@ import {
   schemaTable,
   schemaTableSql,
 } from "../../core/crdt/schema-rows.ts";
-import { rowsToWrite } from "../../core/crdt/schema-to-rows.ts";
+import { opOf, rowsToRecord, rowsToWrite } from "../../core/crdt/schema-to-rows.ts";
 import type { Affinity, TableSchema } from "../../core/crdt/schema.ts";
 import { TableRules } from "../../core/crdt/table-rules.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
-import { decodeChanges } from "../../core/wire/changes.ts";
+import { decodeChanges, type RowChange } from "../../core/wire/changes.ts";
 import type { MemoryState } from "./memory-state.ts";
 import { MemoryTable } from "./memory-table.ts";
 import { StoredVersion } from "./version-log.ts";
@@ -66,6 +73,7 @@ export function followSchema(state: MemoryState): readonly string[] {
 
 /**
  * What has to be written for the cluster to have this schema.
+ * `found` records what the node had from its files (SC14).
  * @param id names the version that will say it
  */
 export function schemaChanges(
@@ -74,12 +82,37 @@ export function schemaChanges(
   next: readonly string[],
   id: string,
   wallMs: number,
-): Op[] {
+): { readonly found: readonly Op[]; readonly changed: readonly Op[] } {
   const [before, after] = [now, next].map(declared) as [Declared[], Declared[]];
   const rows = schemaRows(state);
-  const ops = rowsToWrite(rows, before, withIdentities(rows, before, after));
-  if (ops.length > 0) ops.push(opOfStep(nextStep(stepsIn(rows), id, wallMs, null)));
-  return ops;
+  const wanted = withIdentities(rows, before, after);
+  const found = rowsToRecord(rows, before, wanted);
+  const changed = rowsToWrite([...rows, ...found], before, wanted);
+  if (found.length + changed.length > 0) {
+    const steps = stepsIn(rows);
+    const from = steps.length === 0 ? tablesDigest(tablesIn(now)) : null;
+    changed.push(opOfStep(nextStep(steps, id, wallMs, null, { copies: found.length > 0, from })));
+  }
+  return { found: found.map((row) => opOf(row, undefined)), changed };
+}
+
+/** The latest stamp in the rows that these changes write. */
+export function latestIn(state: MemoryState, changes: readonly RowChange[]): Hlc | null {
+  const keys = new Set(changes.map(({ key }) => encodeKeyText(key)));
+  const rows = [...(state.tables.get(schemaTable)?.range("", "") ?? [])];
+  const origins = rows.flatMap((row) => (keys.has(row.keyText) ? row.origins : []));
+  return (
+    origins
+      .flatMap((origin) => origin?.hlc ?? [])
+      .toSorted(compareHlc)
+      .at(-1) ?? null
+  );
+}
+
+/** Whether it is a change that waits for its author's earlier versions, and some are missing (SC13). */
+export function lacksCopies({ log, version, chunks }: StoredVersion): boolean {
+  if (version === 1 || [...log.held.gaps(1, version - 1)].length === 0) return false;
+  return chunks.some(({ payload }) => decodeChanges(payload).some(needsCopies));
 }
 
 function schemaRows(state: MemoryState): SchemaRow[] {

@@ -6,13 +6,16 @@
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { heldFor } from "../../core/crdt/canary.ts";
+import { copyStamp } from "../../core/crdt/copy-stamp.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
 import type { NetChange } from "../../core/crdt/net-change.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { Origin } from "../../core/crdt/origin.ts";
+import { whyCopiesLack } from "../../core/crdt/schema-history.ts";
 import { schemaTable } from "../../core/crdt/schema-rows.ts";
+import { changeOfOp } from "../../core/crdt/schema-to-rows.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import {
@@ -46,6 +49,8 @@ import { type Applied, MemoryState } from "./memory-state.ts";
 import {
   addSchemaTable,
   followSchema,
+  lacksCopies,
+  latestIn,
   schemaChanges,
   schemaDigest,
   whyWaiting,
@@ -160,7 +165,21 @@ export class MemoryStore implements Store {
     const now = this.#statements;
     addSchemaTable(this.#state);
     const id = `${this.actor}/${(this.#logs.get(this.actor)?.head ?? 0) + 1}`;
-    return this.#written(wallMs, schemaChanges(this.#state, now, edit(now), id, wallMs));
+    const { found, changed } = schemaChanges(this.#state, now, edit(now), id, wallMs);
+    if (found.length === 0) return this.#written(wallMs, changed);
+    const chunks = [found, changed].flatMap((ops, i) => {
+      const changes = ops.map(changeOfOp);
+      const stamp = this.#clock.tick(wallMs, i === 0 ? null : latestIn(this.#state, changes));
+      assert(stamp !== null, "there is a stamp left for a change of the schema");
+      const version = { actor: this.actor, version: this.#own.head + 1 + i };
+      const hlc = i === 0 ? copyStamp(stamp) : stamp;
+      const payloads = encodeChunks(changes, targetChunkBytes);
+      const count = payloads.length;
+      return payloads.map((payload, index) => ({ ...version, index, count, hlc, payload }));
+    });
+    for (const chunk of chunks) this.#accept(wallMs, chunk, new Batch());
+    this.#follow(wallMs);
+    return { type: "committed", chunks, summary: this.summary() };
   }
 
   /** Rows that the whole cluster follows, this store first. */
@@ -189,6 +208,8 @@ export class MemoryStore implements Store {
   get #isBehind(): boolean {
     if (this.#followed === 0 && !this.#quarantined.some((one) => one.quarantined === whyWaiting))
       return false;
+    if (this.#quarantined.some((one) => one.quarantined === whyCopiesLack && !lacksCopies(one)))
+      return true;
     return schemaDigest(this.#state) !== this.#schemaDigest || this.#followed === 0;
   }
 
@@ -369,6 +390,8 @@ export class MemoryStore implements Store {
   }
 
   #apply(stored: StoredVersion, chunks: readonly Chunk[]): Applied {
+    if (this.#state.tables.has(schemaTable) && lacksCopies(stored))
+      return { type: "quarantined", why: whyCopiesLack };
     const isRegional = this.#state.hasRegional && this.#region.has(stored);
     const source = this.#source;
     const isApplied =

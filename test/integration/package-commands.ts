@@ -34,6 +34,7 @@ export function triedCommands(at: Place): Readonly<Record<string, Tried>> {
     reload: { args: node, says: "nothing has changed" },
     "schema plan": { args: [at("more.sql"), ...node], says: "to do this" },
     "schema apply": { args: [at("more.sql"), ...node], says: "added: 1 table (more)" },
+    "schema adopt": { args: node, says: "no rows wait" },
     "schema show": { args: node, says: "CREATE TABLE more" },
     "schema undo": { args: ["--allow-destructive", ...node], says: "more" },
     "canary start": { args: ["kv", ...node], says: "no node is left" },

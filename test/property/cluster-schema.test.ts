@@ -152,6 +152,40 @@ describe("the cluster's schema", () => {
   });
 });
 
+test("SC14: a first change that only adds a table takes back no first change of another node", () => {
+  const schema = [
+    "CREATE TABLE t0 (id INTEGER PRIMARY KEY, a TEXT, b INTEGER DEFAULT 0, c0 TEXT, d0 INTEGER NOT NULL DEFAULT 3)",
+    "CREATE TABLE u (id INTEGER PRIMARY KEY, a TEXT)",
+    "CREATE INDEX by_a ON u (a)",
+  ];
+  const more = "CREATE TABLE z (id INTEGER PRIMARY KEY)";
+  const shown = ({ engine }: SqliteStore): string[] =>
+    storedStatements(engine.db)
+      .filter((sql) => !sql.startsWith("CREATE TABLE z"))
+      .toSorted();
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom(...edits), { minLength: 1, maxLength: 3 }), (chosen) => {
+      const [one, two] = ["a", "b"].map((letter) => {
+        return new SqliteStore({ path: ":memory:", actor: actorId(letter.repeat(32)), schema });
+      }) as [SqliteStore, SqliteStore];
+      try {
+        const log: Chunk[] = [];
+        change(one, t0, (sql) => sql, log);
+        for (const [i, how] of chosen.entries()) change(one, t0 + i, (sql) => how(sql, 0), log);
+        const wanted = shown(one);
+        change(two, t0 + 100, (sql) => [...sql, more], log);
+        for (const store of [one, two]) {
+          store.receive(t0 + 200, log, []);
+          expect(shown(store)).toEqual(wanted);
+        }
+      } finally {
+        for (const store of [one, two]) store.close();
+      }
+    }),
+    { numRuns: deep(5) },
+  );
+});
+
 function change(
   store: SqliteStore,
   wallMs: number,

@@ -46,13 +46,28 @@ export const add: AddCommand = (program, done) => {
       .description(
         "Takes back the last change that was applied on any node, within seven days, with the data that it dropped. Again: the one before.",
       )
-      .option("--allow-destructive", "drop the tables and columns that came with it")
+      .option(
+        "--allow-destructive",
+        "drop the tables and columns that came with it, even if they are empty here",
+      )
       .option("--change <ID>", "only if the last change that stands is this one"),
   ).action(async (options: UndoFlags & CommonFlags) => {
     const { schemaUndoCommand } = await import("../node/schema-commands.ts");
     done(await schemaUndoCommand(options, await terminal(options)));
   });
   common(withExamples(undo, ["patina schema undo"]), "print one JSON object");
+
+  const adopt = nodeOptions(
+    schema
+      .command("adopt")
+      .description(
+        "Takes over rows that wait for the node on which a key was changed, when that node is gone for good.",
+      ),
+  ).action(async (options: SchemaFlags & CommonFlags) => {
+    const { schemaAdoptCommand } = await import("../node/schema-commands.ts");
+    done(await schemaAdoptCommand(options, await terminal(options)));
+  });
+  common(withExamples(adopt, ["patina schema adopt"]), "print one JSON object");
 
   const show = nodeOptions(
     schema.command("show").description("Prints the schema that a node has, as a schema file."),

@@ -82,6 +82,18 @@ export async function schemaUndoCommand(flags: UndoFlags, terminal: Terminal): P
 }
 
 /** @throws CliError */
+export async function schemaAdoptCommand(
+  flags: SchemaFlags,
+  terminal: Terminal,
+): Promise<ExitCode> {
+  const changes = await withNode(flags, (client) => client.adoptRows(), 0);
+  if (flags.json === true) terminal.print(JSON.stringify({ changes }));
+  else if (changes.length === 0) terminal.print("no rows wait on this node");
+  else for (const change of changes) terminal.print(change);
+  return exitCodes.ok;
+}
+
+/** @throws CliError */
 export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
   const statements = await withNode(flags, (client) => client.schema());
   if (flags.json === true) terminal.print(JSON.stringify({ statements }));

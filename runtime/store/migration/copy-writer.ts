@@ -12,6 +12,7 @@ import { encodeKeyText, normaliseKey } from "../../../core/crdt/key.ts";
 import { countOf } from "../../../core/crdt/policies.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import { schemaTable } from "../../../core/crdt/schema-rows.ts";
+import { changeOfOp } from "../../../core/crdt/schema-to-rows.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import { whyNotStored } from "../../../core/crdt/store-class.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
@@ -44,12 +45,16 @@ export class CopyWriter {
     this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), changes);
   }
 
+  /** Adds one version of rows of the cluster's schema that only record what was there. Like copies, they lose to any change. */
+  recordSchema(ops: readonly Op[]): void {
+    const { schema } = this.#engine.plans.get(schemaTable) as TablePlan;
+    this.copy(schema, ops.map(changeOfOp));
+  }
+
   /** Adds one version of inserts and updates to the cluster's schema, to be stored together with the copies. */
   writeSchema(ops: readonly Op[]): void {
     const plan = this.#engine.plans.get(schemaTable) as TablePlan;
-    const changes = ops.flatMap(([, , row, set]) => {
-      return changeOf(plan.schema, new Map(Object.entries({ ...row, ...set })), 1) ?? [];
-    });
+    const changes = ops.map(changeOfOp);
     const stamps = readRows(
       this.#engine,
       plan,

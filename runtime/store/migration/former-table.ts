@@ -22,6 +22,7 @@ import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { renamed, valuesOf } from "./copy-writer.ts";
 import type { LateChange, Target } from "./late-writer.ts";
+import { strandedChanges } from "./stranded-rows.ts";
 
 export interface MergedRow extends LateChange {
   /** Saves the merged row, so that it no longer counts as late. Call inside a transaction, once it is copied. */
@@ -71,6 +72,11 @@ export class FormerTable {
     if (n === null) return null;
     const sql = db.prepare("SELECT sql FROM patina_former WHERE n = ?").pluck().get(n) as string;
     return new FormerTable(engine, n, change, sql);
+  }
+
+  /** Stands in for a former table that this node never had. It has no rows, so only `targetIn` and `strandedIn` work. */
+  static standIn(engine: Engine, change: string, sql: string): FormerTable {
+    return new FormerTable(engine, 0, change, sql);
   }
 
   static all(engine: Engine): FormerTable[] {
@@ -145,6 +151,17 @@ export class FormerTable {
         keep: () => this.#write(row, isNews ? rivals : []),
       };
     });
+  }
+
+  /** What late rows change, judged without the saved ones. @param sender the author who wrote them */
+  strandedIn(states: readonly RowState[], target: Target, sender: string): MergedRow[] {
+    const rows = states.map((state) => {
+      const row = this.#blank(state.key);
+      this.#merge(row, state);
+      return row;
+    });
+    const changes = strandedChanges(this.#engine, target, this.#rules, rows, sender);
+    return changes.map((change) => ({ ...change, keep: () => {} }));
   }
 
   /**
@@ -223,12 +240,15 @@ export class FormerTable {
     return steps.filter(({ id, anew }) => id !== this.#change && anew.some(isRival));
   }
 
+  #blank(key: Uint8Array): Row {
+    return new Row(this.#rules, keyText(key), decodeKey(key, this.#rules.keyAffinities) ?? []);
+  }
+
   #read(key: Uint8Array): Row {
     const found = this.#engine.db
       .prepare(`SELECT life, cells FROM patina_former_${this.#n} WHERE key = ?`)
       .get(key) as { readonly life: number; readonly cells: Uint8Array } | undefined;
-    const values = decodeKey(key, this.#rules.keyAffinities) ?? [];
-    const row = new Row(this.#rules, keyText(key), values);
+    const row = this.#blank(key);
     if (found !== undefined) {
       const { life: causalLength, cells } = found;
       this.#merge(row, { table: this.#rules.id, key, causalLength, cells });

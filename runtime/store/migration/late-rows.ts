@@ -13,8 +13,9 @@ import { realValue } from "../../../core/crdt/value.ts";
 import type { Chunk, CommitOutcome, Op, RowState } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
-import { FormerTable, queueLate, versionsOf } from "./former-table.ts";
-import { LateWriter } from "./late-writer.ts";
+import { FormerTable, type MergedRow, queueLate, versionsOf } from "./former-table.ts";
+import { LateWriter, type Target } from "./late-writer.ts";
+import { formerDefinition } from "./stranded-rows.ts";
 import { quarantinedVersions } from "../merge/quarantine.ts";
 import { undoKeptMs } from "./schema-undo.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
@@ -164,40 +165,70 @@ export class LateRows {
   }
 
   *#takeOver(wallMs: number, steps: readonly SchemaStep[]): Generator<CommitOutcome> {
-    for (const { owner, id, name, sql } of waitingRows(this.#engine)) {
-      const former = FormerTable.find(this.#engine, owner, name);
+    for (const batch of waitingRows(this.#engine)) {
+      const former = FormerTable.find(this.#engine, batch.owner, batch.name);
       if (former === null) continue;
-      const [author, version] = id.split("/");
+      const [author, version] = batch.id.split("/");
       if ((this.#engine.actors.find(author as ActorId)?.complete ?? 0) < Number(version)) {
         // Waits until its author's earlier versions have arrived.
         this.#mayCarry = true;
         continue;
       }
-      const states = (JSON.parse(sql) as Packed).map(([key, causalLength, cells]): RowState => {
-        return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
-      });
-      const target = former.targetIn(steps);
-      const done: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { sql: "", gone: 1 }];
-      if (target === null) {
-        yield this.#store.commit(wallMs, [done], () => {});
-        continue;
-      }
-      const merged = former.merged(states, target, steps);
-      const late = new LateWriter(this.#engine, target);
-      const left = new Set(late.writeAll(merged));
-      const copies = new CopyWriter(this.#engine, wallMs);
-      copies.copy(target.plan.schema, late.changes);
-      // A crash between these two steps only repeats the same copy.
-      yield this.#store.copy(wallMs, copies.chunks);
-      yield this.#store.commit(wallMs, [done], () => {
-        for (const row of merged) if (!left.has(row)) row.keep();
-      });
-      const lacking =
-        left.size === 0 ? "" : `; ${left.size} left out, as the new key is NULL or taken`;
-      this.#messages.push(
-        `${target.plan.schema.name}: took over ${countRows(merged.length - left.size)} that another node had written before it heard of the change${lacking}`,
+      yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
+        former.merged(states, target, steps),
       );
     }
+  }
+
+  /** Takes over the waiting rows in place of makers that are gone (`stranded-rows.ts`). Stop at the first failure. */
+  *adopt(wallMs: number, rows: readonly SchemaRow[]): Generator<CommitOutcome> {
+    const engine = this.#engine;
+    if (!engine.plans.has(schemaTable)) return;
+    const steps = stepsIn(rows);
+    for (const batch of waitingRows(engine)) {
+      const { owner, id, name } = batch;
+      const sql = formerDefinition(rows, name);
+      // The change has not arrived yet, or this node is its maker and merges them by itself.
+      if (sql === null || !steps.some((step) => step.id === owner)) continue;
+      if (FormerTable.find(engine, owner, name) !== null) continue;
+      const former = FormerTable.standIn(engine, owner, sql);
+      engine.foldNow();
+      yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
+        former.strandedIn(states, target, id.split("/")[0] as string),
+      );
+    }
+  }
+
+  /** Copies what a batch changes to its target, if there is one, and marks the batch as done. */
+  *#copyBatch(
+    wallMs: number,
+    { owner, id, name, sql }: WaitingRow,
+    target: Target | null,
+    merge: (states: readonly RowState[], target: Target) => readonly MergedRow[],
+  ): Generator<CommitOutcome> {
+    const done: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { sql: "", gone: 1 }];
+    if (target === null) {
+      yield this.#store.commit(wallMs, [done], () => {});
+      return;
+    }
+    const states = (JSON.parse(sql) as Packed).map(([key, causalLength, cells]): RowState => {
+      return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
+    });
+    const merged = merge(states, target);
+    const late = new LateWriter(this.#engine, target);
+    const left = new Set(late.writeAll(merged));
+    const copies = new CopyWriter(this.#engine, wallMs);
+    copies.copy(target.plan.schema, late.changes);
+    // A crash between these two steps only repeats the same copy.
+    yield this.#store.copy(wallMs, copies.chunks);
+    yield this.#store.commit(wallMs, [done], () => {
+      for (const row of merged) if (!left.has(row)) row.keep();
+    });
+    const lacking =
+      left.size === 0 ? "" : `; ${left.size} left out, as the new key is NULL or taken`;
+    this.#messages.push(
+      `${target.plan.schema.name}: took over ${countRows(merged.length - left.size)} that another node had written before it heard of the change${lacking}`,
+    );
   }
 
   takeTold(): readonly string[] {
@@ -213,7 +244,7 @@ export class LateRows {
     for (const { name, place } of waitingRows(this.#engine))
       counts.set(name, (counts.get(name) ?? 0) + place);
     return [...counts].map(([table, count]) => {
-      return `${table}: ${countRows(count)} written before its new key was known everywhere, to be taken over by the node on which that was applied`;
+      return `${table}: ${countRows(count)} written before its new key was known everywhere, to be taken over by the node on which that was applied; if that node or its database is gone for good, run patina schema adopt`;
     });
   }
 

@@ -12,10 +12,12 @@ import {
   nameOfStep,
   standing,
   stepsIn,
+  tablesDigest,
   takenBack,
   takenBackByRegion,
   whyCopiesLack,
 } from "../../../core/crdt/schema-history.ts";
+import { goneIn } from "../../../core/crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type {
   Chunk,
@@ -38,7 +40,7 @@ import {
 } from "../merge/quarantine.ts";
 import { receiveVersions } from "../merge/receive.ts";
 import { type ApplyOptions, installCapture, SchemaRefusedError } from "../schema/apply-schema.ts";
-import type { ClusterSchema } from "../schema/cluster-schema.ts";
+import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { NoPlaceAside } from "../tables/row-store.ts";
 import { copyToSuccessor, keepDefaults } from "./copy-rows.ts";
 import { CopyWriter } from "./copy-writer.ts";
@@ -89,6 +91,8 @@ export type NotUndoable =
       readonly isHere: boolean | null;
     };
 
+const noWrites: SchemaWrites = { found: [], changed: [] };
+
 export class SchemaChanges {
   readonly #store: ChangingStore;
   readonly #engine: Engine;
@@ -99,6 +103,8 @@ export class SchemaChanges {
   readonly late: LateRows;
   /** Counts changes that came from the cluster. */
   followed = 0;
+  /** Since when the node has been up, by the wall clock. */
+  upSinceMs = Number.POSITIVE_INFINITY;
   /** Changes that are waiting for their copied rows; null if not looked up yet. */
   #lacking: readonly HeldVersion[] | null = null;
   #isUnfinished = false;
@@ -117,7 +123,7 @@ export class SchemaChanges {
     this.#capture = capture;
     this.#tables = tables;
     this.#cluster = cluster;
-    this.#undo = new UndoRecords(engine.db);
+    this.#undo = new UndoRecords(engine);
     this.late = new LateRows(engine, {
       commit: (wallMs, ops, also) => this.#followOwn(wallMs, store.commit(wallMs, ops, also)),
       copy: (wallMs, chunks) => this.#receiveOwn(wallMs, chunks),
@@ -152,23 +158,25 @@ export class SchemaChanges {
       this.#keepUnlessDiskFull(keep, [step.id]);
       installCapture(this.#engine, this.#capture);
     });
-    const ops = this.#cluster.changesFor(before, split.objects, step.undoes !== null);
-    if (ops.length === 0 && step.undoes === null) return this.#write(wallMs, []);
-    return this.#writeStep(wallMs, step, ops, replicatedIn(split.objects));
+    const writes = this.#cluster.changesFor(before, split.objects, step.undoes !== null);
+    const isSame = writes.found.length + writes.changed.length === 0;
+    if (isSame && step.undoes === null) return this.#write(wallMs, []);
+    return this.#writeStep(wallMs, step, writes, replicatedIn(split.objects));
   }
 
   /** Stores a change and the rows it copies in one transaction. @param tables their new definitions */
   #writeStep(
     wallMs: number,
     step: SchemaStep,
-    ops: readonly Op[],
+    { found, changed: ops }: SchemaWrites,
     tables: readonly TableSchema[],
   ): CommitOutcome {
     const engine = this.#engine;
     const writer = new CopyWriter(engine, wallMs);
     const undone = this.#undo.all().find(({ id }) => id === step.undoes);
     this.#store.guard(() => {
-      if (undone !== undefined) this.#undo.copyBack(engine, writer, undone, tables);
+      writer.recordSchema(found);
+      if (undone !== undefined) this.#undo.copyBack(writer, undone, tables);
       for (const table of tables) {
         const successor = step.anew.find(({ to }) => to === idOf(table));
         if (successor !== undefined && undone === undefined)
@@ -233,7 +241,12 @@ export class SchemaChanges {
       region: isOfRegion ? region.name : null,
       anew,
       held,
+      from: steps.length === 0 ? this.#tablesDigest() : null,
     });
+  }
+
+  #tablesDigest(): string {
+    return tablesDigest(replicatedIn(storedSchema(this.#engine.db)));
   }
 
   /** Tables whose versions some nodes apply first. */
@@ -296,6 +309,7 @@ export class SchemaChanges {
     const { db } = this.#engine;
     if (this.#undo.all().some(({ after }) => after === null))
       this.#engine.inTransaction(() => this.#undo.settle(storedSchema(db)));
+    if (changed) this.#undo.followRestored(standing(stepsIn(this.#cluster.rows()))[0]?.id);
     return changed;
   }
 
@@ -375,7 +389,9 @@ export class SchemaChanges {
 
   /** Saves undo data before a change to the cluster's schema is applied here. @param next the new schema */
   #keepForUndo(next: readonly SchemaSource[]): void {
-    const steps = stepsIn(this.#cluster.rows());
+    const rows = this.#cluster.rows();
+    const steps = stepsIn(rows);
+    this.#undo.beforeDrop(goneIn(rows).tables);
     const news = steps.filter(({ id }) => !this.#undo.knows(id));
     if (news.length === 0) return;
     const split = splitSchema(next);
@@ -384,13 +400,18 @@ export class SchemaChanges {
       isUndone(steps, id) && !steps.some(({ undoes, region }) => undoes === id && region !== null);
     const changes = news.filter(({ id, undoes }) => undoes === null && !isOver(id));
     const [one] = changes;
-    // Changes that arrive together cannot be undone one by one, and a new node has no earlier schema.
-    const isKept = one !== undefined && changes.length === 1 && !this.#undo.isNew && split.ok;
+    // Changes that arrive together cannot be undone one by one.
+    const isKept = one !== undefined && changes.length === 1 && this.#wasThereFor(one) && split.ok;
     const ids = news.map(({ id }) => id);
     this.#keepUnlessDiskFull(() => {
       if (isKept) this.#undo.keep(one.id, storedSchema(this.#engine.db), split.objects);
       for (const id of ids) this.#undo.note(id);
     }, ids);
+  }
+
+  /** A node that joined later lacks the schema or the rows of before, so its undo would drop what it should restore. */
+  #wasThereFor({ atMs, from }: SchemaStep): boolean {
+    return !this.#undo.isNew || (this.upSinceMs <= atMs && from === this.#tablesDigest());
   }
 
   /** Skips the undo copy on a full disk: otherwise nobody could drop a table to free space. */
@@ -450,10 +471,15 @@ export class SchemaChanges {
     );
     const outcome =
       schema === null
-        ? this.#writeStep(wallMs, this.#nextStep(wallMs, record.id), [], regional)
+        ? this.#writeStep(wallMs, this.#nextStep(wallMs, record.id), noWrites, regional)
         : this.change(wallMs, schema, { mayDrop: () => true, undoes: record.id });
     if (outcome.type === "committed" && !this.#isUnfinished) this.#forget(record.id);
     return outcome;
+  }
+
+  /** Call inside the transaction that lets tombstones be forgotten. */
+  beforeCollecting(): void {
+    this.#undo.forgetDeleted();
   }
 
   /** Call when the node moves to another region. */
@@ -465,6 +491,11 @@ export class SchemaChanges {
   /** Carries over writes made to tables before their rebuild was known. */
   carry(wallMs: number): Generator<CommitOutcome> {
     return this.late.carry(wallMs, () => this.#cluster.rows());
+  }
+
+  /** Takes over the late rows of nodes that rebuilt a table and are gone. */
+  adopt(wallMs: number): Generator<CommitOutcome> {
+    return this.late.adopt(wallMs, this.#cluster.rows());
   }
 
   /** Frees the data of changes that can no longer be undone. */

@@ -8,18 +8,22 @@ import type { Value } from "../../../core/crdt/value.ts";
 import type { RowChange } from "../../../core/wire/changes.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { Db } from "../file/db.ts";
-import { fromSqlExact } from "../file/sql-value.ts";
 import { replicatedIn } from "../schema/rebuilt.ts";
 import { quoteName } from "../sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
 import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
+import {
+  forgetDeleted,
+  lifeColumn,
+  noteLives,
+  restartLives,
+  type Saved,
+  savedRows,
+} from "./saved-lives.ts";
 
 /** How long a change can be undone. */
 export const undoKeptMs = 7 * 86_400_000;
-
-/** Rows that are copied back in one version. */
-const rowsAtOnce = 500;
 
 interface Lost {
   readonly table: string;
@@ -29,6 +33,11 @@ interface Lost {
   readonly whole: boolean;
   /** Whether the copy holds the rows of one region only. */
   readonly regional: boolean;
+  /**
+   * Where only columns are dropped: the id of the table that has their rows, and the copy has `lifeColumn`. Older records
+   * lack both.
+   */
+  readonly rowsIn?: string;
 }
 
 export interface UndoRecord {
@@ -46,10 +55,12 @@ export function regionalTables({ lost }: UndoRecord): readonly string[] {
 }
 
 export class UndoRecords {
+  readonly #engine: Engine;
   readonly #db: Db;
 
-  constructor(db: Db) {
-    this.#db = db;
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    this.#db = engine.db;
   }
 
   /** Whether this node has seen no change yet. */
@@ -74,15 +85,18 @@ export class UndoRecords {
     this.forget(id);
     this.note(id);
     const lost = lostBy(before, next);
-    lost.forEach(({ table, keys, columns }, i) => {
-      const names = [...keys, ...columns].map(quoteName);
+    lost.forEach(({ table, keys, columns, rowsIn }, i) => {
+      const names = [...keys, ...columns].map(quoteName).join(", ");
       const copy = this.#copyOf(id, i);
       // The columns have no types, so that no value is converted.
-      this.#db.exec(`CREATE TABLE ${copy} (${names.join(", ")})`);
+      const life = rowsIn === undefined ? "" : `, ${lifeColumn} INTEGER DEFAULT 1`;
+      this.#db.exec(`CREATE TABLE ${copy} (${names}${life})`);
       for (const from of [table, asideNameOf(table)]) {
         if (!isTable(this.#db, from)) continue;
-        this.#db.exec(`INSERT INTO ${copy} SELECT ${names.join(", ")} FROM ${quoteName(from)}`);
+        this.#db.exec(`INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${quoteName(from)}`);
       }
+      const plan = this.#engine.byId.get(rowsIn ?? "");
+      if (plan !== undefined) noteLives(this.#engine, { copy, keys, plan });
     });
     const declared = before.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
     this.#write({ id, before: declared, after: null, lost });
@@ -127,13 +141,48 @@ export class UndoRecords {
     }
   }
 
+  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be forgotten. */
+  forgetDeleted(): void {
+    for (const saved of this.#savedColumns()) forgetDeleted(this.#engine, saved);
+  }
+
+  /** Call before these tables are dropped; opens its own transaction. @param tables their ids */
+  beforeDrop(tables: ReadonlySet<string>): void {
+    for (const saved of this.#savedColumns()) {
+      if (!tables.has(saved.plan.id)) continue;
+      this.#engine.inTransaction(() => restartLives(this.#engine, saved));
+    }
+  }
+
+  /**
+   * A table that an undo brought back has a new id, which the saved columns of the change before must follow. Opens its own
+   * transaction. @param id the change that would be undone next
+   */
+  followRestored(id: string | undefined): void {
+    const { byId, plans } = this.#engine;
+    const record = this.all().find((one) => one.id === id);
+    if (record === undefined) return;
+    const lost = record.lost.map((one) => {
+      const plan = plans.get(one.table);
+      const isKnown = one.rowsIn === undefined || byId.has(one.rowsIn);
+      const fits = plan?.rules.keyColumns.length === one.keys.length;
+      return isKnown || plan === undefined || !fits ? one : { ...one, rowsIn: plan.id };
+    });
+    if (lost.some((one, i) => one !== record.lost[i]))
+      this.#engine.inTransaction(() => this.#write({ ...record, lost }));
+  }
+
+  #savedColumns(): Saved[] {
+    return this.all().flatMap(({ id, lost }) =>
+      lost.flatMap(({ keys, rowsIn }, i) => {
+        const plan = this.#engine.byId.get(rowsIn ?? "");
+        return plan === undefined ? [] : { copy: this.#copyOf(id, i), keys, plan };
+      }),
+    );
+  }
+
   /** Copies back what a change dropped. @param tables their definitions after the undo; other tables are left alone */
-  copyBack(
-    engine: Engine,
-    writer: CopyWriter,
-    { id, lost }: UndoRecord,
-    tables: readonly TableSchema[],
-  ): void {
+  copyBack(writer: CopyWriter, { id, lost }: UndoRecord, tables: readonly TableSchema[]): void {
     for (const [i, one] of lost.entries()) {
       const table = tables.find(({ name }) => name === one.table);
       // The table has been changed again since.
@@ -141,31 +190,18 @@ export class UndoRecords {
       const columns = table.columns.filter(({ name }) =>
         [...one.keys, ...one.columns].includes(name),
       );
-      for (const rows of this.#rowsOf(
-        this.#copyOf(id, i),
-        columns.map(({ name }) => name),
-      )) {
-        const changes = rows.flatMap((row) => {
+      const hasLives = one.rowsIn !== undefined;
+      const names = [...columns.map(({ name }) => name), ...(hasLives ? [lifeColumn] : [])];
+      for (const rows of savedRows(this.#db, this.#copyOf(id, i), names)) {
+        const changes = rows.flatMap(({ values: row }) => {
           const values = new Map(columns.map((column, at) => [idOf(column), row[at] as Value]));
-          return changeOf(table, values, 1) ?? [];
+          return changeOf(table, values, hasLives ? Number(row.at(-1)) : 1) ?? [];
         });
-        writer.copy(table, one.whole ? changes : forLiveRows(engine, table, changes));
+        writer.copy(
+          table,
+          one.whole ? changes : forLiveRows(this.#engine, table, changes, hasLives),
+        );
       }
-    }
-  }
-
-  *#rowsOf(copy: string, columns: readonly string[]): Generator<Value[][]> {
-    const list = ["_rowid_", ...columns.map(quoteName)].join(", ");
-    const select = this.#db
-      .prepare(`SELECT ${list} FROM ${copy} WHERE _rowid_ > ? ORDER BY _rowid_ LIMIT ${rowsAtOnce}`)
-      .raw()
-      .safeIntegers();
-    for (let after = 0n; ; ) {
-      const rows = select.all(after) as [bigint, ...unknown[]][];
-      const last = rows.at(-1);
-      if (last === undefined) return;
-      [after] = last;
-      yield rows.map(([, ...values]) => values.map(fromSqlExact));
     }
   }
 
@@ -187,11 +223,12 @@ export class UndoRecords {
   }
 }
 
-/** Dropped columns are restored only in rows that still exist. */
+/** Dropped columns are restored only in rows that still exist. @param hasLives and that were not inserted again */
 function forLiveRows(
   engine: Engine,
   table: TableSchema,
   changes: readonly RowChange[],
+  hasLives: boolean,
 ): RowChange[] {
   const plan = engine.byId.get(idOf(table));
   if (plan === undefined) return [];
@@ -202,6 +239,7 @@ function forLiveRows(
   );
   return rows.flatMap(({ alive, causalLength }, i) => {
     const change = changes[i] as RowChange;
+    if (hasLives && causalLength !== change.causalLength) return [];
     return alive && change.cells.length > 0 ? { ...change, causalLength } : [];
   });
 }
@@ -220,6 +258,15 @@ function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] 
     const whole = to === undefined;
     if (!whole && columns.length === 0) return [];
     const regional = table.regional === true;
-    return [{ table: table.name, keys, columns, whole, regional }];
+    return [
+      {
+        table: table.name,
+        keys,
+        columns,
+        whole,
+        regional,
+        ...(whole ? {} : { rowsIn: idOf(table) }),
+      },
+    ];
   });
 }

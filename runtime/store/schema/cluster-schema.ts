@@ -4,7 +4,7 @@
  */
 import { type Canary, heldBy, type HeldTables } from "../../../core/crdt/canary.ts";
 import { goneIn, type SchemaRow, schemaTable } from "../../../core/crdt/schema-rows.ts";
-import { rowsToWrite } from "../../../core/crdt/schema-to-rows.ts";
+import { opOf, rowsToRecord, rowsToWrite } from "../../../core/crdt/schema-to-rows.ts";
 import { withIdentities } from "../../../core/crdt/schema-names.ts";
 import type { Op, ReceiveOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -22,6 +22,13 @@ import {
 
 /** Applies a schema to the store, all or nothing. @throws SchemaRefusedError */
 export type Apply = (sources: readonly SchemaSource[] | null, options: ApplyOptions) => boolean;
+
+export interface SchemaWrites {
+  /** Inserts the rows for what the node had from its own files. */
+  readonly found: readonly Op[];
+  /** The change itself, on top of those. */
+  readonly changed: readonly Op[];
+}
 
 /** The quarantine reason for a version of the cluster's schema on a node that has no schema table yet. */
 const whyWaiting = `no table ${schemaTable} here`;
@@ -148,8 +155,17 @@ export class ClusterSchema {
   }
 
   /** The writes that change the cluster's schema to `next`, removing whatever else this node had in `before`. */
-  changesFor(before: readonly SchemaObject[], next: readonly SchemaObject[], isOld: boolean): Op[] {
-    return rowsToWrite(this.rows(), before, next, isOld);
+  changesFor(
+    before: readonly SchemaObject[],
+    next: readonly SchemaObject[],
+    isOld: boolean,
+  ): SchemaWrites {
+    const rows = this.rows();
+    const found = rowsToRecord(rows, before, next);
+    return {
+      found: found.map((row) => opOf(row, undefined)),
+      changed: rowsToWrite([...rows, ...found], before, next, isOld),
+    };
   }
 }
 

@@ -415,6 +415,7 @@ describe("health", () => {
         "/v1/queries",
         "/v1/reload",
         "/v1/schema",
+        "/v1/schema/adopt",
         "/v1/schema/apply",
         "/v1/schema/plan",
         "/v1/schema/undo",

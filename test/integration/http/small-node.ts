@@ -125,6 +125,10 @@ export class SmallNode implements NodeService {
     return Promise.resolve([]);
   }
 
+  adoptRows(): Promise<readonly string[]> {
+    return Promise.resolve([]);
+  }
+
   orderCanary(): Promise<readonly string[]> {
     return Promise.resolve([]);
   }

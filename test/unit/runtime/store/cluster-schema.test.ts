@@ -50,8 +50,8 @@ describe("the cluster's schema", () => {
     for (const store of [b, memory]) {
       expect(store.receive(t0, second, []).versions[0]?.type).toBe("quarantined");
       const { versions, late } = store.receive(t0, first, []);
-      expect(versions).toMatchObject([{ type: "applied", version: 1 }]);
-      expect(late).toMatchObject([{ type: "applied", version: 2 }]);
+      expect(versions).toMatchObject([1, 2].map((version) => ({ type: "applied", version })));
+      expect(late).toMatchObject([{ type: "applied", version: 3 }]);
     }
     expect([...b.rows("kv")]).toEqual([["x", null, 3]]);
     expect(b.summary()).toEqual(a.summary());
@@ -77,7 +77,7 @@ describe("the cluster's schema", () => {
 
   test("SC01: applied again it writes nothing", () => {
     const a = open("a", [kv]);
-    expect(change(a, wide)).toHaveLength(1);
+    expect(change(a, wide)).toHaveLength(2);
     expect(change(a, wide)).toEqual([]);
   });
 
@@ -553,8 +553,9 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
         expect([sqlite.check(), sqlite.cluster.left]).toEqual([[], []]);
       }
       expect(fullState(b.sqlite)).toEqual(fullState(a.sqlite));
-      // What is before that is the first change of all, which only its node can take back.
-      expect(() => b.undoSchema(destructive)).toThrow(/^this node was not there .* ask the node/);
+      // What is before that is the first change of all.
+      b.undoSchema(destructive);
+      expect(b.sqlite.tables).toEqual([]);
     });
   });
 
@@ -602,8 +603,7 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
       send(b, one ?? []);
       send(b, a.undoSchema(destructive).versions);
       for (const { sqlite } of [a, b]) expect(sqlite.tables[0]?.columns).toHaveLength(2);
-      expect(() => b.undoSchema(destructive)).toThrow(/^this node was not there/);
-      a.undoSchema(destructive);
+      send(a, b.undoSchema(destructive).versions);
       expect(a.sqlite.tables).toEqual([]);
     });
   });
@@ -790,7 +790,7 @@ describe("a full disk", () => {
     expect(a.tables[0]?.columns).toHaveLength(3);
     a.schemaChanges.finish(t0);
     expect(a.schemaChanges.isUnfinished).toBe(false);
-    const chunks = a.serve([{ actor: a.actor, from: 3, to: 3 }], 1e9).chunks;
+    const chunks = a.serve([{ actor: a.actor, from: 4, to: 4 }], 1e9).chunks;
     fill(b);
     expect(() => b.receive(t0, chunks, [])).toThrow(/full/);
     expect([...b.rows("t")]).toHaveLength(5000);

@@ -102,7 +102,7 @@ describe("the schema and regions", () => {
     const other = { destructive: true, change: "00000000/1" };
     expect(() => ams.undoSchema(other)).toThrow(/^that is not the change to take back next; /);
     const next = { ...other, change: `${"a".repeat(8)}/1` };
-    expect(() => iad.undoSchema(next)).toThrow(/^this node was not there /);
+    expect(iad.undoSchema(next).news.join()).toMatch(/^dropped: /);
     for (const { sqlite } of nodes) expect([sqlite.check(), sqlite.cluster.left]).toEqual([[], []]);
   });
 

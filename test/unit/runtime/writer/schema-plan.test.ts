@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../runtime/writer/node-store.ts";
-import { ask, sql } from "../store/stores.ts";
+import { ask, sync, sql } from "../store/stores.ts";
 
 const hosts = "CREATE TABLE hosts (id INTEGER PRIMARY KEY, name TEXT, cores TEXT, seen INTEGER)";
 const files = (...texts: string[]) => texts.map((text, i) => ({ name: `${i + 1}.sql`, text }));
@@ -96,7 +96,8 @@ describe("the plan of a schema", () => {
   test("SC01: a column that comes amid others stands last, on nodes that come later too", () => {
     const next = files(hosts.replace("cores", "rack TEXT, zone TEXT, cores"));
     const later = open("b");
-    for (const { chunks } of node.changeSchema(next).versions) later.sqlite.receive(1, chunks, []);
+    node.changeSchema(next);
+    sync(node.sqlite, later.sqlite);
     const [one, two] = [node, later].map(({ sqlite }) =>
       ask(sqlite, "SELECT group_concat(name) FROM pragma_table_info('hosts')"),
     );
