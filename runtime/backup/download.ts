@@ -9,7 +9,7 @@ import { BackupError } from "./target.ts";
 const maxIdle = 4;
 const pauseMs = 1000;
 /** Timeout for each piece of the response. */
-const waitMs = 60_000;
+const waitMs = 20_000;
 
 export function isWebAddress(text: string): boolean {
   return /^https?:\/\//i.test(text);
@@ -24,20 +24,21 @@ export function shownAddress(text: string): string {
 /**
  * Resumes an interrupted download if the remote file is unchanged.
  * @param progress receives the number of bytes so far.
+ * @param retrying told why the request is sent again.
  * @throws BackupError
  */
 export async function download(
   address: string,
   file: string,
   progress: (bytes: number) => void,
+  retrying: (why: string) => void = () => {},
 ): Promise<void> {
   const place = shownAddress(address);
-  let [bytes, idle] = [0, 0];
+  let [bytes, mostBytes, idle] = [0, 0, 0];
   /** Identifies the file that the bytes so far came from; "" if the server sends no ETag or Last-Modified. */
   let validator = "";
   for (;;) {
     let why: string;
-    const before = bytes;
     try {
       const stop = new AbortController();
       // Without a validator, the rest might come from a different file.
@@ -79,8 +80,11 @@ export async function download(
       }
       why = (cause as NodeJS.ErrnoException | undefined)?.code ?? message;
     }
-    idle = bytes > before ? 0 : idle + 1;
+    // Compared with the furthest attempt, or a download that keeps starting over would never end.
+    idle = bytes > mostBytes ? 0 : idle + 1;
+    mostBytes = Math.max(mostBytes, bytes);
     if (idle >= maxIdle) throw new BackupError("failed", `${place} cannot be fetched: ${why}`);
+    retrying(`${place}: ${why}; trying again`);
     await sleep(pauseMs * 2 ** idle);
   }
 }

@@ -15,7 +15,7 @@ const dayMs = 86_400_000;
 
 async function run(command: BackupCommand): Promise<BackupAnswer> {
   const { path, target: place, credentialsFile, about, minAgeMs } = command;
-  const target = await openTarget(place, process.env, credentialsFile, path);
+  const target = await openTarget(place, process.env, credentialsFile, { database: path });
   const last = await lastOf(target, about.node);
   const lastMs = last === null ? 0 : timeOf(last.name);
   if (Date.now() - lastMs < minAgeMs) return { type: "there", madeMs: lastMs };

@@ -4,19 +4,25 @@ import { isS3 } from "../config/backup-place.ts";
 import { s3Place } from "./s3-place.ts";
 import type { Target } from "./target.ts";
 
+export interface TargetOptions {
+  /** The file whose permissions new files in a folder get. */
+  readonly database?: string;
+  /** Told why a request to a bucket is sent again. */
+  readonly retrying?: (why: string) => void;
+}
+
 /**
  * @param credentialsFile for S3, in the format of `~/.aws/credentials`; null: use the environment.
- * @param database the file whose permissions new files in a folder get.
  * @throws BackupError
  */
 export async function openTarget(
   name: string,
   env: NodeJS.ProcessEnv,
   credentialsFile: string | null = null,
-  database: string | null = null,
+  { database, retrying }: TargetOptions = {},
 ): Promise<Target> {
   if (!isS3(name)) return new FolderTarget(name, database);
   // Imported lazily, so that only S3 users load the request signer.
   const { S3Target } = await import("./s3-target.ts");
-  return new S3Target(s3Place(name, env, credentialsFile));
+  return new S3Target(s3Place(name, env, credentialsFile), {}, retrying);
 }

@@ -5,6 +5,7 @@
 import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsClient } from "aws4fetch";
+import { type Answer, exchange, TooLongError, TooSlowError } from "./http-exchange.ts";
 import type { S3Place } from "./s3-place.ts";
 import { BackupError, isNameOf, type Shelf, type Stored, type Target } from "./target.ts";
 
@@ -12,18 +13,27 @@ export interface S3Limits {
   readonly attempts: number;
   /** Before the second attempt; doubled each time. */
   readonly pauseMs: number;
-  /** Base timeout of a request. One second is added for every `bytesPerSecond` bytes sent or expected. */
+  /** How long a request may go without progress; doubled each time that it has. */
   readonly waitMs: number;
+  /** The slowest connection that is waited for. */
   readonly bytesPerSecond: number;
 }
 
 const usualLimits: S3Limits = {
   attempts: 5,
   pauseMs: 500,
-  waitMs: 60_000,
+  waitMs: 10_000,
   bytesPerSecond: 50_000,
 };
+/** How often a request may time out. Fewer than `attempts`, because each takes long. */
+const maxTimeouts = 3;
+/** However it progresses, a request gets this many times `waitMs`, plus the time for its bytes. */
+const totalWaits = 6;
+/** An upload that seems stalled may still have this much on its way from the socket's buffer. */
+const bufferedBytes = 2 ** 20;
 const maxListBytes = 2 ** 23;
+/** The status for a range that begins after the end of the file. */
+const beyondEnd = 416;
 /** Pages of a list, of up to 1,000 names each. */
 const maxPages = 10_000;
 
@@ -36,27 +46,29 @@ interface Request {
   readonly maxBytes: number;
 }
 
-interface Answer {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Buffer;
-}
-
 /** A transient error, worth retrying. */
 class PassingError extends Error {}
+class TimeoutError extends PassingError {}
 
 export class S3Target implements Target {
   readonly place: string;
   readonly #place: S3Place;
   readonly #client: AwsClient;
   readonly #limits: S3Limits;
+  readonly #retrying: (why: string) => void;
 
-  constructor(place: S3Place, limits: Partial<S3Limits> = {}) {
+  /** @param retrying told why a request is sent again. */
+  constructor(
+    place: S3Place,
+    limits: Partial<S3Limits> = {},
+    retrying: (why: string) => void = () => {},
+  ) {
     const { credentials, region } = place;
     this.place = place.place;
     this.#place = place;
     this.#client = new AwsClient({ ...credentials, service: "s3", region, retries: 0 });
     this.#limits = { ...usualLimits, ...limits };
+    this.#retrying = retrying;
   }
 
   async list(shelf: Shelf): Promise<readonly Stored[]> {
@@ -90,6 +102,7 @@ export class S3Target implements Target {
     const headers = { range: `bytes=${from}-${from + length - 1}` };
     const url = this.#urlOf(shelf, name);
     const { status, body } = await this.#send({ method: "GET", url, headers, maxBytes: length });
+    if (status === beyondEnd) return Buffer.alloc(0);
     if (status === 206 || from === 0) return body;
     throw new BackupError("failed", `${this.place}: this store hands out no parts of files`);
   }
@@ -120,44 +133,50 @@ export class S3Target implements Target {
 
   /** Sends a request, and retries transient errors. @throws BackupError */
   async #send(request: Request): Promise<Answer> {
-    const { attempts, pauseMs } = this.#limits;
-    for (let attempt = 1; ; attempt++) {
+    const { attempts, pauseMs, waitMs } = this.#limits;
+    for (let attempt = 1, timeouts = 0; ; attempt++) {
       try {
-        return await this.#sendOnce(request);
+        return await this.#sendOnce(request, waitMs * 2 ** timeouts);
       } catch (error) {
         if (!(error instanceof PassingError)) throw error;
-        if (attempt >= attempts) {
-          throw new BackupError("failed", `${this.place}: ${error.message}`);
+        if (error instanceof TimeoutError) timeouts++;
+        const why = `${this.place}: ${error.message}`;
+        if (attempt >= attempts || timeouts >= maxTimeouts) {
+          const mend = "check the endpoint, the network and the store";
+          throw new BackupError("failed", `${why}; gave up after ${attempt} attempts: ${mend}`);
         }
+        this.#retrying(`${why}; trying again`);
       }
       await sleep(pauseMs * 2 ** (attempt - 1) * (0.5 + Math.random()));
     }
   }
 
-  async #sendOnce({ method, url, headers = {}, body, maxBytes }: Request): Promise<Answer> {
-    const { waitMs, bytesPerSecond } = this.#limits;
-    const moved = (body?.length ?? 0) + maxBytes;
-    const signal = AbortSignal.timeout(Math.ceil(waitMs + (moved / bytesPerSecond) * 1000));
+  async #sendOnce(request: Request, waitMs: number): Promise<Answer> {
+    const { method, url, headers = {}, body = null, maxBytes } = request;
+    const sent = body?.length ?? 0;
+    const msFor = (bytes: number): number => (bytes / this.#limits.bytesPerSecond) * 1000;
     // Lets the store verify that the body arrived intact.
     const sum = hash("sha256", body ?? "");
+    let answer: Answer;
     try {
       const signed = await this.#client.sign(url, {
         method,
         headers: { ...headers, "x-amz-content-sha256": sum },
-        ...(body === undefined ? {} : { body: new Uint8Array(body) }),
       });
-      const response = await fetch(signed, { signal, redirect: "manual" });
-      const answer = {
-        status: response.status,
-        headers: response.headers,
-        body: await bodyOf(response, response.ok ? maxBytes : maxListBytes),
-      };
-      if (!response.ok) throw this.#refusal(answer);
-      return answer;
+      answer = await exchange({
+        method,
+        url: new URL(signed.url),
+        headers: Object.fromEntries(signed.headers),
+        body,
+        maxBytes: (status) => (status < 300 ? maxBytes : maxListBytes),
+        stallMs: waitMs + msFor(Math.min(sent, bufferedBytes)),
+        totalMs: totalWaits * this.#limits.waitMs + msFor(sent + maxBytes),
+      });
     } catch (error) {
-      if (error instanceof BackupError || error instanceof PassingError) throw error;
-      throw new PassingError(reasonOf(error));
+      throw failureOf(error);
     }
+    if (answer.status < 300 || (answer.status === beyondEnd && "range" in headers)) return answer;
+    throw this.#refusal(answer);
   }
 
   #refusal({ status, headers, body }: Answer): Error {
@@ -172,7 +191,7 @@ export class S3Target implements Target {
     if (status === 404) return new BackupError("missing", `${this.place}: it is not there`);
     if (told === "RequestTimeTooSkewed") return refused("set this machine's clock");
     if (status >= 300 && status < 400) {
-      const region = /^[a-z0-9-]{1,40}$/.exec(headers.get("x-amz-bucket-region") ?? "")?.[0];
+      const region = /^[a-z0-9-]{1,40}$/.exec(String(headers["x-amz-bucket-region"] ?? ""))?.[0];
       return refused(`name its region with ?region=${region ?? "…"}, or its endpoint`);
     }
     if (status === 401 || status === 403) {
@@ -182,24 +201,13 @@ export class S3Target implements Target {
   }
 }
 
-/** @throws PassingError if the body is longer than `maxBytes` */
-async function bodyOf(response: Response, maxBytes: number): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const piece of response.body ?? []) {
-    bytes += piece.length;
-    if (bytes > maxBytes) throw new PassingError("the store sends more than was asked for");
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
-}
-
 /** Why no response came. Quotes nothing from the request. */
-function reasonOf(error: unknown): string {
-  const { name, cause } = error as { name?: string; cause?: { code?: string } };
-  if (name === "TimeoutError") return "the store takes too long to answer";
-  const code = cause?.code ?? (error as { code?: string }).code;
-  return `the store cannot be reached${code === undefined ? "" : ` (${code})`}`;
+function failureOf(error: unknown): PassingError {
+  if (error instanceof TooSlowError) return new TimeoutError("the store takes too long to answer");
+  if (error instanceof TooLongError)
+    return new PassingError("the store sends more than was asked for");
+  const { code } = error as { code?: string };
+  return new PassingError(`the store cannot be reached${code === undefined ? "" : ` (${code})`}`);
 }
 
 function textOf(xml: string, tag: string): string | null {

@@ -25,7 +25,11 @@ export async function backupListCommand(
     throw new CliError(exitCodes.usage, why);
   }
   const found = await withCliErrors(async () =>
-    listBackups(await openTarget(place, process.env, credentialsFile)),
+    listBackups(
+      await openTarget(place, process.env, credentialsFile, {
+        retrying: (why) => terminal.talk(why),
+      }),
+    ),
   );
   if (flags.json === true) terminal.print(JSON.stringify(found.map(jsonOf)));
   else if (found.length === 0) terminal.talk("there is no backup yet");

@@ -35,7 +35,10 @@ export async function keepOne(
     const node = nodeIn(db.path);
     // A missing backup.target may be a disk that is not mounted.
     if (!isS3(place) && resolve(place) !== backup.target) createFolder(place, db.path);
-    const target = await openTarget(place, process.env, backup.credentialsFile, db.path);
+    const target = await openTarget(place, process.env, backup.credentialsFile, {
+      database: db.path,
+      retrying: (why) => terminal.talk(why),
+    });
     const { tls, region, clusterId: id } = gossip;
     const cluster = tls === null ? null : readCertificate(readTls(tls).cert).cluster;
     const made = await makeBackup({

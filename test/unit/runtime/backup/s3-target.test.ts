@@ -16,7 +16,10 @@ let stop = (): void => {};
 afterEach(() => stop());
 
 /** @param handlers one for each request, the last for all further ones. */
-async function storeWith(...handlers: Handler[]): Promise<{ target: S3Target; asked: string[] }> {
+async function storeWith(
+  ...handlers: Handler[]
+): Promise<{ target: S3Target; asked: string[]; told: string[] }> {
+  const told: string[] = [];
   const asked: string[] = [];
   const server = createServer((request, response) => {
     const handler = handlers[Math.min(asked.length, handlers.length - 1)] as Handler;
@@ -32,7 +35,7 @@ async function storeWith(...handlers: Handler[]): Promise<{ target: S3Target; as
   };
   const { port } = server.address() as AddressInfo;
   const place = s3Place(`s3://keep/a%20b?endpoint=http://127.0.0.1:${port}`, env, null);
-  return { target: new S3Target(place, limits), asked };
+  return { target: new S3Target(place, limits, (why) => told.push(why)), asked, told };
 }
 
 const refuse =
@@ -86,6 +89,35 @@ describe("an S3 store", () => {
     const { target, asked } = await storeWith(handler as Handler);
     expect(await failureOf(target.read("packs", name, 0, 7))).toContain(message);
     expect(asked).toHaveLength(times);
+  });
+
+  test("that stalls is given up in every kind of request, however much was expected", async () => {
+    const { target, asked, told } = await storeWith((request, response) => {
+      if (request.headers.range !== undefined) response.writeHead(206).write("con");
+    });
+    const failures = [
+      target.list("packs"),
+      // By its size alone, this one could take 100 s.
+      target.read("packs", name, 0, 1e11),
+      target.write("packs", name, Buffer.alloc(200_000)),
+      target.remove("packs", name),
+    ].map(failureOf);
+    for (const failure of await Promise.all(failures)) {
+      expect(failure).toContain("takes too long to answer; gave up after 3 attempts");
+    }
+    expect([asked.length, told.length]).toEqual([12, 8]);
+  });
+
+  test("that is slow but steady is waited for", async () => {
+    const { target, asked } = await storeWith((_, response) => {
+      for (let i = 1; i <= 7; i++) setTimeout(() => response[i < 7 ? "write" : "end"]("x"), i * 60);
+    });
+    expect([(await target.read("packs", name, 0, 7)).length, asked.length]).toEqual([7, 1]);
+  });
+
+  test("has nothing after the end of a file", async () => {
+    const { target } = await storeWith(refuse(416, "InvalidRange"));
+    expect(await target.read("packs", name, 9, 1)).toHaveLength(0);
   });
 
   test.each(["<html>Welcome</html>", "", "<ListBucketResult><Contents><Key>backups/"])(
