@@ -28,6 +28,7 @@ import {
   BackupError,
   byTime,
   nameStem,
+  type Shelf,
   type Stored,
   stemLength,
   type Target,
@@ -125,6 +126,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     // Checked again: past the time limit, its packs may be removed.
     goOn();
     await target.write("backups", full, manifest);
+    await confirm(target, "backups", full, manifest.length);
     return {
       name: full,
       madeMs,
@@ -138,6 +140,17 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     snapshot.close();
     rmSync(spool, { recursive: true, force: true });
   }
+}
+
+/** Reads back the last byte of a file just written: a store, or a proxy before it, may acknowledge what it drops. */
+async function confirm(target: Target, shelf: Shelf, name: string, bytes: number): Promise<void> {
+  try {
+    if ((await target.read(shelf, name, bytes - 1, 1)).length === 1) return;
+  } catch (error) {
+    if (!(error instanceof BackupError) || error.kind !== "missing") throw error;
+  }
+  const what = `${target.place} accepted ${shelf}/${name}, but has not kept it whole`;
+  throw new BackupError("failed", `${what}, so there is no new backup; check the store`);
 }
 
 /** The name, made safe for file names. */
@@ -317,15 +330,18 @@ class Packs {
     for (const name of this.#full) {
       goOn();
       const file = join(this.#spool, name);
-      stored += statSync(file).size;
+      const { size } = statSync(file);
+      stored += size;
       if (target.adopt !== undefined) await target.adopt("packs", name, file);
       else await target.write("packs", name, readFileSync(file));
+      await confirm(target, "packs", name, size);
       rmSync(file, { force: true });
     }
     const last = this.list[this.#filling];
     if (last === undefined) return stored;
     goOn();
     await target.write("packs", last.name, Buffer.concat(this.#pieces));
+    await confirm(target, "packs", last.name, last.bytes);
     return stored + last.bytes;
   }
 }

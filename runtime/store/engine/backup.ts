@@ -182,7 +182,8 @@ function copyFailure(to: string, error: unknown): unknown {
 }
 
 /**
- * Moves a backup, possibly to another disk. `to` appears complete or not at all; `from` is deleted even on failure.
+ * Moves a backup, possibly to another disk. `to` appears complete or not at all. `from` is deleted even on failure, so
+ * it must be a temporary copy of a database that still exists: left behind, it would only fill that database's disk.
  * @throws StoreOpenError, or a file system error
  */
 export function moveBackup(from: string, to: string): Copied {

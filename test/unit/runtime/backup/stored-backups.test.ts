@@ -70,6 +70,23 @@ describe("backups in a folder", () => {
     return files.open("b", { path });
   };
 
+  test.each([
+    ["packs", "drops"],
+    ["packs", "cuts"],
+    ["backups", "drops"],
+    ["backups", "cuts"],
+  ])("none is reported if the target acknowledges %s, but %s them", async (lossy, how) => {
+    fill(files.open("a", quick), 0, 3);
+    const target = place();
+    const write = target.write.bind(target);
+    target.write = async (shelf, name, bytes) => {
+      if (shelf !== lossy) await write(shelf, name, bytes);
+      else if (how === "cuts") await write(shelf, name, bytes.subarray(0, -1));
+    };
+    await expect(make(target)).rejects.toThrow(`accepted ${lossy}/`);
+    if (lossy === "packs") expect(await target.list("backups")).toEqual([]);
+  });
+
   test("each is the database as of its moment, and costs what has changed", async () => {
     const store = files.open("a", quick);
     fill(store, 0, 2000);
