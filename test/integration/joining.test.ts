@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
 import { plannedCluster } from "./node-process.ts";
 import { runningConfigOf } from "../../runtime/cli/node/config-source.ts";
-import { checkReady } from "../../runtime/cli/node/doctor-ready.ts";
+import { checkReady } from "../../runtime/cli/node/doctor-node.ts";
 
 async function readyz(node: NodeProcess): Promise<{ status: number; why: string | undefined }> {
   const answer = await fetch(`${node.api}/readyz`);

@@ -5,7 +5,6 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { ActorId } from "../../../core/base/ids.ts";
-import { clockOff } from "../../replication/clock-reports.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { randomHexId } from "../../process/random.ts";
 import { ConfigError } from "../../config/config-error.ts";
@@ -36,7 +35,6 @@ import { storedSchema } from "./stored-schema.ts";
 const dayMs = 86_400_000;
 /** With less free space than this, the next large transaction may not fit. */
 const lowDiskBytes = 1_000_000_000;
-const clockWaitMs = 3000;
 
 export function finding(check: string, verdict: Verdict, what: string): Finding {
   return { check, verdict, what };
@@ -226,16 +224,6 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
   }
 }
 
-/** Checks the clock. A running node compares it with its peers' stamps. */
-export async function checkClock({ api }: NodeConfig): Promise<Finding[]> {
-  const year = new Date().getUTCFullYear();
-  if (year < 2024) return [finding("clock", "problem", `it is ${year} here: set the clock`)];
-  const off = (await livenessOf(api)).clock_off_seconds;
-  if (off !== undefined) return [finding("clock", "problem", clockOff(off))];
-  return [finding("clock", "ok", `${new Date().toISOString()}; keep it with NTP or chrony`)];
-}
-
-/** Nothing where no node runs, or all have the same. */
 /** Checks that the schema files match the cluster's schema, if the cluster has one of its own. */
 export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Generator<Finding> {
   if (schemaPaths.length === 0 || statSync(path, { throwIfNoEntry: false })?.size === undefined)
@@ -260,36 +248,4 @@ export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Ge
     "warning",
     `the cluster's schema differs from the files: ${what}; ${mend}`,
   );
-}
-
-export async function checkSchemas({ api }: NodeConfig): Promise<Finding[]> {
-  const peers = (await livenessOf(api)).schema_differing_peers ?? 0;
-  if (peers === 0) return [];
-  const who = peers === 1 ? "1 peer has" : `${peers} peers have`;
-  const what = `${who} other tables or UNIQUE indexes than this node: patina status says in what`;
-  return [finding("schema", "warning", what)];
-}
-
-interface Liveness {
-  readonly clock_off_seconds?: number;
-  readonly schema_differing_peers?: number;
-}
-
-function livenessOf(api: NodeConfig["api"]): Promise<Liveness> {
-  return askNode<Liveness>(api, "/livez");
-}
-
-/** Empty if the node does not answer. */
-export async function askNode<T>(api: NodeConfig["api"], path: string): Promise<Partial<T>> {
-  const [addr] = api.addrs;
-  const scheme = api.tls === null ? "http" : "https";
-  try {
-    const answer = await fetch(`${scheme}://${addr}${path}`, {
-      signal: AbortSignal.timeout(clockWaitMs),
-    });
-    return (await answer.json()) as Partial<T>;
-  } catch {
-    // No node is running, or it cannot be reached.
-    return {};
-  }
 }

@@ -4,17 +4,15 @@ import type { ConfigFlags } from "../commands/shared.ts";
 import { runningConfigOf } from "./config-source.ts";
 import {
   checkCertificates,
-  checkClock,
   checkDatabase,
   checkDisk,
   checkPorts,
   checkRuntime,
   checkSchemaFiles,
-  checkSchemas,
   checkSources,
 } from "./doctor-checks.ts";
 import { checkBackups } from "./doctor-backup.ts";
-import { checkReady } from "./doctor-ready.ts";
+import { checkClock, checkReady, checkSchemas } from "./doctor-node.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { shownLine } from "../../observe/shown-text.ts";

@@ -1,7 +1,7 @@
 /** Which node a client command talks to, and with which token: flag, environment, configuration. */
 import { rootCertificates } from "node:tls";
 import { PatinaClient } from "../../client/client.ts";
-import { PatinaError } from "../../client/connection.ts";
+import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
@@ -21,10 +21,11 @@ export interface NodeFlags {
 function findNode(flags: NodeFlags, retries?: number): PatinaClient {
   const given = givenAddress(flags);
   const { address, ca } =
-    given === undefined ? configuredNode(flags.config) : { address: given.split(",") };
+    given === undefined
+      ? configuredNode(configurationOf(flags.config))
+      : { address: given.split(",") };
   const token = tokenOf(flags);
-  const caFile = flags.apiCa ?? fromEnvironment("PATINA_API_CA");
-  const authorities = caFile === undefined ? ca : readOption("--api-ca", caFile);
+  const authorities = givenAuthority(flags) ?? ca;
   try {
     return new PatinaClient({
       address,
@@ -36,6 +37,17 @@ function findNode(flags: NodeFlags, retries?: number): PatinaClient {
     if (error instanceof PatinaError) throw usageError(`--api-addr: ${error.message}`);
     throw error;
   }
+}
+
+/** How to reach the node of this configuration, for a command that has no options for that. @throws CliError */
+export function wayToNode(config: NodeConfig): ConnectionOptions {
+  const ca = givenAuthority({});
+  return { ...configuredNode(config), ...(ca === undefined ? {} : { ca }) };
+}
+
+function givenAuthority({ apiCa }: NodeFlags): string | undefined {
+  const file = apiCa ?? fromEnvironment("PATINA_API_CA");
+  return file === undefined ? undefined : readOption("--api-ca", file);
 }
 
 function givenAddress({ apiAddr }: NodeFlags): string | undefined {
@@ -53,11 +65,10 @@ function fromEnvironment(name: string): string | undefined {
 }
 
 /** @throws CliError */
-function configuredNode(file: string | undefined): {
+function configuredNode({ api, gossip }: NodeConfig): {
   readonly address: string;
   readonly ca?: readonly string[];
 } {
-  const { api, gossip } = configurationOf(file);
   const [first = "127.0.0.1:8080"] = api.addrs;
   // Reach a node that listens on all addresses through loopback.
   const address = first.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");

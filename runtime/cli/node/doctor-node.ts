@@ -1,0 +1,78 @@
+/** The checks of `patina doctor` that ask the running node. */
+import { Connection, PatinaError } from "../../client/connection.ts";
+import type { NodeConfig } from "../../config/node-config.ts";
+import { runningPid } from "../../node/pid-file.ts";
+import { clockOff } from "../../replication/clock-reports.ts";
+import { CliError } from "../exit-codes.ts";
+import { finding } from "./doctor-checks.ts";
+import type { Finding } from "./doctor-command.ts";
+import { wayToNode } from "./find-node.ts";
+
+const waitMs = 3000;
+/** States that resolve without an operator. */
+const transient = /^the node (has not joined yet|catches up|is being stopped)/;
+
+interface Health {
+  readonly ready?: boolean;
+  readonly why?: string;
+  readonly clock_off_seconds?: number;
+  readonly schema_differing_peers?: number;
+  /** Why a running node could not be asked. */
+  readonly unasked?: string;
+}
+
+/** Whether the running node is ready, and if not, why. */
+export async function checkReady(config: NodeConfig): Promise<Finding[]> {
+  if (runningPid(config.db.path) === null) return [];
+  const { ready, why = "", unasked = "try patina status" } = await askNode(config, "/readyz");
+  if (ready === undefined) return [finding("ready", "warning", `cannot read /readyz: ${unasked}`)];
+  if (ready) return [finding("ready", "ok", "the node accepts requests")];
+  return [finding("ready", transient.test(why) ? "warning" : "problem", why)];
+}
+
+/** Checks the clock. A running node compares it with its peers' stamps. */
+export async function checkClock(config: NodeConfig): Promise<Finding[]> {
+  const year = new Date().getUTCFullYear();
+  if (year < 2024) return [finding("clock", "problem", `it is ${year} here: set the clock`)];
+  const { clock_off_seconds: off, unasked } = await askNode(config, "/livez");
+  if (unasked !== undefined) return [notCompared("clock", unasked)];
+  if (off !== undefined) return [finding("clock", "problem", clockOff(off))];
+  return [finding("clock", "ok", `${new Date().toISOString()}; keep it with NTP or chrony`)];
+}
+
+/** Nothing where no node runs, or all have the same. */
+export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
+  const { schema_differing_peers: peers = 0, unasked } = await askNode(config, "/livez");
+  if (unasked !== undefined) return [notCompared("schema", unasked)];
+  if (peers === 0) return [];
+  const who = peers === 1 ? "1 peer has" : `${peers} peers have`;
+  const what = `${who} other tables or UNIQUE indexes than this node: patina status says in what`;
+  return [finding("schema", "warning", what)];
+}
+
+function notCompared(check: string, why: string): Finding {
+  return finding(check, "warning", `not compared with the peers': ${why}`);
+}
+
+/** Empty if no node runs. */
+async function askNode(config: NodeConfig, path: string): Promise<Health> {
+  let connection: Connection | null = null;
+  try {
+    connection = new Connection(wayToNode(config));
+    const answer = await connection.send({
+      method: "GET",
+      path,
+      signal: AbortSignal.timeout(waitMs),
+    });
+    let text = "";
+    // The body counts whatever the status is: a node that is not ready answers with 503.
+    for await (const part of answer.parts()) text += part;
+    return (JSON.parse(text) as Health | null) ?? {};
+  } catch (error) {
+    if (runningPid(config.db.path) === null) return {};
+    const isTold = error instanceof PatinaError || error instanceof CliError;
+    return { unasked: isTold ? error.message : "the node gives no answer; try patina status" };
+  } finally {
+    connection?.close();
+  }
+}
