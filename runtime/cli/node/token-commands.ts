@@ -1,5 +1,5 @@
 /** `patina token create`, `list` and `revoke`: tokens of the API, and their lines in the configuration. */
-import { copyFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createToken } from "../../rights/token.ts";
 import { ConfigError } from "../../config/config-error.ts";
@@ -9,6 +9,7 @@ import { syncFile, syncFolder } from "../../store/file/sync.ts";
 import { readText } from "../../config/read-text.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { formatTable } from "../format.ts";
+import { keepOwner, linkTarget, ownerWarning } from "../replaced-file.ts";
 import type { Terminal } from "../terminal.ts";
 import { withoutToken } from "./token-block.ts";
 
@@ -102,7 +103,7 @@ export function tokenRevokeCommand(name: string, flags: TokenFlags, terminal: Te
       `${file}: the lines of the token ${name} cannot be told apart from others; take them out by hand`,
     );
   }
-  replaceFile(file, without);
+  if (!replaceFile(file, without)) terminal.complain(ownerWarning(file));
   if (flags.json === true) terminal.print(JSON.stringify({ revoked: name, file }));
   else terminal.print(`revoked ${name} in ${file}`);
   terminal.talk("a running node takes it over with: patina reload");
@@ -134,17 +135,21 @@ function configured(flags: TokenFlags): {
   }
 }
 
-/** Replaces the file atomically and keeps its permissions. */
-function replaceFile(path: string, text: string): void {
-  const beside = `${path}.new`;
+/** Replaces the file atomically and keeps its permissions. @returns whether it has kept its owner and group too */
+function replaceFile(path: string, text: string): boolean {
+  const target = linkTarget(path);
+  const beside = `${target}.${process.pid}.new`;
   try {
-    copyFileSync(path, beside);
-    writeFileSync(beside, text, { mode: statSync(path).mode });
+    const before = statSync(target);
+    writeFileSync(beside, text, { flag: "wx", mode: 0o600 });
     syncFile(beside);
-    renameSync(beside, path);
-    syncFolder(dirname(path));
+    const hasOwner = keepOwner(before, beside);
+    chmodSync(beside, before.mode);
+    renameSync(beside, target);
+    syncFolder(dirname(target));
+    return hasOwner;
   } catch (error) {
     rmSync(beside, { force: true });
-    throw usageError(`${path} cannot be written: ${systemReason(error)}`);
+    throw usageError(`${target} cannot be written: ${systemReason(error)}`);
   }
 }

@@ -1,12 +1,12 @@
 /** Replaces a file that other programs may read at any time: syncs a new file to disk, then renames it into place. */
 import { randomBytes } from "node:crypto";
-import { chown, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
+import { open, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { keepOwner, linkTarget } from "../replaced-file.ts";
 
 /** @returns false if the file already had this text and was left alone. */
 export async function replaceFile(path: string, text: string): Promise<boolean> {
-  // Replace a symlink's target, not the link.
-  const target = await realpath(path).catch(() => path);
+  const target = linkTarget(path);
   const before = await stat(target).catch(() => null);
   if (before !== null && (await readFile(target, "utf8")) === text) return false;
   const name = `.${basename(target)}.${randomBytes(4).toString("hex")}`;
@@ -16,9 +16,8 @@ export async function replaceFile(path: string, text: string): Promise<boolean> 
     try {
       await file.writeFile(text);
       if (before !== null) {
+        keepOwner(before, fresh);
         await file.chmod(before.mode & 0o7777);
-        // Only root may change a file's owner, so this may fail.
-        await chown(fresh, before.uid, before.gid).catch(() => {});
       }
       await file.sync();
     } finally {

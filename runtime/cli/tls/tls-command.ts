@@ -19,6 +19,7 @@ import { runningConfigOf } from "../node/config-source.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import type { ExitCode } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
+import { ownerWarning } from "../replaced-file.ts";
 import { readTextFile, writeFiles } from "./tls-files.ts";
 
 /** A reload waits for the store, which may be running a long command. */
@@ -65,6 +66,7 @@ export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<Exi
   const key = join(flags.dir, "ca.key");
   // Write the key first: a certificate must never exist without its key.
   write(
+    terminal,
     key,
     cert,
     made,
@@ -82,7 +84,14 @@ export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<Exi
 export async function tlsNode(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   const made = await makeNode(flags, hostsOf(flags.address));
   const { cert, key } = pathsOf(flags);
-  write(key, cert, made, flags.force === true, 'use "patina tls rotate" for a new one, or --force');
+  write(
+    terminal,
+    key,
+    cert,
+    made,
+    flags.force === true,
+    'use "patina tls rotate" for a new one, or --force',
+  );
   report(flags, terminal, { cert, key, info: readCertificate(made.cert) });
   terminal.talk(
     [
@@ -114,7 +123,7 @@ export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise
     const own = node.copied ? originalsOf(node, flags.config ?? "") : node;
     if (own !== null && (resolve(cert) !== own.cert || resolve(key) !== own.key)) places.push(own);
   }
-  for (const place of places) write(place.key, place.cert, made, true, "");
+  for (const place of places) write(terminal, place.key, place.cert, made, true, "");
   const pid = node === null ? null : runningPid(node.db);
   const taken =
     node === null || pid === null || node.copied ? null : await askToReload(node.db, pid);
@@ -275,13 +284,14 @@ function hostsOf(text: string): string[] {
 }
 
 function write(
+  terminal: Terminal,
   key: string,
   cert: string,
   made: KeyAndCertificate,
   replace: boolean,
   hint: string,
 ): void {
-  writeFiles(
+  const disowned = writeFiles(
     [
       { path: key, text: made.key, secret: true },
       { path: cert, text: made.cert, secret: false },
@@ -289,6 +299,7 @@ function write(
     replace,
     hint,
   );
+  for (const path of disowned) terminal.complain(ownerWarning(path));
 }
 
 function report(

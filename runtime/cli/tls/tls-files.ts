@@ -1,8 +1,17 @@
-/** Reads and writes certificates and keys. Only the owner can read a key, and files are replaced only on request. */
-import { chmodSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+/** Reads and writes certificates and keys. Only the owner can read a new key, and files are replaced only on request. */
+import {
+  chmodSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { makeFolder, syncFile, syncFolder } from "../../store/file/sync.ts";
 import { systemReason, usageError } from "../exit-codes.ts";
+import { keepOwner, linkTarget } from "../replaced-file.ts";
 
 const keyMode = 0o600;
 const certificateMode = 0o644;
@@ -15,36 +24,49 @@ export interface FileToWrite {
 
 /**
  * Writes each file under a temporary name, and renames them once all are synced to disk.
+ * @returns the replaced files that could not keep their owner or group.
  * @throws CliError (exit 2) if a file cannot be written, or exists and `replace` is not set.
  */
-export function writeFiles(files: readonly FileToWrite[], replace: boolean, hint: string): void {
+export function writeFiles(
+  files: readonly FileToWrite[],
+  replace: boolean,
+  hint: string,
+): readonly string[] {
   const there = files.find(({ path }) => existsSync(path));
   if (there !== undefined && !replace) throw usageError(`${there.path} is there already: ${hint}`);
-  const written: string[] = [];
+  const targets: string[] = [];
+  const disowned: string[] = [];
   let path = "";
   try {
     for (const file of files) {
       path = file.path;
       makeFolder(dirname(path));
-      const beside = tempPathOf(path);
-      rmSync(beside, { force: true });
-      const mode = file.secret ? keyMode : certificateMode;
-      writeFileSync(beside, file.text, { flag: "wx", mode });
-      written.push(beside);
-      // Set the exact mode, whatever the umask is.
-      chmodSync(beside, mode);
-      syncFile(beside);
+      const target = linkTarget(path);
+      rmSync(tempPathOf(target), { force: true });
+      targets.push(target);
+      if (!writeBeside(target, file)) disowned.push(path);
     }
-    for (const file of files) {
-      path = file.path;
-      renameSync(tempPathOf(path), path);
-    }
-    for (const folder of new Set(files.map((file) => dirname(file.path)))) syncFolder(folder);
+    for (path of targets) renameSync(tempPathOf(path), path);
+    for (const folder of new Set(targets.map((target) => dirname(target)))) syncFolder(folder);
+    return disowned;
   } catch (error) {
     throw usageError(`cannot write ${path}: ${systemReason(error)}`);
   } finally {
-    for (const beside of written) rmSync(beside, { force: true });
+    for (const target of targets) rmSync(tempPathOf(target), { force: true });
   }
+}
+
+/** @returns false if it replaces a file whose owner or group it cannot have. */
+function writeBeside(target: string, { text, secret }: FileToWrite): boolean {
+  const beside = tempPathOf(target);
+  const before = statSync(target, { throwIfNoEntry: false });
+  writeFileSync(beside, text, { flag: "wx", mode: keyMode });
+  syncFile(beside);
+  const hasOwner = before === undefined || keepOwner(before, beside);
+  // The node may read its key as a member of the group.
+  const groupRead = hasOwner ? (before?.mode ?? 0) & 0o040 : 0;
+  chmodSync(beside, secret ? keyMode | groupRead : certificateMode);
+  return hasOwner;
 }
 
 /** @throws CliError (exit 2) naming the path, the reason and what to do. */
