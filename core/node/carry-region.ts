@@ -15,14 +15,23 @@ const windowBytes = 8 * 1024 * 1024;
  * @param into the snapshot, under an author that has written nothing yet
  */
 export function carryRegion(from: Store, into: Store, wallMs: number): void {
-  const mark = markOf(from.region);
-  const held = from.holdings().filter(({ actor }) => isOfRegion(actor, mark));
-  if (held.length === 0 && into.region === from.region) return;
+  if (regionalHoldings(from).length === 0 && into.region === from.region) return;
   into.enterRegion(from.region);
+  copyRegion(from, into, wallMs);
+}
+
+/** Merges all regional versions of `from` into a store of the same region. */
+export function copyRegion(from: Store, into: Store, wallMs: number): void {
+  const held = regionalHoldings(from);
   const overwritten: VersionRange[] = [];
   for (const { actor, head } of held) overwritten.push(...carry(from, into, wallMs, actor, head));
   // Last, since they count as held only together with the versions that have overwritten them.
   if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
+}
+
+function regionalHoldings(store: Store): ReturnType<Store["holdings"]> {
+  const mark = markOf(store.region);
+  return store.holdings().filter(({ actor }) => isOfRegion(actor, mark));
 }
 
 /** Copies one author's versions. @returns those whose content was overwritten */

@@ -37,23 +37,29 @@ export interface Wish {
   readonly byMs: number | null;
   /** Picks the backup of this name; null to pick by time. */
   readonly name: string | null;
+  /** Picks by time among the backups made in this region alone. */
+  readonly region?: string | null;
 }
 
 /** @throws BackupError */
-export async function findBackup(target: Target, { byMs, name }: Wish): Promise<FoundBackup> {
+export async function findBackup(target: Target, wish: Wish): Promise<FoundBackup> {
+  const { byMs, name, region = null } = wish;
   const all = await listBackups(target);
   if (name !== null) {
     const named = all.find((one) => one.name === name);
     if (named !== undefined) return named;
     throw new BackupError("missing", `${target.place} holds no backup ${name}`);
   }
-  const whole = all.filter(({ head }) => head !== null);
+  const whole = all.filter(
+    ({ head }) => head !== null && (region === null || head.node.region === region),
+  );
   const found = whole.find((one) => byMs === null || timeOf(one.name) <= byMs);
   if (found === undefined) {
     const oldest = whole.at(-1)?.head?.made;
     const what =
       oldest === undefined ? "" : ` from before that time; the oldest was made ${oldest}`;
-    throw new BackupError("missing", `${target.place} holds no backup${what}`);
+    const where = region === null ? "" : ` made in region "${region}"`;
+    throw new BackupError("missing", `${target.place} holds no backup${where}${what}`);
   }
   const clusters = new Set(whole.map(({ head }) => clusterText((head as Head).cluster)));
   if (clusters.size === 1) return found;

@@ -10,7 +10,10 @@ export const add: AddCommand = (program, done) => {
       .description(
         "Brings a whole cluster back to a backup, under a new id; the node must not run.",
       )
-      .argument("[source]", "on the first node: the backup, as for patina restore"),
+      .argument(
+        "[source]",
+        "the backup, as for patina restore; with --join, one of this node's region, for its regional rows",
+      ),
   )
     .option("--at <TIME>", "the newest backup that was made by then; UTC, unless it says otherwise")
     .option("--name <NAME>", "this one, as patina backup list shows it")
@@ -28,6 +31,7 @@ export const add: AddCommand = (program, done) => {
     withExamples(reseed, [
       "patina reseed s3://backups/payments --at '2026-12-24 03:00'",
       "patina reseed --join 3141592653",
+      "patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'",
     ]),
     "print one JSON object",
   );

@@ -31,6 +31,8 @@ export interface Source extends SourceFlags {
   /** A file that `patina backup` wrote, or a folder or bucket as in `backup.target`. */
   readonly from: string;
   readonly credentialsFile: string | null;
+  /** Of several backups, only those made in this region count. */
+  readonly region?: string | null;
   /** Check every row even if the checksums match. */
   readonly deep?: true;
 }
@@ -53,7 +55,7 @@ export async function bringBackup(
   accept: Accept,
   terminal: Terminal,
 ): Promise<Brought> {
-  const { from, at, name, credentialsFile } = source;
+  const { from, at, name, region = null, credentialsFile } = source;
   const atMs = at === undefined ? null : parseTime(at);
   let contents: BackupContents = { origin: null, tables: [] };
   const look = (found: BackupContents): void => {
@@ -74,7 +76,9 @@ export async function bringBackup(
     if (isWebAddress(from)) {
       refusePlace(to);
       const file = partialOf(to);
-      await download(from, file, (bytes) => terminal.progress(`${shown}: ${formatBytes(bytes)}`));
+      const progress = (bytes: number): void =>
+        terminal.progress(`${shown}: ${formatBytes(bytes)}`);
+      await download(from, file, progress, (why) => terminal.talk(why));
       terminal.clearProgress();
       const { bytes } = placeBackup(file, to, shown, lookAtOne);
       return { bytes, contents };
@@ -84,8 +88,10 @@ export async function bringBackup(
       return { bytes, contents };
     }
     refusePlace(to);
-    const target = await openTarget(from, process.env, credentialsFile);
-    const found = await findBackup(target, { byMs: atMs, name: name ?? null });
+    const target = await openTarget(from, process.env, credentialsFile, {
+      retrying: (why) => terminal.talk(why),
+    });
+    const found = await findBackup(target, { byMs: atMs, name: name ?? null, region });
     const manifest = await readManifest(target, found.name, found.bytes);
     const { head } = manifest;
     // Refuse before the download, so that nobody waits for it in vain.

@@ -1,22 +1,31 @@
 /**
  * `patina reseed`: resets a whole cluster to a snapshot. One node restarts from a backup under a new reseed id, and the
- * others join it with empty databases. Existing files are moved aside, never deleted.
+ * others join it with empty databases, or with regional rows alone. Existing files are moved aside, never deleted.
  */
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import Database from "better-sqlite3";
+import type { LoadedConfig } from "../../config/load-config.ts";
 import { makeEmpty } from "../../node/reseeded.ts";
 import { partialOf, refusePlace } from "../../store/engine/backup.ts";
 import { holdsDatabase, reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
+import { removeDatabase } from "../../writer/rebuild/database-files.ts";
 import { syncFile, syncFolder } from "../../store/file/sync.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
-import { formatBytes } from "../format.ts";
+import { formatBytes, formatCount } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
-import { bringBackup, type SourceFlags, withCliErrors } from "./backup-source.ts";
+import { type Brought, bringBackup, type SourceFlags, withCliErrors } from "./backup-source.ts";
 import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
 import { giveToNode, placeFor, stoppedConfigOf, told } from "./restore-command.ts";
+import {
+  bringRegion,
+  type Regional,
+  regionalIn,
+  regionalOfBackup,
+  regionText,
+} from "./reseed-region.ts";
 import { leastReseedId, mostReseedId } from "../../config/reseed-ids.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
@@ -25,67 +34,144 @@ export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   readonly json?: true;
 }
 
-/** @param from the backup; null with `--join`. @throws CliError */
+interface Reseed {
+  readonly loaded: LoadedConfig;
+  readonly path: string;
+  readonly flags: ReseedFlags;
+  readonly terminal: Terminal;
+}
+
+interface Outcome {
+  readonly lines: readonly string[];
+  readonly json: Record<string, unknown>;
+}
+
+/** @param from the backup; with `--join` it may be null. @throws CliError */
 export async function reseedCommand(
   from: string | null,
   flags: ReseedFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { join: joined } = flags;
-  if ((from === null) === (joined === undefined)) {
+  const { join: id } = flags;
+  if (from === null && id === undefined) {
     throw usageError(
       "on the first node name a backup; on all others say --join with the id that it printed",
     );
   }
   const loaded = stoppedConfigOf(flags);
-  const path = placeFor(loaded);
-  const print = (text: string, json: Record<string, unknown>): void =>
-    terminal.print(flags.json === true ? JSON.stringify({ path, ...json }) : text);
-  return await withCliErrors(async () => {
-    if (from === null) {
-      const id = joined as number;
-      if (holdsDatabase(path) && reseedIdOf(path) === id) {
-        print(`${path} already has reseed id ${id}; nothing was changed`, {
-          reseed_id: id,
-          former: null,
-        });
-        return exitCodes.ok;
-      }
-      const former = moveAside(path);
-      await makeEmpty(path, id);
-      giveToNode(path);
-      const where = former === null ? "" : `; the former database is in ${former}`;
-      const what =
-        "start this node once the first one is running: it fetches the data from its peers";
-      print(`${path}: empty${where}\n${what}`, { reseed_id: id, former });
-      return exitCodes.ok;
-    }
-    const id = randomInt(leastReseedId, mostReseedId);
-    const fresh = `${path}-reseed`;
-    const source = { ...flags, from, credentialsFile: loaded.config.backup.credentialsFile };
-    // Left over from a reseed that was interrupted before the final rename.
-    if (existsSync(fresh)) renameSync(fresh, partialOf(fresh));
-    const accept = acceptOwnCluster(loaded, flags, terminal);
-    const { bytes, contents } = await bringBackup(source, fresh, accept, terminal);
-    writeReseedId(fresh, id);
-    syncFile(fresh);
-    const former = moveAside(path);
-    refusePlace(path);
-    renameSync(fresh, path);
-    syncFolder(dirname(path));
-    giveToNode(path);
-    print(steps(path, bytes, former, id), { bytes, reseed_id: id, former, ...told(contents) });
-    return exitCodes.ok;
+  const reseed = { loaded, path: placeFor(loaded), flags, terminal };
+  const { lines, json } = await withCliErrors(() => {
+    if (id === undefined) return begin(reseed, from as string);
+    return from === null ? joinEmpty(reseed, id) : joinWithRegion(reseed, id, from);
   });
+  terminal.print(
+    flags.json === true ? JSON.stringify({ path: reseed.path, ...json }) : lines.join("\n"),
+  );
+  return exitCodes.ok;
 }
 
-function steps(path: string, bytes: number, former: string | null, id: number): string {
-  const where = former === null ? "" : `; the former database is in ${former}`;
-  return `${path}: ${formatBytes(bytes)}${where}
-The cluster's reseed id is ${id}. Now, in this order:
-  1. start this node
-  2. on each other node: stop it, run patina reseed --join ${id}, and start it
-A node that skips step 2 cannot connect. On new or emptied nodes, set gossip.reseed_id = ${id}.`;
+async function begin(reseed: Reseed, from: string): Promise<Outcome> {
+  const { path } = reseed;
+  const id = randomInt(leastReseedId, mostReseedId);
+  const { file, bytes, contents } = await fetchBeside(reseed, from, null);
+  const regional = regionalIn(file);
+  writeReseedId(file, id);
+  syncFile(file);
+  const former = moveAside(path);
+  refusePlace(path);
+  renameSync(file, path);
+  syncFolder(dirname(path));
+  giveToNode(path);
+  const lines = [
+    `${path}: ${formatBytes(bytes)}${formerText(former)}`,
+    `The cluster's reseed id is ${id}. Now, in this order:`,
+    "  1. start this node",
+    `  2. on each other node: stop it, run patina reseed --join ${id}, and start it`,
+    `A node that skips step 2 cannot connect. On new or emptied nodes, set gossip.reseed_id = ${id}.`,
+  ];
+  if (regional !== null) {
+    lines.push(
+      `This backup has the regional rows (${regional.tables.join(", ")}) of ${regionText(regional.region)} alone. Those of any other region are left behind,`,
+      `unless one of its nodes names a backup made there in step 2: patina reseed --join ${id} BACKUP`,
+    );
+  }
+  return { lines, json: { bytes, reseed_id: id, former, ...told(contents), regional } };
+}
+
+const startNext =
+  "start this node once the first one is running: it fetches the data from its peers";
+
+async function joinEmpty({ path }: Reseed, id: number): Promise<Outcome> {
+  if (hasJoined(path, id)) {
+    const lines = [`${path} already has reseed id ${id}; nothing was changed`];
+    return { lines, json: { reseed_id: id, former: null } };
+  }
+  const left = holdsDatabase(path) ? regionalIn(path) : null;
+  const former = await replaceByEmpty(path, id);
+  const lines = [`${path}: empty${formerText(former)}`, startNext];
+  if (left !== null) lines.push(...leftBehindText(left, id));
+  return { lines, json: { reseed_id: id, former, regional_left_behind: left } };
+}
+
+function leftBehindText({ region, tables }: Regional, id: number): readonly string[] {
+  return [
+    `The regional rows (${tables.join(", ")}) of ${regionText(region)} are left behind, unless the first node or another one`,
+    `brings them. To bring them here, name a backup made there: patina reseed --join ${id} BACKUP`,
+  ];
+}
+
+/** A node that has joined already keeps its database, and gets the rows merged in. */
+async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise<Outcome> {
+  const {
+    path,
+    loaded: { config },
+  } = reseed;
+  const { file, contents } = await fetchBeside(reseed, from, config.gossip.region);
+  try {
+    const regional = regionalOfBackup(file, config.gossip.region);
+    const former = hasJoined(path, id) ? null : await replaceByEmpty(path, id);
+    bringRegion(file, config);
+    const tables = contents.tables.filter(({ name }) => regional.tables.includes(name));
+    const rows = tables.map(({ name, rows: count }) => `${name}: ${formatCount(count)}`).join(", ");
+    const what = `took the regional rows of ${regionText(regional.region)} (${rows}), and nothing else`;
+    return {
+      lines: [`${path}: ${what}${formerText(former)}`, startNext],
+      json: { reseed_id: id, former, ...told({ ...contents, tables }), regional },
+    };
+  } finally {
+    removeDatabase(file);
+  }
+}
+
+/** Restores the backup next to the database. @param region of a folder's backups, only those made there count */
+async function fetchBeside(
+  { loaded, path, flags, terminal }: Reseed,
+  from: string,
+  region: string | null,
+): Promise<Brought & { readonly file: string }> {
+  const file = `${path}-reseed`;
+  const source = { ...flags, from, region, credentialsFile: loaded.config.backup.credentialsFile };
+  // Left over from a reseed that was interrupted. Its blocks need not be fetched again.
+  if (existsSync(file)) renameSync(file, partialOf(file));
+  removeDatabase(file);
+  const accept = acceptOwnCluster(loaded, flags, terminal);
+  return { ...(await bringBackup(source, file, accept, terminal)), file };
+}
+
+function hasJoined(path: string, id: number): boolean {
+  return holdsDatabase(path) && reseedIdOf(path) === id;
+}
+
+/** @returns where the former database is; null if there was none. */
+async function replaceByEmpty(path: string, id: number): Promise<string | null> {
+  const former = moveAside(path);
+  await makeEmpty(path, id);
+  giveToNode(path);
+  return former;
+}
+
+function formerText(former: string | null): string {
+  return former === null ? "" : `; the former database is in ${former}`;
 }
 
 /** Moves all of the database's files to a folder next to it. @returns the folder, or null if there were no files. */
