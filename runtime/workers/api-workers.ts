@@ -132,6 +132,11 @@ export class ApiWorkers {
     return true;
   }
 
+  /** Tells the workers that the memory guard is killing this reader, so that its owner refuses the query. */
+  readerTooLarge(pid: number): void {
+    this.#broadcast({ type: "readerTooLarge", pid });
+  }
+
   // What a reload changes
 
   reloadTokens(tokens: ApiConfig["tokens"]): void {

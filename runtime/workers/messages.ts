@@ -173,5 +173,6 @@ export type ToWorker =
   | { readonly type: "end"; readonly sink: SinkNumber; readonly error: PlainError }
   /** Polls the worker's load. @param counted include its metrics. @param isScraped the poll is for a metrics scrape. */
   | { readonly type: "look"; readonly counted: boolean; readonly isScraped: boolean }
+  | { readonly type: "readerTooLarge"; readonly pid: number }
   | { readonly type: "closeAfterAnswer"; readonly connections: number }
   | { readonly type: "close"; readonly graceMs: number };

@@ -93,6 +93,9 @@ export class RemoteNode implements NodeService {
         if (told !== undefined) for (const line of message.lines) told(line);
         return true;
       }
+      case "readerTooLarge":
+        this.#readers.endTooLarge(message.pid);
+        return true;
       case "schema":
         this.#schema.take(message.schema);
         return true;
