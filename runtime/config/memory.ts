@@ -101,6 +101,24 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(mostOpen, open)) };
 }
 
+/** The memory that live queries may keep, in bytes as `live/row-bytes.ts` estimates them. */
+export interface LiveRoom {
+  readonly allBytes: number;
+  /** Smaller, because a full run holds several copies of a result: old rows, new rows, and their differences. */
+  readonly oneBytes: number;
+}
+
+/** V8 limits the heap of a process, however much memory the machine has. */
+const mostLive: LiveRoom = { allBytes: 1024 * mib, oneBytes: 384 * mib };
+
+export function fitLive(memoryBytes: number): LiveRoom {
+  const left = memoryBytes - idleBytes;
+  return {
+    allBytes: Math.min(mostLive.allBytes, Math.floor(left / 4)),
+    oneBytes: Math.min(mostLive.oneBytes, Math.floor(left / 12)),
+  };
+}
+
 /** Caps the core count that sets the automatic number of API workers. @param cores the count if memory were no limit */
 export function fitCores(memoryBytes: number, cores: number): number {
   return Math.min(cores, 1 + Math.floor((memoryBytes - idleBytes) / 2 / workerBytes));

@@ -5,6 +5,7 @@
 import type { LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
 import { matchRows, plainChanges, type RowChange } from "./result-list.ts";
+import { bytesOfRow } from "./row-bytes.ts";
 
 /** A result row from the latest run. */
 export interface FreshRow {
@@ -34,12 +35,14 @@ export interface KeyedRowsOptions {
 }
 
 type Known = Pick<FreshRow, "keys" | "sort">;
+type Indexed = Known & { readonly bytes: number };
 
 export class KeyedRows {
   readonly #options: KeyedRowsOptions;
   #rows: LiveRow[] = [];
   #lastRow: number;
-  readonly #known = new Map<number, Known>();
+  readonly #known = new Map<number, Indexed>();
+  #bytes = 0;
   /** Rows by key, for each table. */
   readonly #byKey: readonly Map<string, Set<number>>[];
   #snapshot: readonly LiveRow[] | null = null;
@@ -58,6 +61,10 @@ export class KeyedRows {
 
   get lastRow(): number {
     return this.#lastRow;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Whether any result row comes from one of the written rows. */
@@ -168,7 +175,7 @@ export class KeyedRows {
   }
 
   /** Inserts the row in sort order. @returns its position. */
-  #insert(row: LiveRow, one: Known): number {
+  #insert(row: LiveRow, one: FreshRow): number {
     this.#remember(row.row, one);
     const place = this.#positionOf(row.row);
     this.#rows.splice(place, 0, row);
@@ -197,10 +204,12 @@ export class KeyedRows {
     return rowOfA - rowOfB;
   }
 
-  #remember(row: number, one: Known): void {
-    const isNew = !this.#known.has(row);
-    this.#known.set(row, { keys: one.keys, sort: one.sort });
-    if (!isNew) return;
+  #remember(row: number, one: FreshRow): void {
+    const before = this.#known.get(row);
+    const bytes = bytesOfRow(one);
+    this.#bytes += bytes - (before?.bytes ?? 0);
+    this.#known.set(row, { keys: one.keys, sort: one.sort, bytes });
+    if (before !== undefined) return;
     one.keys.forEach((key, table) => {
       const byKey = this.#byKey[table] as Map<string, Set<number>>;
       const rows = byKey.get(key);
@@ -214,7 +223,8 @@ export class KeyedRows {
   }
 
   #forget(row: number): void {
-    const { keys } = this.#known.get(row) as Known;
+    const { keys, bytes } = this.#known.get(row) as Indexed;
+    this.#bytes -= bytes;
     this.#known.delete(row);
     keys.forEach((key, table) => {
       const byKey = this.#byKey[table] as Map<string, Set<number>>;

@@ -60,7 +60,14 @@ export class Listeners {
   /** @param after set if the listener had caught up and has fallen behind again: its last change. */
   read(number: number, after: number | null): void {
     const listener = this.#all.get(number);
-    if (listener === undefined) return;
+    if (listener === undefined) {
+      // Its subscription ended before the main thread knew of this listener.
+      const gone = new ServiceError("not_found", "the subscription has ended", {
+        hint: "subscribe again",
+      });
+      this.#send({ type: "ended", listener: number, error: plainError(gone) });
+      return;
+    }
     if (after !== null) listener.after = after;
     const { live, rows } = listener;
     const events = rows === null ? this.#changesFor(number, listener) : rowsFor(listener, rows);
@@ -81,7 +88,7 @@ export class Listeners {
       const gone = new ServiceError("not_found", why, {
         hint: "read the rows again, without from=",
       });
-      this.#send({ type: "ended", listener: number, subscription: null, error: plainError(gone) });
+      this.#send({ type: "ended", listener: number, error: plainError(gone) });
       this.leave(number);
       return null;
     }

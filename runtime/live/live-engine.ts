@@ -4,22 +4,23 @@
  * its own pace, and receives broadcasts once it has caught up.
  */
 import { randomUUID } from "node:crypto";
-import type { LiveChange, LiveInfo, LiveRequest, LiveRow, LiveStart } from "../service/live.ts";
+import type { LiveChange, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { plainError } from "../service/result.ts";
 import { Listeners, checkStart } from "./listeners.ts";
 import { leastKept, LiveLog } from "./live-log.ts";
+import { LiveMemory } from "./live-memory.ts";
 import { LiveQuery } from "./live-query.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, Versions } from "./messages.ts";
 import { QueryRunner } from "./query-runner.ts";
 import { infoOf, type Subscription } from "./subscription.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
+import { resultTooLarge } from "./run-memory.ts";
 import { Turns } from "./turns.ts";
 
 const lookMs = 30_000;
-/** The limit on all result rows together, in characters. They are kept in memory. */
-const maxLength = 512 * 2 ** 20;
+
 export class LiveEngine {
   readonly #send: (answer: LiveAnswer) => void;
   readonly #options: LiveOptions;
@@ -28,6 +29,7 @@ export class LiveEngine {
   readonly #subscriptions = new Subscriptions();
   readonly #listeners: Listeners;
   readonly #turns: Turns;
+  readonly #memory: LiveMemory;
   /** To be sent once the log is written. */
   #unsent: LiveAnswer[] = [];
   /** For each actor, the version up to which all writes are visible to reads from now on. */
@@ -42,8 +44,8 @@ export class LiveEngine {
   constructor(options: LiveOptions, readers: number, send: (answer: LiveAnswer) => void) {
     this.#options = options;
     this.#send = send;
-    const { path, logPath } = options;
-    this.#runner = new QueryRunner(path, readers);
+    const { path, logPath, room } = options;
+    this.#runner = new QueryRunner(path, readers, room.oneBytes);
     this.#log = new LiveLog(logPath);
     this.#listeners = new Listeners(this.#log, send);
     this.#turns = new Turns({
@@ -56,6 +58,12 @@ export class LiveEngine {
       },
       ended: () => this.#flush(),
     });
+    this.#memory = new LiveMemory({
+      room,
+      subscriptions: this.#subscriptions,
+      drop: (live) => this.#remove(live),
+      end: (live, why) => this.#end(live, why),
+    });
     this.#restore();
     this.#cleanupTimer = setInterval(() => this.#cleanUp(), lookMs);
     this.#cleanupTimer.unref();
@@ -64,19 +72,30 @@ export class LiveEngine {
   }
 
   #restore(): void {
-    for (const kept of this.#log.load()) {
+    const { slow, room, wasTooLarge } = this.#options;
+    const awaited = new Set(this.#options.awaited);
+    const loaded = this.#log.load(({ id, request }, bytes) => {
+      if (wasTooLarge && !awaited.has(id)) return false;
+      // The estimate is rough, so it only rules out what was logged under a much higher limit.
+      if (bytes <= 2 * room.oneBytes) return true;
+      this.#reportOver(id, request, resultTooLarge(room.oneBytes));
+      return false;
+    });
+    for (const kept of loaded) {
       const { n, id, request, columns, rows, lastRow, lastChange, heardMs } = kept;
       const query = this.#queryOf(request, new ResultList(rows, lastRow));
       query.columns = columns;
-      const { slow } = this.#options;
       query.isSlow = slow === "all" || slow.includes(id);
       const live = this.#add(query, { n, id, heardMs });
       live.lastChange = lastChange;
       live.keptChange = lastChange;
+      live.isAwaited = awaited.has(id);
+      if (!this.#fits(live)) continue;
       this.#log.keepRows(n, query, lastChange);
       this.#turns.mark(live);
     }
-    this.#log.flush();
+    if (wasTooLarge) this.#memory.halve();
+    this.#flush();
     if (this.#subscriptions.size > 0) this.#turns.lookAtSchema();
   }
 
@@ -106,6 +125,9 @@ export class LiveEngine {
       case "list":
         this.#send({ type: "listed", call: command.call, list: this.#list() });
         break;
+      case "readerTooLarge":
+        this.#runner.endTooLarge(command.pid);
+        break;
       case "ping":
         // The node creates tables of its own, and statistics, without announcing a new schema.
         if (!this.#closed && this.#followsSchema()) this.#turns.lookAtSchema();
@@ -116,6 +138,11 @@ export class LiveEngine {
         this.#send({ type: "done", call: command.call });
         break;
     }
+  }
+
+  /** Call when the node is near its memory limit. */
+  giveBack(): void {
+    if (!this.#closed) this.#memory.giveBack();
   }
 
   close(): void {
@@ -157,6 +184,7 @@ export class LiveEngine {
       live.listeners.add(listener);
       try {
         await live.opening;
+        if (!this.#subscriptions.has(live)) throw notFound(live.id);
         checkStart(live, start);
       } catch (error) {
         live.listeners.delete(listener);
@@ -178,6 +206,7 @@ export class LiveEngine {
   async #catchUp(live: Subscription, listener: number): Promise<string | null> {
     const isAsleep = live.listeners.size === 0 && live.opening === null && live.staleMs !== null;
     live.listeners.add(listener);
+    live.isAwaited = false;
     if (!isAsleep && live.waiting.length === 0) return null;
     this.#turns.hurry(live);
     return await new Promise<string | null>((resolve) => live.waiting.push(resolve));
@@ -232,10 +261,10 @@ export class LiveEngine {
     }
     if (this.#closed) return;
     this.#turns.ran(live);
-    live.length = lengthOf(query.rows);
-    if (this.#subscriptions.length > maxLength) {
+    const why = this.#memory.fit(live);
+    if (why !== null) {
       this.#remove(live);
-      throw rowsTooLarge();
+      throw why;
     }
     const { request, columns } = query;
     this.#log.begin({ n, id, request, columns, heardMs: live.heardMs });
@@ -292,6 +321,7 @@ export class LiveEngine {
   }
 
   #publish(live: Subscription, found: readonly RowChange[], versions: Versions): void {
+    if (!this.#fits(live)) return;
     const { n: subscription } = live;
     const news = live.wantVersions ? changedVersions(live.versions, versions) : null;
     live.versions = versions;
@@ -309,6 +339,13 @@ export class LiveEngine {
     // Later subscribers read these changes from the log.
     if (live.listeners.size > 0)
       this.#unsent.push({ type: "changes", subscription, changes, versions: news });
+  }
+
+  /** Makes room for its rows, or else ends it. */
+  #fits(live: Subscription): boolean {
+    const why = this.#memory.fit(live);
+    if (why !== null) this.#end(live, why);
+    return why === null;
   }
 
   #snapshotRows(live: Subscription): void {
@@ -340,9 +377,12 @@ export class LiveEngine {
     wake(live, plainError(error).message);
     this.#listeners.forget(live);
     this.#remove(live);
-    const ended = { type: "ended", listener: null, subscription: live.n } as const;
-    this.#unsent.push({ ...ended, error: plainError(error) });
+    this.#reportOver(live.id, live.query.request, error);
     this.#flush();
+  }
+
+  #reportOver(id: string, { statement }: LiveRequest, error: unknown): void {
+    this.#unsent.push({ type: "over", id, sql: statement.sql, error: plainError(error) });
   }
 
   #remove(live: Subscription): void {
@@ -389,16 +429,8 @@ export class LiveEngine {
     this.#send({ type: "tables", tables: list });
   }
 
-  /** Periodic cleanup: enforces the memory limit, and drops unused subscriptions and old changes. */
+  /** Periodically drops unused subscriptions and old changes. */
   #cleanUp(): void {
-    for (const live of this.#subscriptions) live.length = lengthOf(live.query.rows);
-    while (this.#subscriptions.length > maxLength) {
-      const all = [...this.#subscriptions];
-      this.#end(
-        all.reduce((a, b) => (a.length > b.length ? a : b)),
-        rowsTooLarge(),
-      );
-    }
     const nowMs = Date.now();
     const { keepMs, logBytes } = this.#options;
     for (const live of this.#subscriptions) {
@@ -431,17 +463,6 @@ function changedVersions(before: Versions, now: Versions): Versions | null {
   if (before === now) return null;
   const news = Object.entries(now).filter(([actor, version]) => before[actor] !== version);
   return news.length === 0 ? null : Object.fromEntries(news);
-}
-
-function lengthOf(rows: readonly LiveRow[]): number {
-  let length = 0;
-  for (const { cells } of rows) length += cells.length;
-  return length;
-}
-
-function rowsTooLarge(): ServiceError {
-  const why = `the rows of all live queries come to more than ${maxLength / 2 ** 20} MiB`;
-  return new ServiceError("overloaded", why, { hint: "follow fewer rows or columns" });
 }
 
 function notFound(id: string, why = ""): ServiceError {

@@ -34,17 +34,31 @@ CREATE TABLE change (
 `;
 
 /** A subscription as the log has it. */
-export interface KeptLive {
+export interface KeptLive extends KeptRows {
   readonly n: number;
   readonly id: string;
   readonly request: LiveRequest;
   readonly columns: readonly string[];
-  readonly rows: readonly LiveRow[];
-  readonly lastRow: number;
-  readonly lastChange: number;
   /** When it last had a listener, by the wall clock. */
   readonly heardMs: number;
 }
+
+interface KeptRows {
+  readonly rows: readonly LiveRow[];
+  readonly lastRow: number;
+  readonly lastChange: number;
+}
+
+/** Decides whether a subscription is loaded. @param bytes roughly the text of its rows. */
+type IsWanted = (live: Omit<KeptLive, keyof KeptRows>, bytes: number) => boolean;
+
+/** Updates count as if they kept the length of their row. */
+const textBytes = `SELECT
+  (SELECT total(octet_length(rows)) FROM page WHERE n = :n) +
+  (SELECT total(octet_length(cells) * ((type = 'insert') - (type = 'delete'))) FROM change WHERE n = :n AND change > :at)
+  AS bytes`;
+const changesAfter =
+  "SELECT type, row, cells, change, place FROM change WHERE n = ? AND change > ? ORDER BY change LIMIT ?";
 
 export class LiveLog {
   readonly #path: string | null;
@@ -58,37 +72,43 @@ export class LiveLog {
     this.#db = openLog(path);
   }
 
-  /** Loads the stored subscriptions. */
-  load(): KeptLive[] {
+  /** Loads the stored subscriptions one at a time, and deletes those that are not wanted without reading their rows. */
+  *load(isWanted: IsWanted = () => true): Generator<KeptLive> {
     try {
-      return this.#load();
+      const db = this.#db;
+      const found = this.#statement("SELECT * FROM subscription ORDER BY n").all() as StoredLive[];
+      for (const stored of found) {
+        // A write failed meanwhile, and the file is gone.
+        if (this.#db !== db) return;
+        const { n, id, at_change: at, heard_ms: heardMs } = stored;
+        const request = deserialize(stored.request) as LiveRequest;
+        const live = { n, id, request, columns: JSON.parse(stored.columns) as string[], heardMs };
+        const { bytes } = this.#statement(textBytes).get({ n, at }) as { readonly bytes: number };
+        if (isWanted(live, bytes)) yield { ...live, ...this.#rowsOf(stored) };
+        else this.forget(n);
+      }
     } catch {
       this.#fallBackToMemory();
-      return [];
     }
   }
 
-  #load(): KeptLive[] {
-    const found = this.#statement("SELECT * FROM subscription ORDER BY n").all() as StoredLive[];
-    return found.map((stored) => {
-      const { n, id, request, columns, at_change, last_row, heard_ms } = stored;
-      const changes = this.changes(n, at_change, Number.MAX_SAFE_INTEGER);
-      const rows = replay(this.#pages(n), changes);
-      const rowsSince = changes.map(({ row }) => row);
-      return {
-        n,
-        id,
-        request: deserialize(request) as LiveRequest,
-        columns: JSON.parse(columns) as string[],
-        rows,
-        lastRow: rowsSince.reduce((a, b) => Math.max(a, b), last_row),
-        lastChange: changes.at(-1)?.change ?? at_change,
-        heardMs: heard_ms,
-      };
-    });
+  #rowsOf({ n, at_change, last_row }: StoredLive): KeptRows {
+    let [lastRow, lastChange] = [last_row, at_change];
+    const snapshot = this.#pages(n);
+    const statement = this.#statement(changesAfter);
+    // One at a time: the changes may be many times larger than the rows.
+    function* changes(): Generator<LiveChange> {
+      for (const one of statement.iterate(n, at_change, -1) as Iterable<LiveChange>) {
+        lastRow = Math.max(lastRow, one.row);
+        lastChange = one.change;
+        yield one;
+      }
+    }
+    const rows = replay(snapshot, changes());
+    return { rows, lastRow, lastChange };
   }
 
-  begin(live: Omit<KeptLive, "rows" | "lastRow" | "lastChange">): void {
+  begin(live: Omit<KeptLive, keyof KeptRows>): void {
     const { n, id, request, columns, heardMs } = live;
     this.#write(
       "INSERT INTO subscription VALUES (?, ?, ?, ?, 0, 0, ?)",
@@ -134,9 +154,7 @@ export class LiveLog {
 
   /** Up to `most` changes after `after`. */
   changes(n: number, after: number, most: number): LiveChange[] {
-    return this.#statement(
-      "SELECT type, row, cells, change, place FROM change WHERE n = ? AND change > ? ORDER BY change LIMIT ?",
-    ).all(n, after, most) as LiveChange[];
+    return this.#statement(changesAfter).all(n, after, most) as LiveChange[];
   }
 
   /** The number of the oldest stored change; null if there is none. */
@@ -249,27 +267,22 @@ interface StoredLive {
 }
 
 /** Applies changes to rows. If the changes have no positions, the order of the result is arbitrary. */
-export function replay(rows: readonly LiveRow[], changes: readonly LiveChange[]): LiveRow[] {
-  if (changes.length === 0) return [...rows];
-  if (changes[0]?.place === null) {
-    const now = new Map(rows.map((row) => [row.row, row]));
-    for (const { type, row, cells } of changes) {
-      if (type === "delete") now.delete(row);
-      else now.set(row, { row, cells });
-    }
-    return [...now.values()];
-  }
+export function replay(rows: readonly LiveRow[], changes: Iterable<LiveChange>): LiveRow[] {
   const list = [...rows];
+  let byNumber: Map<number, LiveRow> | null = null;
   for (const { type, row, cells, place } of changes) {
-    if (type !== "insert") {
-      list.splice(
-        type === "delete" ? (place as number) : list.findIndex((one) => one.row === row),
-        1,
-      );
+    if (place === null) {
+      byNumber ??= new Map(rows.map((one) => [one.row, one]));
+      if (type === "delete") byNumber.delete(row);
+      else byNumber.set(row, { row, cells });
+      continue;
     }
-    if (type !== "delete") list.splice(place as number, 0, { row, cells });
+    if (type !== "insert") {
+      list.splice(type === "delete" ? place : list.findIndex((one) => one.row === row), 1);
+    }
+    if (type !== "delete") list.splice(place, 0, { row, cells });
   }
-  return list;
+  return byNumber === null ? list : [...byNumber.values()];
 }
 
 function openLog(path: string | null): Db {

@@ -4,6 +4,7 @@
  * out to subscribers, so one message serves all of them.
  */
 import { existsSync } from "node:fs";
+import { fitLive, type LiveRoom } from "../config/memory.ts";
 import { Child } from "../process/child.ts";
 import type {
   LiveInfo,
@@ -23,6 +24,8 @@ import { TableUpdates } from "./table-updates.ts";
 
 /** Where the engine runs: in a child process or on this thread. */
 export interface LiveHost {
+  /** Absent if the engine has no process of its own. */
+  readonly pid?: number;
   send(command: LiveCommand): void;
   kill(): void;
   /** CPU time used so far; null if the system does not report it. */
@@ -31,7 +34,10 @@ export interface LiveHost {
 
 export type StartLive = (answer: (answer: LiveAnswer) => void, ended: () => void) => LiveHost;
 
-export interface LiveProcessOptions extends Omit<LiveOptions, "slow"> {
+export interface LiveProcessOptions
+  extends Pick<LiveOptions, "path" | "logPath" | "keepMs" | "logBytes"> {
+  /** Default: the most that any node allows. */
+  readonly room?: LiveRoom;
   readonly node: Pick<NodeService, "onChange" | "onSchema">;
   /** Default: a process. */
   readonly start?: StartLive;
@@ -48,6 +54,7 @@ const stuckWaitMs = 30_000;
 const maxEnds = 5;
 const endsMs = 60_000;
 const closeMs = 2000;
+const loggedSqlLength = 200;
 
 type Versions = Readonly<Record<string, number>>;
 type Reply = Extract<LiveAnswer, { readonly call: number }>;
@@ -84,6 +91,10 @@ export class LiveProcess implements LiveQueries {
   #areAllSlow = false;
   /** The subscription whose query the process began last. */
   #lastStartedId = "";
+  /** Set from a kill for memory until the next process starts. */
+  #wasTooLarge = false;
+  /** `#lastStartedId` at the last kill for memory. */
+  #suspectId: string | null = null;
   readonly #exitTimes: number[] = [];
   #idleTimer: NodeJS.Timeout | null = null;
   #pinging: NodeJS.Timeout | null = null;
@@ -133,6 +144,25 @@ export class LiveProcess implements LiveQueries {
     this.#release();
     this.#host?.kill();
     this.#host = null;
+  }
+
+  /**
+   * Kills the process because it uses too much memory. The next one leaves out the largest subscriptions.
+   * @returns false if the pid is another process. If that is one of the engine's readers, its query is refused.
+   */
+  endTooLarge(pid: number): boolean {
+    const host = this.#host;
+    if (host?.pid !== pid) {
+      host?.send({ type: "readerTooLarge", pid });
+      return false;
+    }
+    if (this.#wasTooLarge) return true;
+    this.#wasTooLarge = true;
+    // A query at work in two kills may need the memory inside SQLite. In a reader, it alone is ended.
+    if (this.#lastStartedId === this.#suspectId) this.#slow.add(this.#lastStartedId);
+    this.#suspectId = this.#lastStartedId;
+    host.kill();
+    return true;
   }
 
   // Client requests
@@ -200,7 +230,9 @@ export class LiveProcess implements LiveQueries {
 
   #leave(follower: Follower): void {
     const { number, subscription } = follower;
-    this.#joined.get(subscription)?.delete(follower);
+    const joined = this.#joined.get(subscription);
+    joined?.delete(follower);
+    if (joined?.size === 0) this.#joined.delete(subscription);
     if (this.#followers.delete(number)) this.#host?.send({ type: "leave", listener: number });
   }
 
@@ -227,7 +259,10 @@ export class LiveProcess implements LiveQueries {
         break;
       }
       case "ended":
-        this.#ended(answer);
+        this.#followers.get(answer.listener)?.end(errorOf(answer.error));
+        break;
+      case "over":
+        this.#over(answer);
         break;
       case "tables":
         this.#watch(answer.tables === null ? null : new Set(answer.tables));
@@ -256,13 +291,11 @@ export class LiveProcess implements LiveQueries {
     void follower.page(events, joined);
   }
 
-  #ended({ listener, subscription, error }: Extract<LiveAnswer, { type: "ended" }>): void {
+  #over({ id, sql, error }: Extract<LiveAnswer, { type: "over" }>): void {
+    const fields = { subscription: id, sql: sql.slice(0, loggedSqlLength), why: error.message };
+    this.#options.log?.("warn", "a live query cannot continue and is ended", fields);
     const why = errorOf(error);
-    for (const follower of this.#followers.values()) {
-      if (follower.number !== listener && follower.subscription !== subscription) continue;
-      follower.end(why);
-    }
-    if (subscription !== null) this.#joined.delete(subscription);
+    for (const follower of this.#followers.values()) if (follower.id === id) follower.end(why);
   }
 
   /** Sets the tables to watch. The engine re-runs the queries that read a newly added table. */
@@ -326,7 +359,11 @@ export class LiveProcess implements LiveQueries {
     );
     this.#host = host;
     const slow = this.#areAllSlow ? "all" : [...this.#slow];
-    host.send({ type: "open", options: { path, logPath, keepMs, logBytes, slow } });
+    const { room = fitLive(Infinity) } = this.#options;
+    const awaited = [...new Set(Array.from(this.#followers.values(), ({ id }) => id))];
+    const past = { slow, awaited, wasTooLarge: this.#wasTooLarge } as const;
+    this.#wasTooLarge = false;
+    host.send({ type: "open", options: { path, logPath, keepMs, logBytes, room, ...past } });
     this.#forgetSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
     this.#pinging = setInterval(() => this.#checkStuck(), pingMs);
     this.#pinging.unref();

@@ -10,7 +10,6 @@ import type { LiveRequest, LiveRow } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
 import { rowText } from "../service/value-text.ts";
-import { fromSqlExact } from "../store/file/sql-value.ts";
 import { ownPrefix } from "../store/sql/schema-source.ts";
 import { type KeyedQuery, keyedQuery } from "./keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
@@ -18,6 +17,8 @@ import type { LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, type Ready } from "./query-runner.ts";
 import type { Asking, Written } from "./relevance.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
+import { bytesOfRow } from "./row-bytes.ts";
+import type { Run } from "./run-memory.ts";
 import { isSmall } from "./small-query.ts";
 import { type Instruction, whyUnsteady } from "./unsteady.ts";
 import { recursiveTimeoutMs } from "./recursive-runs.ts";
@@ -78,6 +79,11 @@ export class LiveQuery implements Asking {
   /** The highest row number assigned so far. */
   get lastRow(): number {
     return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).lastRow : this.#list.lastRow;
+  }
+
+  /** The estimated memory of its rows. */
+  get bytes(): number {
+    return this.#byKey?.bytes ?? this.#list.bytes;
   }
 
   get #rowsAreKeyed(): boolean {
@@ -191,39 +197,58 @@ export class LiveQuery implements Asking {
 
   /** Call within a snapshot. @returns null if a full run turns out to be needed. @throws ServiceError */
   runNow(): readonly RowChange[] | null {
+    const run = this.#runner.memory.begin();
+    try {
+      return this.#runNow(run);
+    } finally {
+      this.#runner.memory.end(run);
+    }
+  }
+
+  #runNow(run: Run): readonly RowChange[] | null {
     const workedMs = beginWork();
     const written = this.#written;
     this.#written = new Map();
     if (written === null || this.keyed === null || this.#byKey === null) {
-      const changes = this.#runAll();
+      const changes = this.#runAll(run);
       this.tookMs = this.#fullRunMs = workedMs();
       this.#isQuick = this.tookMs <= quickMs;
       this.ranAll = true;
       return changes;
     }
-    const changes = this.#runKeys(this.keyed, this.#byKey, written);
+    const changes = this.#runKeys(this.keyed, this.#byKey, written, run);
     this.tookMs = workedMs();
     this.ranAll = false;
     if (changes === null) this.#written = null;
     return changes;
   }
 
-  #runAll(): readonly RowChange[] {
+  #runAll(run: Run): readonly RowChange[] {
     const { statement } = this.request;
     const before = this.#ready;
     this.#ready = this.#runner.prepare(this.keyed?.full ?? statement.sql, before);
     if (this.#ready !== before || this.columns.length === 0) {
       this.#checkColumns(this.#runner.columns(statement));
     }
-    const rows = this.#runner.rows(this.#ready, statement.parameters);
+    const fresh: FreshRow[] = [];
+    this.#runner.eachRow(this.#ready, statement.parameters, {}, (row) => {
+      fresh.push(this.#counted(run, freshRow(this.keyed, row)));
+    });
     this.#written = new Map();
-    return this.#replace(rows.map((row) => freshRow(this.keyed, row.map(fromSqlExact))));
+    return this.#replace(fresh);
+  }
+
+  /** @throws ServiceError if the run has read too much. */
+  #counted(run: Run, row: FreshRow): FreshRow {
+    this.#runner.memory.add(run, bytesOfRow(row));
+    return row;
   }
 
   #runKeys(
     { sources, sort }: KeyedQuery,
     byKey: KeyedRows,
     written: ReadonlyMap<string, ReadonlyMap<string, readonly Value[]>>,
+    run: Run,
   ): readonly RowChange[] | null {
     const keys = sources.map(({ table }) => new Set(written.get(table)?.keys()));
     const fresh: FreshRow[] = [];
@@ -231,15 +256,12 @@ export class LiveQuery implements Asking {
       for (const key of written.get(table)?.values() ?? []) {
         const ready = this.#runner.prepare(sql, this.#readyByKey[i] ?? null);
         this.#readyByKey[i] = ready;
-        for (const row of this.#runner.rows(
-          ready,
-          this.request.statement.parameters,
-          keyValues(key),
-        )) {
-          const one = freshRow(this.keyed, row.map(fromSqlExact));
+        this.#runner.eachRow(ready, this.request.statement.parameters, keyValues(key), (row) => {
+          const one = freshRow(this.keyed, row);
           // A result row that comes from several written rows is found once for each; keep only the first.
-          if (!one.keys.some((other, j) => j < i && keys[j]?.has(other) === true)) fresh.push(one);
-        }
+          if (one.keys.some((other, j) => j < i && keys[j]?.has(other) === true)) return;
+          fresh.push(this.#counted(run, one));
+        });
       }
     });
     if (sort !== null) return byKey.replace(keys, fresh);
@@ -262,10 +284,13 @@ export class LiveQuery implements Asking {
     const { keyed } = this;
     this.#written = new Map();
     const asked = keyed === null ? statement : { ...statement, sql: keyed.full };
-    const take = (row: readonly unknown[]): FreshRow => freshRow(keyed, row as readonly Value[]);
-    const { columns, rows, tookMs } = this.#isRecursive
-      ? await this.#runner.laterRecursive(asked, timeoutMs, take)
-      : await this.#runner.later(asked, timeoutMs, take);
+    const run = this.#runner.memory.begin();
+    const take = (row: readonly unknown[]): FreshRow =>
+      this.#counted(run, freshRow(keyed, row as readonly Value[]));
+    const reading = this.#isRecursive
+      ? this.#runner.laterRecursive(asked, timeoutMs, take)
+      : this.#runner.later(asked, timeoutMs, take);
+    const { columns, rows, tookMs } = await reading.finally(() => this.#runner.memory.end(run));
     // The schema changed meanwhile, so the query will be run again.
     if (keyed !== this.keyed) return () => [];
     this.tookMs = this.#fullRunMs = tookMs;
@@ -292,7 +317,10 @@ export class LiveQuery implements Asking {
     }
     if (this.#byKey !== null) return this.#byKey.replaceAll(fresh);
     this.#byKey = this.#makeByKey(keyed);
-    return this.#byKey.begin(this.#list.rows, fresh);
+    const before = this.#list.rows;
+    // Otherwise the list would hold on to these rows after they have left the result.
+    this.#list = new ResultList();
+    return this.#byKey.begin(before, fresh);
   }
 
   #makeByKey({ sources, sort }: KeyedQuery): KeyedRows {

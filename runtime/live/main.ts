@@ -1,5 +1,5 @@
 /** The entry point of the live query process. */
-import { freeWhenIdle } from "../process/idle-gc.ts";
+import { freeWhenIdle, giveBackSignal } from "../process/idle-gc.ts";
 import { ParentPipe } from "../process/parent-pipe.ts";
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { LiveEngine } from "./live-engine.ts";
@@ -21,4 +21,6 @@ function send(answer: LiveAnswer): void {
 }
 
 tuneOnceStarted(childHeapGrowsPercent);
+// Registered first, so that the garbage collection on the same signal frees what this drops.
+process.on(giveBackSignal, () => engine?.giveBack());
 freeWhenIdle();

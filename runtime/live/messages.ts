@@ -2,6 +2,7 @@
  * Messages between the main thread and the live query process. Both sides rely on their order: a listener that has
  * `joined` misses no later broadcast.
  */
+import type { LiveRoom } from "../config/memory.ts";
 import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
@@ -17,6 +18,11 @@ export interface LiveOptions {
   readonly logBytes: number;
   /** Subscriptions whose queries once blocked the process. They run in reader processes. */
   readonly slow: readonly string[] | "all";
+  readonly room: LiveRoom;
+  /** The subscriptions whose clients are about to rejoin. */
+  readonly awaited: readonly string[];
+  /** Whether the previous process was killed for its memory. */
+  readonly wasTooLarge: boolean;
 }
 
 export type Versions = Readonly<Record<string, number>>;
@@ -46,6 +52,8 @@ export type LiveCommand =
       /** See `NodeService.onChange`. */
       readonly commit: number | null;
     }
+  /** The memory guard is killing this reader process, which may be one of the engine's. */
+  | { readonly type: "readerTooLarge"; readonly pid: number }
   | { readonly type: "ping"; readonly call: number }
   | { readonly type: "close"; readonly call: number };
 
@@ -76,11 +84,13 @@ export type LiveAnswer =
       /** Versions newly reflected in the rows; null if there are none or no listener wants them. */
       readonly versions: Versions | null;
     }
-  /** Ends one listener, or all listeners of a subscription. */
+  /** Ends one listener. */
+  | { readonly type: "ended"; readonly listener: number; readonly error: PlainError }
+  /** A subscription cannot continue. Its clients may not have rejoined yet, so it is named by its id. */
   | {
-      readonly type: "ended";
-      readonly listener: number | null;
-      readonly subscription: number | null;
+      readonly type: "over";
+      readonly id: string;
+      readonly sql: string;
       readonly error: PlainError;
     }
   /** The tables to watch for changes, in lower case; null for all. */

@@ -17,6 +17,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import { LiveSchema } from "./live-schema.ts";
 import type { Instruction } from "./unsteady.ts";
 import { maxRecursiveRows, RunSlots, runaway } from "./recursive-runs.ts";
+import { RunMemory } from "./run-memory.ts";
 
 const cacheKiB = 8192;
 const fewRows = 1000;
@@ -46,6 +47,7 @@ interface ReadRows<T> {
 }
 
 export class QueryRunner {
+  readonly memory: RunMemory;
   readonly #connection: ReadConnection;
   readonly #readers: ReaderPool | null;
   readonly #recursiveReaders: ReaderPool | null;
@@ -53,8 +55,12 @@ export class QueryRunner {
   #schema: LiveSchema | null = null;
   #depth = 0;
 
-  /** @param maxReaders for recursive queries, and as many again for others; with 0, all run inline, however slow. */
-  constructor(path: string, maxReaders: number) {
+  /**
+   * @param maxReaders for recursive queries, and as many again for others; with 0, all run inline, however slow.
+   * @param resultBytes the memory that one result may take.
+   */
+  constructor(path: string, maxReaders: number, resultBytes = Infinity) {
+    this.memory = new RunMemory(resultBytes);
     this.#connection = new ReadConnection(path, cacheKiB);
     const pool = { path, maxReaders, idleMs: 60_000, lastIdleMs: 300_000 };
     this.#readers = maxReaders === 0 ? null : new ReaderPool(pool);
@@ -80,6 +86,12 @@ export class QueryRunner {
     this.#connection.close();
     this.#readers?.close();
     this.#recursiveReaders?.close();
+  }
+
+  /** See `ReaderPool.endTooLarge`. */
+  endTooLarge(pid: number): void {
+    this.#readers?.endTooLarge(pid);
+    this.#recursiveReaders?.endTooLarge(pid);
   }
 
   get schemaVersion(): number {
@@ -132,6 +144,24 @@ export class QueryRunner {
           ? statement.all(values, named)
           : statement.all({ ...values, ...named })
       ) as unknown[][];
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. */
+  eachRow(
+    { statement }: Ready,
+    parameters: Parameters,
+    named: NamedValues,
+    take: (row: readonly Value[]) => void,
+  ): void {
+    const values = bound(parameters);
+    try {
+      const rows = Array.isArray(values)
+        ? statement.iterate(values, named)
+        : statement.iterate({ ...values, ...named });
+      for (const row of rows) take((row as unknown[]).map(fromSqlExact));
     } catch (error) {
       throw failureOf(error);
     }

@@ -4,6 +4,7 @@
  */
 import type { LiveChange, LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
+import { bytesOfRows } from "./row-bytes.ts";
 
 /** A change before it has its number. */
 export type RowChange = Omit<LiveChange, "change">;
@@ -20,11 +21,17 @@ export interface Identities {
 export class ResultList {
   #rows: readonly LiveRow[];
   #lastRow: number;
+  #bytes: number;
 
   /** @param lastRow the highest row number assigned so far. */
   constructor(rows: readonly LiveRow[] = [], lastRow = 0) {
     this.#rows = rows;
     this.#lastRow = lastRow;
+    this.#bytes = bytesOfRows(rows);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Immutable: the next run creates a new array. */
@@ -51,6 +58,7 @@ export class ResultList {
       return was.cells === cells ? was : { row: was.row, cells };
     });
     this.#rows = now;
+    this.#bytes = bytesOfRows(now);
     return ordered ? placedChanges(before, now, from) : plainChanges(before, now, from);
   }
 }

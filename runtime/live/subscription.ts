@@ -15,8 +15,10 @@ export interface Subscription {
   readonly listeners: Set<number>;
   readonly cost: CostMeter;
   lastChange: number;
-  /** The total text length of its rows, as last measured. */
-  length: number;
+  /** Its estimated memory, as last measured. */
+  bytes: number;
+  /** Whether it had clients when the previous process ended, and they have not rejoined yet. */
+  isAwaited: boolean;
   /** The log has the rows as they were after this change. */
   keptChange: number;
   /** When it last had a listener, by the wall clock. */
@@ -54,7 +56,8 @@ export function subscriptionOf(
     listeners: new Set(),
     cost: new CostMeter(),
     lastChange: 0,
-    length: 0,
+    bytes: 0,
+    isAwaited: false,
     keptChange: 0,
     heardMs,
     staleMs: null,

@@ -3,6 +3,9 @@ import type { LiveRequest } from "../service/live.ts";
 import type { LiveQuery } from "./live-query.ts";
 import { type Subscription, subscriptionOf, textOf } from "./subscription.ts";
 
+/** The memory of a subscription without rows: mostly its prepared statements. */
+const emptyBytes = 20 * 1024;
+
 export class Subscriptions implements Iterable<Subscription> {
   readonly #byNumber = new Map<number, Subscription>();
   readonly #byId = new Map<string, Subscription>();
@@ -10,6 +13,7 @@ export class Subscriptions implements Iterable<Subscription> {
   readonly #byQuery = new Map<LiveQuery, Subscription>();
   /** Numbers are never reused. */
   #lastNumber = 0;
+  #bytes = 0;
 
   get size(): number {
     return this.#byNumber.size;
@@ -19,11 +23,16 @@ export class Subscriptions implements Iterable<Subscription> {
     return this.#lastNumber + 1;
   }
 
-  /** The total text length of all rows. */
-  get length(): number {
-    let sum = 0;
-    for (const { length } of this) sum += length;
-    return sum;
+  /** The estimated memory of all, as last measured. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Call when its rows have changed. */
+  weigh(live: Subscription): void {
+    const bytes = emptyBytes + live.text.length + live.query.bytes;
+    this.#bytes += bytes - live.bytes;
+    live.bytes = bytes;
   }
 
   [Symbol.iterator](): IterableIterator<Subscription> {
@@ -61,7 +70,7 @@ export class Subscriptions implements Iterable<Subscription> {
   }
 
   remove(live: Subscription): void {
-    this.#byNumber.delete(live.n);
+    if (this.#byNumber.delete(live.n)) this.#bytes -= live.bytes;
     this.#byId.delete(live.id);
     this.#byQuery.delete(live.query);
     // A newer subscription may have taken over this request.

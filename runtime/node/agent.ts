@@ -14,7 +14,7 @@ import { ClientService } from "../service/client-service.ts";
 import { whyNotListen } from "../config/listen-guard.ts";
 import type { LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { fitCores, fitPages, fitReaders } from "../config/memory.ts";
+import { fitCores, fitLive, fitPages, fitReaders } from "../config/memory.ts";
 import { readSchemaFiles } from "../config/schema-files.ts";
 import { checkedTls } from "../config/tls-files.ts";
 import type { Logger, NodeLog } from "../observe/logger.ts";
@@ -142,6 +142,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
     log,
     version: options.version,
     readers: fitReaders(config.memoryBytes, Math.min(mostReaders, Math.max(4, cores))),
+    liveRoom: fitLive(config.memoryBytes),
     reload,
     failed: ({ code, why }) => failed(new AgentError(code, why)),
   });
@@ -196,7 +197,10 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
     isWriting: () => node.isWriting(),
     endTransaction: () => node.endTransaction(),
     endProcess: (pid) => {
-      if (!node.readers.endTooLarge(pid)) signal(pid, "SIGKILL");
+      if (node.readers.endTooLarge(pid) || node.live.endTooLarge(pid)) return;
+      // Tell the reader's owner first, or it would take the kill for a crash and run the query again.
+      api.workers?.readerTooLarge(pid);
+      signal(pid, "SIGKILL");
     },
     giveBack: (pid) => {
       node.readers.endIdle();

@@ -4,7 +4,7 @@
 import { address } from "../../core/base/ids.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { machineMs } from "../process/clock.ts";
-import type { ReaderRoom } from "../config/memory.ts";
+import type { LiveRoom, ReaderRoom } from "../config/memory.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
 import { LiveTrace } from "../observe/live-trace.ts";
@@ -56,6 +56,7 @@ export interface LocalNodeOptions {
   readonly version: string;
   /** Limits on reader processes and on open queries per reader. */
   readonly readers: ReaderRoom;
+  readonly liveRoom: LiveRoom;
   /** Implements `reload`: the service itself reads no configuration files. */
   readonly reload: () => Promise<readonly string[]>;
   /** How many times the node was rebuilt in this process. */
@@ -123,6 +124,7 @@ export class LocalNode implements NodeService {
       logPath: `${path}-live`,
       keepMs: options.subscriptions.keepMinutes * 60_000,
       logBytes: options.subscriptions.logMb * 2 ** 20,
+      room: options.liveRoom,
       log: (level, message, fields) => options.log[level](fields ?? {}, message),
     });
     this.#transactions = new TransactionClient({

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
+import { fitLive } from "../../../../runtime/config/memory.ts";
 import { LiveEngine } from "../../../../runtime/live/live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "../../../../runtime/live/messages.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
@@ -41,7 +42,16 @@ async function followed(sql = "SELECT id, amount FROM account") {
   };
   const sum = (): void => void sums.push([...amounts.values()].reduce((a, b) => a + b, 0));
   let answered: ((answer: LiveAnswer) => void) | null = null;
-  const options = { path, logPath: null, keepMs: 60_000, logBytes: 1e6, slow: [] };
+  const options = {
+    path,
+    logPath: null,
+    keepMs: 60_000,
+    logBytes: 1e6,
+    slow: [],
+    room: fitLive(Infinity),
+    awaited: [],
+    wasTooLarge: false,
+  };
   const engine = new LiveEngine(options, 0, (answer) => {
     if (answer.type === "page" && answer.listener === 1) {
       for (const event of answer.events) {

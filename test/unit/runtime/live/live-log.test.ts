@@ -62,7 +62,7 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
   file.exec("UPDATE life SET boot = 'another'");
   file.close();
   const next = new LiveLog(path);
-  expect(next.load()).toEqual([]);
+  expect([...next.load()]).toEqual([]);
   next.begin(live);
   // A stop in order has all on the disk.
   next.close();
@@ -70,7 +70,7 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
   last.exec("UPDATE life SET boot = 'another'");
   last.close();
   const after = new LiveLog(path);
-  expect(after.load()).toHaveLength(1);
+  expect([...after.load()]).toHaveLength(1);
   after.close();
 });
 
@@ -86,7 +86,7 @@ test("LQ03: of old changes the newest are kept, and all that the rows do not hav
   log.purge(3, all.length, Infinity);
   expect(log.firstChange(3)).toBe(leastKept + 1);
   log.forget(3);
-  expect([log.load(), log.firstChange(3)]).toEqual([[], null]);
+  expect([[...log.load()], log.firstChange(3)]).toEqual([[], null]);
   log.close();
 });
 
@@ -104,7 +104,7 @@ test("LQ03: what the disk does not take is kept in memory, and found by nobody l
   expect(log.changes(3, 0, 9).map((one) => one.change)).toEqual([2, 3]);
   log.close();
   const next = new LiveLog(path);
-  expect(next.load()).toEqual([]);
+  expect([...next.load()]).toEqual([]);
   next.close();
   const nowhere = new LiveLog(join(path, "no", "folder"));
   nowhere.begin(live);

@@ -1,0 +1,59 @@
+/** Bounds the rows that runs in progress have read, so that a result that is too large is never held whole. */
+import { ServiceError } from "../service/node-service.ts";
+
+/** A run that has read no more than this fraction of the limit never gives way to others. */
+const smallPart = 1 / 32;
+
+export class RunMemory {
+  readonly #limit: number;
+  readonly #runs = new Set<Run>();
+  #bytes = 0;
+
+  /** @param limit the largest result of one subscription, in bytes. */
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /** The caller must `end` the run. */
+  begin(): Run {
+    const run = { bytes: 0 };
+    this.#runs.add(run);
+    return run;
+  }
+
+  /** @throws ServiceError `refused` if the result is too large; `overloaded` if the run must wait for a larger one. */
+  add(run: Run, bytes: number): void {
+    run.bytes += bytes;
+    this.#bytes += bytes;
+    if (this.#bytes <= this.#limit) return;
+    if (run.bytes > this.#limit) throw resultTooLarge(this.#limit);
+    if (run.bytes <= this.#limit * smallPart) return;
+    // The run that has come furthest continues, so one always finishes.
+    for (const other of this.#runs) if (other.bytes > run.bytes) throw tooManyRuns();
+  }
+
+  end(run: Run): void {
+    if (this.#runs.delete(run)) this.#bytes -= run.bytes;
+  }
+}
+
+export interface Run {
+  bytes: number;
+}
+
+export function resultTooLarge(limit: number): ServiceError {
+  const size = `${Math.round(limit / 2 ** 20)} MB`;
+  return new ServiceError(
+    "refused",
+    `the rows of this live query take more than ${size} of memory`,
+    {
+      hint: "follow fewer rows or columns, or raise limits.memory",
+    },
+  );
+}
+
+function tooManyRuns(): ServiceError {
+  return new ServiceError("overloaded", "other large live queries are being run", {
+    hint: "try again in a moment",
+  });
+}
