@@ -342,7 +342,7 @@ export class Faults {
       n: node.n,
       actor: node.actor,
       name: node.name,
-      region: node.region,
+      region: node.identity.region,
       ...(address === null ? {} : { address }),
     });
     world.begin(node, bootstrap === null ? this.seedsOf(node) : [world.addressOf(bootstrap)], []);

@@ -48,6 +48,14 @@ const memberCodes: Readonly<Record<MemberState, number>> = {
 /** Numbers of message kinds; 255 for what is no message. */
 const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 
+/** What a node holds. */
+interface Books {
+  /** Of what all share, and of its region. */
+  readonly ledgers: readonly Ledger[];
+  /** Some of it is not applied yet. */
+  readonly waiting: boolean;
+}
+
 export class SimTrace {
   readonly hash = new RunningHash();
   readonly #sink: ((line: string) => void) | null;
@@ -199,7 +207,7 @@ export class SimTrace {
   }
 
   /** Heads and gaps stand in the hash by the ledger's own hash of them: walking all authors costs. */
-  state(t: number, n: number, summary: StoreSummary, ledger: Ledger): void {
+  state(t: number, n: number, summary: StoreSummary, books: Books): void {
     const { hash } = this;
     const { rows } = summary;
     const data = hashOfSummary(summary);
@@ -209,17 +217,21 @@ export class SimTrace {
     hash.word(data.hi);
     hash.word(data.lo);
     hash.word(rows);
-    hash.word(ledger.hash.hi);
-    hash.word(ledger.hash.lo);
+    for (const ledger of books.ledgers) {
+      hash.word(ledger.hash.hi);
+      hash.word(ledger.hash.lo);
+    }
+    if (books.waiting) hash.word(1);
     if (this.#sink === null) return;
     const heads: Record<string, number> = {};
     let gaps = 0;
-    for (const { actor, held } of ledger.actors()) {
+    for (const { actor, held } of books.ledgers.flatMap((ledger) => [...ledger.actors()])) {
       if (held.max === undefined) continue;
       heads[actor] = held.max;
       gaps += held.max - held.count;
     }
-    this.#sink(traceLine({ t, k: "state", n, hash: summary.hash, heads, gaps, rows }));
+    const state = { t, k: "state", n, hash: summary.hash, heads, gaps, rows } as const;
+    this.#sink(traceLine(books.waiting ? { ...state, waiting: 1 } : state));
   }
 
   /** An author counts in full where it is named first, and by a number after that. */

@@ -2,7 +2,7 @@
  * The nodes of a run, the network between them, and what is known about both: turns kernel events
  * into calls, keeps the trace, and tells the checks what happened.
  */
-import type { DropReason } from "../core/trace/trace-event.ts";
+import type { DropReason, OutdatedReason } from "../core/trace/trace-event.ts";
 import { assert } from "../core/base/assert.ts";
 import { type Address, address, type NodeId } from "../core/base/ids.ts";
 import type { Rng } from "../core/base/rng.ts";
@@ -212,7 +212,19 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   begin(node: SimNode, seeds: readonly Address[], known: readonly Identity[]): void {
     this.disturbed();
-    if (node.replica !== null) node.begin(seeds, known);
+    if (node.replica === null) return;
+    // A node that lost its disk on its way to another region begins there.
+    this.#tellRegion(node);
+    node.begin(seeds, known);
+  }
+
+  /** The `move` line of a node, if it is not where the trace last had it. */
+  #tellRegion(node: SimNode): void {
+    const { n, actor, regionTold } = node;
+    const { region } = node.identity;
+    node.regionTold = region;
+    if (regionTold === null || regionTold === region) return;
+    this.trace.write({ t: this.kernel.nowUs, k: "move", n, region, actor });
   }
 
   crash(node: SimNode, fate: DiskFate): void {
@@ -345,6 +357,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   moved(node: SimNode, summary: StoreSummary): void {
+    this.#tellRegion(node);
     this.disturbed();
     node.dirtied();
     this.#summarised(node, summary);
@@ -370,6 +383,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       this.#summarised(node, response.summary);
     } else if (request.type === "keepCollection" && response.type === "keepCollection") {
       this.history.collected(request.collection);
+      const event = node.rareEvents.kept(request.collection);
+      if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
       node.dirtied();
     } else if (response.type === "mergeRows") {
       node.dirtied();
@@ -402,7 +417,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     }
   }
 
-  outdated(node: SimNode, peer: Address): void {
+  outdated(node: SimNode, peer: Address, why: OutdatedReason): void {
+    const event = node.rareEvents.outdated(why);
+    if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
     const atUs = this.kernel.nowUs + snapshotTakesUs;
     this.kernel.schedule(atUs, evSnapshot, node.n, this.numberOf(peer), node.boot, null);
   }
@@ -478,7 +495,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     if (node.replica === null) return;
     const { nowUs } = this.kernel;
     node.stateToldUs = nowUs;
-    this.trace.state(nowUs, node.n, node.summary, node.replica.ledger);
+    const { ledger, regional } = node.replica;
+    const ledgers = regional === null ? [ledger] : [ledger, regional.ledger];
+    const waiting = (node.store?.quarantined ?? 0) > 0;
+    this.trace.state(nowUs, node.n, node.summary, { ledgers, waiting });
   }
 
   /** The host looked over a node's store, as it does now and then, and tells the replica what it found. */

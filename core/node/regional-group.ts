@@ -188,6 +188,11 @@ export class RegionalGroup {
     if (this.#known.has(peer)) this.#group.broadcast.rtt(peer, rttMs);
   }
 
+  /** Whether versions that it holds wait to be applied. */
+  get waiting(): boolean {
+    return this.#group.state.quarantined;
+  }
+
   /** Others of the region that are alive. */
   get peers(): number {
     return this.#members.aliveCount;

@@ -144,6 +144,11 @@ export class Replica {
     return this.#all.sync.catchUp;
   }
 
+  /** Whether versions that it holds wait to be applied. */
+  get waiting(): boolean {
+    return this.#all.state.quarantined || this.#region?.waiting === true;
+  }
+
   /** What only the members of this node's region share; null: there are no regional tables. */
   get regional(): RegionalGroup | null {
     return this.#region;

@@ -28,6 +28,9 @@ export interface TraceNode {
 
 export type DropReason = "loss" | "partition" | "cut" | "dead" | "corrupt" | "overflow";
 
+/** Why a node needs a snapshot: the others forgot tombstones without it, or its rows differ from theirs. */
+export type OutdatedReason = "forgotten" | "outlier";
+
 /** `[table, primary key, causal length, cells written]`. */
 export type TraceChange = readonly [
   table: string,
@@ -100,6 +103,8 @@ export type TraceEvent =
       readonly heads: Readonly<Record<string, number>>;
       readonly gaps: number;
       readonly rows: number;
+      /** Some of the versions that it holds are not applied yet. */
+      readonly waiting?: 1;
     })
   | {
       readonly t: number;
@@ -123,6 +128,10 @@ export type TraceEvent =
       readonly from: number;
       readonly heads: Readonly<Record<string, number>>;
     })
+  | (At & { readonly k: "collect"; readonly era: number })
+  | (At & { readonly k: "outdated"; readonly why: OutdatedReason })
+  | (At & { readonly k: "move"; readonly region: string; readonly actor: string })
+  | (At & { readonly k: "schema"; readonly hash: string })
   | {
       readonly t: number;
       readonly k: "violation";

@@ -313,6 +313,11 @@ export class LocalNode implements NodeService {
     }
   }
 
+  /** Tells the live trace that the node is about to be rebuilt from this snapshot. */
+  acceptSnapshot({ from }: PeerSnapshot): void {
+    this.#trace.record({ k: "snapshot", from });
+  }
+
   /** Rejects the last snapshot received from a peer, so that another is fetched. */
   refuseSnapshot(why: string): void {
     this.#net.send({ type: "refuseSnapshot", why });

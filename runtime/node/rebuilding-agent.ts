@@ -93,6 +93,7 @@ export class RebuildingAgent implements Agent {
         this.#current.node.refuseSnapshot(refused);
         continue;
       }
+      this.#current.node.acceptSnapshot(snapshot);
       this.#rebuilding = this.#rebuild(snapshot.path);
       await this.#rebuilding;
       this.#rebuilding = null;

@@ -9,6 +9,7 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { MemberState, Plane } from "../../core/node/event.ts";
 import {
+  type OutdatedReason,
   type TraceChange,
   traceFormat,
   traceLine,
@@ -52,6 +53,11 @@ export type LiveEvent =
     }
   | { readonly k: "need"; readonly actor: string; readonly from: number; readonly to: number }
   | LiveState
+  | { readonly k: "collect"; readonly era: number }
+  | { readonly k: "outdated"; readonly why: OutdatedReason }
+  | { readonly k: "snapshot"; readonly from: Address }
+  | { readonly k: "move"; readonly region: string; readonly actor: string }
+  | { readonly k: "schema"; readonly hash: string }
   | { readonly k: "leave" };
 
 interface LiveMessage {
@@ -67,6 +73,7 @@ export interface LiveState {
   readonly heads: Readonly<Record<string, number>>;
   readonly gaps: number;
   readonly rows: number;
+  readonly waiting?: 1;
 }
 
 /** What is known of a node by its address. */
@@ -184,6 +191,10 @@ class Listener {
       case "state":
         this.#state(event);
         break;
+      case "snapshot":
+        // What the snapshot holds is known only after the restart, which ends this trace.
+        this.#write({ t: 0, k: "snapshot", n: self, from: this.#number(event.from), heads: {} });
+        break;
       default: {
         const { k, ...fields } = event;
         this.#write({ t: 0, k, n: self, ...fields } as TraceEvent);
@@ -217,10 +228,10 @@ class Listener {
     }, wait);
   }
 
-  #writeState({ hash, heads, gaps, rows }: LiveState): void {
+  #writeState({ k, ...fields }: LiveState): void {
     this.#waiting = null;
     this.#stateAt = this.#options.now();
-    this.#write({ t: 0, k: "state", n: self, hash, heads, gaps, rows });
+    this.#write({ t: 0, k, n: self, ...fields });
   }
 
   /** A node's number. A node seen for the first time gets a `join` event. */

@@ -164,6 +164,7 @@ export type NetLogLevel = "debug" | "info" | "warn" | "error";
 
 /** A snapshot of a peer's database, in a local file. */
 export interface PeerSnapshot {
+  readonly from: Address;
   readonly path: string;
   /** The era of tombstone collection that enough members report. */
   readonly era: number;

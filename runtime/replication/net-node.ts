@@ -432,6 +432,7 @@ export class NetNode {
       const { actor, credential, summary } = answer;
       if (credential !== null) sealing?.own(credential);
       host.handle({ type: "author", actor, region, summary });
+      if (host.tracing) reports.trace({ k: "move", region, actor });
       reports.log("info", "the node has moved to another region", { region });
       const why = `it has moved to region ${region}`;
       reports.send({ type: "author", actorId: actor, why, region });

@@ -310,7 +310,7 @@ export class NetRequests {
   /** Records the store's new schema. */
   tookSchema({ schema, summary, quarantined }: SchemaNews): void {
     const { host } = this.#parts;
-    host?.replica.schemaChanged(schema.hash, quarantined.length > 0);
+    host?.schemaChanged(schema.hash, quarantined.length > 0);
     this.schemas.statements = schema.statements;
     host?.handle({ type: "committed", chunks: [], summary });
     for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);

@@ -24,6 +24,7 @@ import type { Chunk, StoreSummary } from "../../core/node/store.ts";
 import { Directory } from "../../core/swim/directory.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { traceChanges } from "../../core/trace/changes.ts";
+import { RareEvents } from "../../core/trace/rare-events.ts";
 import { kindOf } from "../../core/wire/envelope.ts";
 import { Contention } from "../transport/contention.ts";
 import type { LiveEvent, LiveState } from "../observe/live-trace.ts";
@@ -121,6 +122,8 @@ export class ReplicaHost {
   /** Batches the outgoing messages for this node's own commits. */
   readonly #commitBatcher: SendBatcher<Extract<Effect, { type: "send" }>>;
   readonly #refused = new RefusedVersions();
+  readonly #rareEvents: RareEvents;
+  #schemaHash: string;
   readonly #now = { monoMs: 0, wallMs: 0 };
   readonly #out: Effect[] = [];
   readonly #waiting: Event[] = [];
@@ -143,6 +146,8 @@ export class ReplicaHost {
       collection: opened.collection,
       moves: opened.movesTo !== null,
     });
+    this.#rareEvents = new RareEvents(opened.collection);
+    this.#schemaHash = opened.schema.hash;
     const contention = new Contention();
     this.#commitBatcher = new SendBatcher(contention, (effect) => this.#send(effect));
     this.#timers = new DueTimers(
@@ -187,6 +192,18 @@ export class ReplicaHost {
     }
     this.handle({ type: "committed", chunks, summary });
     if (first !== undefined) this.#reportApplied(first.actor);
+  }
+
+  /** The store has another schema, or has applied versions that waited. @param waiting some still do */
+  schemaChanged(hash: string, waiting: boolean): void {
+    this.replica.schemaChanged(hash, waiting);
+    if (hash !== this.#schemaHash) this.#trace({ k: "schema", hash });
+    this.#schemaHash = hash;
+    if (this.tracing) this.#options.trace(this.state());
+  }
+
+  #trace(event: LiveEvent | null): void {
+    if (this.tracing && event !== null) this.#options.trace(event);
   }
 
   /** Handles an event, then any events that were raised meanwhile. */
@@ -254,10 +271,12 @@ export class ReplicaHost {
         break;
       case "outdated": {
         const { peers, era } = effect;
+        this.#trace(this.#rareEvents.outdated("forgotten"));
         this.#options.needsSnapshot({ peers, era, why: forgottenWithout });
         break;
       }
       case "outlier":
+        this.#trace(this.#rareEvents.outdated("outlier"));
         this.#options.needsSnapshot({ peers: [effect.peer], era: this.replica.era, why: oddOne });
         break;
       case "handedOver":
@@ -278,6 +297,9 @@ export class ReplicaHost {
     if (response.type === "failed") this.counters.storeFailures++;
     if (request.type === "receive" && response.type === "failed") {
       this.#refused.refused(performance.now(), request.chunks);
+    }
+    if (request.type === "keepCollection" && response.type === "keepCollection") {
+      this.#trace(this.#rareEvents.kept(request.collection));
     }
     this.handle({ type: "stored", id, response });
     if (request.type === "receive" && response.type === "receive") {
@@ -380,7 +402,8 @@ export class ReplicaHost {
   state(): LiveState {
     const { hash, rows } = this.replica.summary;
     const { heads, gaps } = this.books();
-    return { k: "state", hash, heads, gaps, rows };
+    const state = { k: "state", hash, heads, gaps, rows } as const;
+    return this.replica.waiting ? { ...state, waiting: 1 } : state;
   }
 
   /** The highest version held of each author, and how many lower ones are missing. */

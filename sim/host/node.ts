@@ -12,12 +12,13 @@ import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { Effect, Event, FreshAuthor, Plane } from "../../core/node/event.ts";
 import type { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
-import type { CommitOutcome, StoreSummary } from "../../core/node/store.ts";
+import { type CommitOutcome, nothingCollected, type StoreSummary } from "../../core/node/store.ts";
 import { carryRegion } from "../../core/node/carry-region.ts";
 import { writeAgain } from "../../core/node/write-again.ts";
 import { carryOver } from "../../core/node/write-unseen.ts";
 import { someOf } from "../../core/swim/acquaintances.ts";
 import type { Identity } from "../../core/swim/identity.ts";
+import { RareEvents } from "../../core/trace/rare-events.ts";
 import { evCheckpoint, evFree, evTimer } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
 import { Packet, planes } from "../network/packet.ts";
@@ -69,6 +70,8 @@ export class SimNode {
   // The node's data state in the trace (`world.ts`).
   stateToldUs = -Infinity;
   statePending = false;
+  regionTold: string | null = null;
+  rareEvents = new RareEvents(nothingCollected);
 
   readonly sender: Sender;
   readonly #world: World;
@@ -156,6 +159,7 @@ export class SimNode {
     this.epoch = Math.max(opened.lastEpoch + 1, Math.floor(wallMs));
     this.disk.saveEpoch(this.epoch);
     this.summary = opened.store.summary();
+    this.rareEvents = new RareEvents(opened.store.collection);
     this.life = "running";
     this.leaving = false;
     this.#busyUntilUs[this.n] = this.#kernel.nowUs;
@@ -527,7 +531,8 @@ export class SimNode {
         case "outlier":
           // Nothing is acknowledged any more.
           this.#held ??= [];
-          this.#world.outdated(this, "peer" in effect ? effect.peer : (effect.peers[0] as Address));
+          if (effect.type === "outlier") this.#world.outdated(this, effect.peer, "outlier");
+          else this.#world.outdated(this, effect.peers[0] as Address, "forgotten");
           break;
         case "handedOver":
           this.#moveRegion(effect.upTo);
@@ -559,7 +564,6 @@ export class SimNode {
       this.actor = randomHexId(this.#rng.fork(name)) as ActorId;
     } while (this.actor < former && this.#freshAuthors % 64 !== 0);
     store.renew(this.actor);
-    this.#world.renamed(this);
   }
 
   /** @param fresh another author is to be taken first */
@@ -567,6 +571,7 @@ export class SimNode {
     const { store, actor: former } = this;
     if (fresh !== null && store !== null) {
       this.#renew(store);
+      this.#world.renamed(this);
       answers.push({ type: "author", actor: this.actor });
       for (const again of writeAgain(store, former, fresh.sinceMs, now.wallMs)) {
         this.#world.writtenAgain(this, again.chunks, again.summary);

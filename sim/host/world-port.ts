@@ -2,6 +2,7 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { Notice, Plane, StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk, StoreSummary } from "../../core/node/store.ts";
+import type { OutdatedReason } from "../../core/trace/trace-event.ts";
 import type { Kernel } from "../kernel.ts";
 import type { Network } from "../network/network.ts";
 import type { Packet } from "../network/packet.ts";
@@ -36,7 +37,7 @@ export interface World {
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed(node: SimNode, notice: Notice): void;
   /** A node was left behind by a collection; `peer` has a snapshot for it. */
-  outdated(node: SimNode, peer: Address): void;
+  outdated(node: SimNode, peer: Address, why: OutdatedReason): void;
   checkpointed(node: SimNode): void;
   /** A handler threw: the one thing that must never happen. */
   broke(node: SimNode, error: unknown): void;

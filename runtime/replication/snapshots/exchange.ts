@@ -39,7 +39,7 @@ export class SnapshotExchange {
       ...host,
       progress: (what) => this.#report(what, null),
       taken: (from, path, digest) => {
-        const snapshot = { path, era: this.#need?.era ?? 0, digest };
+        const snapshot = { from, path, era: this.#need?.era ?? 0, digest };
         this.#report(`it checks the snapshot that it has got from ${from}`, snapshot);
       },
     });

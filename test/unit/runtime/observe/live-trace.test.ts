@@ -47,6 +47,17 @@ describe("a live trace", () => {
     vi.useRealTimers();
   });
 
+  test("SI38: names the giver of a snapshot by its number, and says that versions wait", () => {
+    const live = trace([member(peer)]);
+    const { lines } = listen(live);
+    live.record({ k: "snapshot", from: peer });
+    live.record({ ...state, waiting: 1 });
+    expect(lines.slice(-2)).toEqual([
+      { t: 0, k: "snapshot", n: 0, from: 1, heads: {} },
+      { t: 0, n: 0, ...state, waiting: 1 },
+    ]);
+  });
+
   test("begins with header and members; this node is 0, whoever comes later joins", () => {
     const live = trace([member(own), member(peer)]);
     const { lines } = listen(live);

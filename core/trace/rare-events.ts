@@ -1,0 +1,28 @@
+/** Decides when a host writes `collect` and `outdated` lines: its replica repeats itself, and a trace does not. */
+import type { Collection } from "../node/store.ts";
+import type { OutdatedReason } from "./trace-event.ts";
+
+/** One for each start of a node. */
+export class RareEvents {
+  #freeEra: number;
+  #isOutdated = false;
+
+  /** @param collection what the store has at the start */
+  constructor({ era, free }: Collection) {
+    this.#freeEra = free ? era : 0;
+  }
+
+  /** The store has kept this. @returns the event, if it may forget further tombstones from now on */
+  kept({ era, free }: Collection): { readonly k: "collect"; readonly era: number } | null {
+    if (!free || era === this.#freeEra) return null;
+    this.#freeEra = era;
+    return { k: "collect", era };
+  }
+
+  /** The replica asks for a snapshot. @returns the event, the first time */
+  outdated(why: OutdatedReason): { readonly k: "outdated"; readonly why: OutdatedReason } | null {
+    if (this.#isOutdated) return null;
+    this.#isOutdated = true;
+    return { k: "outdated", why };
+  }
+}
