@@ -1,8 +1,9 @@
 /** How far apart the nodes are over time, from their `state` events and from what they hold. */
 import { countUpTo } from "./count-up-to.ts";
 import { IntList } from "./grow.ts";
-import { survivors, type HeldIndex } from "./held.ts";
+import { neverLost } from "./held.ts";
 import { Kind } from "./kinds.ts";
+import { regionAt, type Regions } from "./regions.ts";
 import { statusesAt, type Timeline } from "./timeline.ts";
 import { pairFirst, sideObject, type Trace } from "./trace.ts";
 
@@ -24,8 +25,14 @@ export interface HeldSteps {
   readonly start: Int32Array<ArrayBuffer>;
   readonly event: Int32Array<ArrayBuffer>;
   readonly held: Int32Array<ArrayBuffer>;
+  /** Those of them that only its region holds. */
+  readonly regional: Int32Array<ArrayBuffer>;
   /** Commit events of the versions that survive to the end, ascending. */
   readonly committed: Int32Array<ArrayBuffer>;
+  /** Of these, the ones that all nodes share; and by region, its own. */
+  readonly shared: Int32Array<ArrayBuffer>;
+  readonly ofRegion: readonly Int32Array<ArrayBuffer>[];
+  readonly regions: Regions;
   /** The trace began in the middle: what was written before is known by what others hold. */
   readonly live: boolean;
 }
@@ -126,11 +133,12 @@ function findFinalHash(trace: Trace, timeline: Timeline): number {
   return best;
 }
 
-export function buildHeldSteps(trace: Trace, held: HeldIndex): HeldSteps {
+/** @param lost by version, as `lostAt` has it. */
+export function buildHeldSteps(trace: Trace, lost: Int32Array, regions: Regions): HeldSteps {
   const nodes = trace.nodes.length;
   const start = new Int32Array(nodes + 1);
   const counted = (kind: number): boolean =>
-    kind === Kind.commit || kind === Kind.apply || kind === Kind.state;
+    kind === Kind.commit || kind === Kind.apply || kind === Kind.state || kind === Kind.move;
   for (let i = 0; i < trace.count; i++)
     if (counted(trace.kind[i] as number)) {
       const next = (trace.node[i] as number) + 1;
@@ -144,48 +152,104 @@ export function buildHeldSteps(trace: Trace, held: HeldIndex): HeldSteps {
   const now = new Int32Array(nodes);
   const next = start.slice();
   const committed = new IntList();
-  const alive = survivors(trace, held);
+  const regional = new Int32Array(total);
+  const tally = new RegionalTally(trace, regions);
   for (let i = 0; i < trace.count; i++) {
     const kind = trace.kind[i] as number;
     if (!counted(kind)) continue;
     const n = trace.node[i] as number;
-    now[n] = kind === Kind.state ? pairFirst(trace.aux[i] as number) : (now[n] as number) + 1;
+    if (kind === Kind.state) now[n] = pairFirst(trace.aux[i] as number);
+    else now[n] = (now[n] as number) + (kind === Kind.move ? -tally.of(n) : 1);
+    tally.take(i);
     const at = next[n] as number;
     next[n] = at + 1;
     event[at] = i;
     count[at] = now[n] as number;
-    if (kind === Kind.commit && (!held.complete || alive[trace.ref[i] as number] === 1))
-      committed.push(i);
+    regional[at] = tally.of(n);
+    if (kind === Kind.commit && lost[trace.ref[i] as number] === neverLost) committed.push(i);
   }
+  const commits = committed.toArray();
+  const commitsOf = (region: number): Int32Array<ArrayBuffer> =>
+    commits.filter((i) => regions.ofActor[trace.peer[i] as number] === region);
   return {
     start,
     event,
     held: count,
-    committed: committed.toArray(),
+    regional,
+    committed: commits,
+    shared: commitsOf(-1),
+    ofRegion: regions.names.map((_, region) => commitsOf(region)),
+    regions,
     live: trace.header.source === "live",
   };
 }
 
+/** Counts the versions of regional tables that each node holds. */
+class RegionalTally {
+  readonly #trace: Trace;
+  readonly #regions: Regions;
+  readonly #counts: Int32Array;
+  /** By node: the heads of regional authors that it last reported. */
+  readonly #heads: Map<number, number>[] = [];
+
+  constructor(trace: Trace, regions: Regions) {
+    this.#trace = trace;
+    this.#regions = regions;
+    this.#counts = new Int32Array(trace.nodes.length);
+  }
+
+  of(n: number): number {
+    return this.#counts[n] as number;
+  }
+
+  /** @param i a commit, an apply, a state or a move */
+  take(i: number): void {
+    const { kind, node, peer, ref, heads: changes } = this.#trace;
+    const { ofActor } = this.#regions;
+    const n = node[i] as number;
+    if (kind[i] === Kind.move) this.#counts[n] = 0;
+    else if (kind[i] === Kind.state) {
+      const heads = (this.#heads[n] ??= new Map());
+      const end = changes.offsets[(ref[i] as number) + 1] as number;
+      for (let at = changes.offsets[ref[i] as number] as number; at < end; at++) {
+        const actor = changes.actor[at] as number;
+        if (ofActor[actor] !== -1) heads.set(actor, changes.version[at] as number);
+      }
+      this.#counts[n] = [...heads.values()].reduce((sum, head) => sum + head, 0);
+    } else if (ofActor[peer[i] as number] !== -1) this.#counts[n] = this.of(n) + 1;
+  }
+}
+
 /** Versions that node `n` held just after `event`. */
 export function heldCount(steps: HeldSteps, n: number, event: number): number {
+  return countAt(steps, steps.held, n, event);
+}
+
+function countAt(steps: HeldSteps, counts: Int32Array, n: number, event: number): number {
   const from = steps.start[n] ?? 0;
   const place = countUpTo(steps.event, event, from, steps.start[n + 1] ?? from);
-  return place === 0 ? 0 : (steps.held[from + place - 1] as number);
+  return place === 0 ? 0 : (counts[from + place - 1] as number);
 }
 
 /**
- * Versions written by then that node `n` did not hold just after `event`. Of a live trace: by how
- * many another node held more.
+ * Versions written by then that node `n` did not hold just after `event`; those of other regions do
+ * not count. Of a live trace: by how many another node held more.
  */
 export function behind(steps: HeldSteps, n: number, event: number): number {
+  const region = regionAt(steps.regions, n, event);
   if (steps.live) {
     if (steps.start[n] === steps.start[n + 1]) return 0;
-    let most = 0;
-    for (let other = 0; other + 1 < steps.start.length; other++)
-      most = Math.max(most, heldCount(steps, other, event));
-    return most - heldCount(steps, n, event);
+    let [shared, own] = [0, 0];
+    for (let other = 0; other + 1 < steps.start.length; other++) {
+      const regional = countAt(steps, steps.regional, other, event);
+      shared = Math.max(shared, heldCount(steps, other, event) - regional);
+      if (regionAt(steps.regions, other, event) === region) own = Math.max(own, regional);
+    }
+    return shared + own - heldCount(steps, n, event);
   }
-  return Math.max(0, countUpTo(steps.committed, event) - heldCount(steps, n, event));
+  const own = steps.ofRegion[region];
+  const due = countUpTo(steps.shared, event) + (own === undefined ? 0 : countUpTo(own, event));
+  return Math.max(0, due - heldCount(steps, n, event));
 }
 
 /** The step in force at `t`, −1 before the first. */

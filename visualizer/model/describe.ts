@@ -8,6 +8,9 @@ import {
   formatValue,
 } from "./format.ts";
 import { Kind, diskNames, dropReasons, kindName, stateNames, viaNames } from "./kinds.ts";
+import { isObject, type JsonObject } from "./line-fields.ts";
+import { isRebuild, milestoneTitle } from "./milestones.ts";
+import { orderText } from "./timeline.ts";
 import { nodeName, pairFirst, pairSecond, planeOf, sideObject, type Trace } from "./trace.ts";
 
 export interface Field {
@@ -17,12 +20,21 @@ export interface Field {
   readonly mono?: boolean;
 }
 
+/** Messages whose kind says little by itself. */
+const messageWords = new Map([
+  ["collectOrder", "a step of a tombstone collection"],
+  ["collectAnswer", "an answer in a tombstone collection"],
+]);
+
 /** "n1 → n3: push (gossip)", "n2 commits n2:17", "n0: n4 is suspect". */
 export function titleOf(trace: Trace, i: number): string {
+  const milestone = milestoneTitle(trace, i);
+  if (milestone !== null) return milestone;
   const kind = trace.kind[i] as number;
   const name = nodeName(trace, trace.node[i] as number);
   const peer = nodeName(trace, trace.peer[i] as number);
-  const msg = trace.labels[trace.label[i] as number]?.msg ?? "message";
+  const label = trace.labels[trace.label[i] as number]?.msg ?? "message";
+  const msg = messageWords.get(label) ?? label;
   switch (kind) {
     case Kind.send:
       return `${name} sends ${msg} to ${peer}`;
@@ -42,12 +54,12 @@ export function titleOf(trace: Trace, i: number): string {
       return `${name} misses ${versionName(trace, i)}${rangeEnd(trace, i)}`;
     case Kind.state:
       return `${name} reports its state`;
-    case Kind.snapshot:
-      return `${name} takes a snapshot from ${peer}`;
     case Kind.fault:
-      return `fault: ${faultKind(trace, i)}`;
+      return orderText(trace, faultOf(trace, i)) ?? `fault: ${faultKind(trace, i)}`;
     case Kind.lift:
-      return `lifted: ${faultKind(trace, i)}`;
+      return orderText(trace, faultOf(trace, i)) === null
+        ? `lifted: ${faultKind(trace, i)}`
+        : "the operator is done";
     case Kind.violation:
       return "violation";
     case Kind.end:
@@ -72,11 +84,13 @@ function rangeEnd(trace: Trace, i: number): string {
   return to > (trace.value[i] as number) ? `–${to}` : "";
 }
 
+function faultOf(trace: Trace, i: number): JsonObject {
+  const { fault } = sideObject(trace, trace.ref[i] as number);
+  return isObject(fault) ? fault : {};
+}
+
 function faultKind(trace: Trace, i: number): string {
-  const fault = sideObject(trace, trace.ref[i] as number)["fault"] as Readonly<
-    Record<string, unknown>
-  >;
-  const kind = fault?.["kind"];
+  const { kind } = faultOf(trace, i);
   return typeof kind === "string" ? kind : "fault";
 }
 
@@ -121,6 +135,8 @@ export function fieldsOf(trace: Trace, i: number): Field[] {
       return [...fields, ...versionFields(trace, i), { name: "to", value: String(trace.aux[i]) }];
     case Kind.state:
       return [...fields, ...stateFields(trace, i)];
+    case Kind.snapshot:
+      return [...fields, ...snapshotFields(trace, i)];
     default:
       return [...fields, ...sideFields(trace, i)];
   }
@@ -184,6 +200,17 @@ function stateFields(trace: Trace, i: number): Field[] {
     { name: "rows", value: formatCount(trace.peer[i] as number) },
     { name: "versions held", value: formatCount(pairFirst(trace.aux[i] as number)) },
     { name: "gaps", value: formatCount(pairSecond(trace.aux[i] as number)) },
+    ...(trace.label[i] === 1 ? [{ name: "waiting", value: "some are not applied yet" }] : []),
+  ];
+}
+
+function snapshotFields(trace: Trace, i: number): Field[] {
+  const { heads } = sideObject(trace, trace.ref[i] as number);
+  const counts = isObject(heads) ? Object.values(heads).map(Number) : [];
+  const versions = formatCount(counts.reduce((sum, head) => sum + head, 0));
+  return [
+    { name: "from", value: nodeName(trace, trace.peer[i] as number) },
+    { name: "versions in it", value: counts.length === 0 ? "not in this trace" : versions },
   ];
 }
 
@@ -200,6 +227,7 @@ function sideFields(trace: Trace, i: number): Field[] {
     });
   }
   const kind = trace.kind[i];
+  if (isRebuild(trace, i)) return fields.filter(({ name }) => name !== "disk");
   if (kind === Kind.crash)
     return fields
       .filter(({ name }) => name !== "disk")

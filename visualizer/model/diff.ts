@@ -1,7 +1,10 @@
 /** Nodes × rows: what each node lacks or has otherwise than a reference state, at one moment. */
-import { heldSince, type HeldIndex } from "./held.ts";
+import { heldSince, type HeldIndex, neverLost } from "./held.ts";
+import { regionAt } from "./regions.ts";
 import { type RowReader, sees, type Vision } from "./row-reader.ts";
+import { statusesAt } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
+import type { TraceIndex } from "./trace-index.ts";
 
 export const Difference = { same: 0, missing: 1, differs: 2, extra: 3 } as const;
 export const differenceNames = ["same", "missing", "differs", "extra"] as const;
@@ -14,7 +17,7 @@ export interface TableDiff {
   readonly missing: Int32Array;
   readonly differs: Int32Array;
   readonly extra: Int32Array;
-  /** Living rows of the reference. */
+  /** Rows that live in a reference. */
   readonly rows: number;
 }
 
@@ -22,31 +25,68 @@ export function nodeVision(held: HeldIndex, n: number, event: number): Vision {
   return { since: heldSince(held, n, event), event };
 }
 
-/** @param alive by version, 1 where some node holds it at the end (`survivors`). */
+/**
+ * What is lost for good is no part of a reference: nobody can come to hold it.
+ * @param n the node that is compared with it, which is to hold nothing of other regions; −1: none
+ */
 export function referenceVision(
   trace: Trace,
-  alive: Uint8Array,
+  { lostAt, regions }: Pick<TraceIndex, "lostAt" | "regions">,
   reference: Reference,
   event: number,
+  n = -1,
 ): Vision {
-  if (reference === "written") return { since: trace.versions.commit, event };
-  const since = Int32Array.from(alive, (survives) => survives - 1);
-  return { since, event: 0 };
+  const isEnd = reference === "end";
+  const region = regionAt(regions, n, event);
+  const since = trace.versions.commit.map((commit, v) => {
+    const only = regions.ofActor[trace.versions.actor[v] as number] as number;
+    if (n >= 0 && only >= 0 && only !== region) return -1;
+    if (isEnd) return lostAt[v] === neverLost ? 0 : -1;
+    return (lostAt[v] as number) > event ? commit : -1;
+  });
+  return { since, event: isEnd ? 0 : event };
 }
 
-/** How the row looks to each of `nodes` against the reference; see `Difference`. */
+/** The nodes that are compared at one moment; by place in `nodes`, what each has and what it should have. */
+export interface Comparison {
+  readonly nodes: readonly number[];
+  readonly visions: readonly Vision[];
+  /** Nodes of one region have the same object. */
+  readonly references: readonly Vision[];
+}
+
+/** Compares those nodes that are members then: not one that has left, or is yet to join. */
+export function comparisonAt(
+  trace: Trace,
+  index: TraceIndex,
+  among: readonly number[],
+  reference: Reference,
+  event: number,
+): Comparison {
+  const statuses = statusesAt(index.timeline, trace.nodes.length, trace.t[event] ?? 0);
+  const nodes = among.filter((n) => statuses[n] !== "left" && statuses[n] !== "absent");
+  const hasRegional = index.regions.ofActor.some((region) => region >= 0);
+  const byRegion: Vision[] = [];
+  const references = nodes.map((n) => {
+    const region = hasRegional ? regionAt(index.regions, n, event) : 0;
+    return (byRegion[region] ??= referenceVision(trace, index, reference, event, n));
+  });
+  return { nodes, visions: nodes.map((n) => nodeVision(index.held, n, event)), references };
+}
+
+/** How the row looks to each of `nodes` against its reference; see `Difference`. */
 export function compareRow(
   reader: RowReader,
   row: number,
-  reference: Vision,
+  references: readonly Vision[],
   nodes: readonly Vision[],
   out: Uint8Array,
 ): void {
   const { writeStart, writeVersion } = reader.trace.rows;
   const from = writeStart[row] as number;
   const to = writeStart[row + 1] as number;
-  let expected = -1;
   for (const [i, vision] of nodes.entries()) {
+    const reference = references[i] as Vision;
     let equal = true;
     for (let w = from; w < to && equal; w++) {
       const version = writeVersion[w] as number;
@@ -56,7 +96,7 @@ export function compareRow(
       out[i] = Difference.same;
       continue;
     }
-    if (expected < 0) expected = reader.causalLength(row, reference);
+    const expected = reader.causalLength(row, reference);
     const there = reader.causalLength(row, vision) % 2 === 1;
     if (expected % 2 === 1 && !there) out[i] = Difference.missing;
     else if (expected % 2 === 0) out[i] = there ? Difference.extra : Difference.same;
@@ -67,7 +107,7 @@ export function compareRow(
 /** Counts by table (index in `trace.rows.tables`) and node. */
 export function diffTables(
   reader: RowReader,
-  reference: Vision,
+  references: readonly Vision[],
   nodes: readonly Vision[],
 ): TableDiff[] {
   const { rows } = reader.trace;
@@ -79,11 +119,12 @@ export function diffTables(
     rows: 0,
   }));
   const out = new Uint8Array(nodes.length);
+  const distinct = [...new Set(references)];
   for (let row = 0; row < rows.count; row++) {
     const diff = diffs[rows.table[row] as number];
     if (diff === undefined) continue;
-    diff.rows += reader.causalLength(row, reference) % 2;
-    compareRow(reader, row, reference, nodes, out);
+    if (distinct.some((one) => reader.causalLength(row, one) % 2 === 1)) diff.rows++;
+    compareRow(reader, row, references, nodes, out);
     for (let i = 0; i < nodes.length; i++) {
       const kind = out[i];
       if (kind === Difference.same) continue;

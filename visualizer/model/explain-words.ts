@@ -1,6 +1,7 @@
 /** The sentences that tell why a cell shows what it shows; `explain.ts` gathers the facts. */
 import type { MergePolicy } from "../../core/crdt/schema.ts";
 import { coveredFrom } from "./covered.ts";
+import { Kind } from "./kinds.ts";
 import type { Candidate, Question } from "./explain.ts";
 import { formatDuration, formatOrdinal } from "./format.ts";
 import { heldSince, holds } from "./held.ts";
@@ -170,7 +171,9 @@ function fate(
   event: number,
 ): string {
   const now = trace.t[event] ?? 0;
-  if (heldFrom > now) return `it arrives ${formatDuration(heldFrom - now)} later`;
+  const since = heldSince(index.held, node, event)?.[version] ?? -1;
+  if (heldFrom > now && trace.kind[since] !== Kind.state)
+    return `it arrives ${formatDuration(heldFrom - now)} later`;
   const { actor, number } = trace.versions;
   const covered = coveredFrom(
     trace,

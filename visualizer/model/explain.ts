@@ -7,6 +7,7 @@ import { compareValues } from "../../core/crdt/value-order.ts";
 import { whatIsMissing, whyShown } from "./explain-words.ts";
 import { formatValue, signed } from "./format.ts";
 import { type HeldIndex, heldSince, holds } from "./held.ts";
+import { isMeantFor } from "./regions.ts";
 import { type CellState, type RowReader, sees, type Vision } from "./row-reader.ts";
 import { nodeName, type Trace } from "./trace.ts";
 import type { TraceIndex } from "./trace-index.ts";
@@ -122,7 +123,7 @@ function byStrength(a: Candidate, b: Candidate): number {
 
 function candidatesOf(
   reader: RowReader,
-  { held }: TraceIndex,
+  { held, regions }: TraceIndex,
   { row, column, node, vision }: Question,
   policy: MergePolicy,
 ): Candidate[] {
@@ -137,6 +138,7 @@ function candidatesOf(
     const commit = trace.versions.commit[version] as number;
     if (node < 0 && !sees(vision, version)) continue;
     if (node >= 0 && commit > vision.event) continue;
+    if (node >= 0 && !isMeantFor(trace, regions, version, node, vision.event)) continue;
     const length = writeLength[w] as number;
     const deletes = length % 2 === 0;
     const bare = cellStart[w] === cellStart[w + 1];

@@ -1,10 +1,16 @@
 /**
  * Which node held which version when. A version is held from its commit or apply on; a crash that
  * loses the disk ends that life of the node's data, and a torn disk falls back to an earlier state.
+ *
+ * Not every version comes with an `apply`: some come with a copied disk, some together with the schema
+ * that they waited for, and of those that count no more only the number comes. These are held from the
+ * first `state` that has them.
  */
 import { Kind } from "./kinds.ts";
 import { isObject } from "./line-fields.ts";
-import { pairFirst, sideObject, type Trace } from "./trace.ts";
+import { isRebuild } from "./milestones.ts";
+import { buildRegions, type Regions } from "./regions.ts";
+import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";
 
 /** A node's data from one loss of it to the next. */
 export interface HeldLife {
@@ -33,13 +39,15 @@ interface OpenLife {
   /** State hash id → how many versions were held then. */
   heldAtHash: Map<number, number>;
   torn: boolean;
+  /** By actor: how many of its versions, by number, the states have been compared with. */
+  compared: Int32Array;
 }
 
-export function buildHeld(trace: Trace): HeldIndex {
+export function buildHeld(trace: Trace, regions = buildRegions(trace)): HeldIndex {
   const nodes = trace.nodes.length;
   const versions = trace.versions.count;
   if (nodes * versions > maxPairs) return { lives: trace.nodes.map(() => []), complete: false };
-  const builder = new HeldBuilder(trace);
+  const builder = new HeldBuilder(trace, regions);
   if (versions > 0) for (let i = 0; i < trace.count; i++) builder.event(i);
   return { lives: builder.finish(), complete: true };
 }
@@ -48,9 +56,20 @@ class HeldBuilder {
   readonly #trace: Trace;
   readonly #open: (OpenLife | undefined)[] = [];
   readonly #lives: HeldLife[][];
+  readonly #regions: Regions;
+  /** By actor: its versions, by number. */
+  readonly #versionsOf: number[][];
+  /** By node, by actor: the head that it last reported. */
+  readonly #heads: (Int32Array | undefined)[] = [];
 
-  constructor(trace: Trace) {
+  constructor(trace: Trace, regions: Regions) {
     this.#trace = trace;
+    this.#regions = regions;
+    const { count, actor, number } = trace.versions;
+    this.#versionsOf = trace.actors.map(() => []);
+    for (let v = 0; v < count; v++) this.#versionsOf[actor[v] as number]?.push(v);
+    for (const list of this.#versionsOf)
+      list.sort((a, b) => (number[a] as number) - (number[b] as number));
     this.#lives = trace.nodes.map(() => []);
   }
 
@@ -63,11 +82,16 @@ class HeldBuilder {
       case Kind.apply:
         this.#take(n, trace.ref[i] as number, i);
         break;
+      case Kind.move:
+        this.#keepOnly(n, i, (version) => !this.#isRegional(version));
+        break;
       case Kind.state:
         this.#state(n, i);
         break;
       case Kind.crash:
-        this.#crash(n, i, trace.label[i] as number);
+        // A node that is rebuilt keeps the rows of its region (RG04).
+        if (isRebuild(trace, i)) this.#keepOnly(n, i, (version) => this.#isRegional(version));
+        else this.#crash(n, i, trace.label[i] as number);
         break;
       case Kind.snapshot:
         this.#snapshot(n, i);
@@ -89,6 +113,7 @@ class HeldBuilder {
       order: [],
       heldAtHash: new Map(),
       torn: false,
+      compared: new Int32Array(this.#trace.actors.length),
     });
   }
 
@@ -99,21 +124,72 @@ class HeldBuilder {
 
   #take(n: number, version: number, event: number): void {
     const life = this.#life(n, 0);
-    if (life.since[version] !== -1) return;
+    const since = life.since[version] as number;
+    if (since === -1) life.order.push(version);
+    // Older traces do not say that versions wait: a state had it, and only now it is applied.
+    else if (this.#trace.kind[since] !== Kind.state || this.#trace.kind[event] !== Kind.apply)
+      return;
     life.since[version] = event;
-    life.order.push(version);
+  }
+
+  #isRegional(version: number): boolean {
+    return (this.#regions.ofActor[this.#trace.versions.actor[version] as number] as number) >= 0;
+  }
+
+  /** Begins a life with some of the versions of the one before. */
+  #keepOnly(n: number, event: number, stays: (version: number) => boolean): void {
+    const life = this.#life(n, 0);
+    this.#close(n, life, event);
+    const next = this.#life(n, event);
+    next.order = life.order.filter(stays);
+    for (const version of next.order) next.since[version] = life.since[version] as number;
   }
 
   #state(n: number, event: number): void {
     const life = this.#life(n, 0);
     const hash = this.#trace.value[event] as number;
+    const heads = this.#headsAt(n, event);
+    const isWhole = pairSecond(this.#trace.aux[event] as number) === 0;
     if (life.torn) {
       life.torn = false;
+      const { actor, number } = this.#trace.versions;
       const held = pairFirst(this.#trace.aux[event] as number);
-      const back = life.heldAtHash.get(hash) ?? Math.min(held, life.order.length);
-      for (const version of life.order.splice(back)) life.since[version] = -1;
+      // With gaps the heads do not say which versions went: the latest ones, presumably.
+      const back = isWhole ? Infinity : (life.heldAtHash.get(hash) ?? held);
+      life.order = life.order.filter((version, place) => {
+        const head = heads[actor[version] as number] as number;
+        const stays = place < back && (number[version] as number) <= head;
+        if (!stays) life.since[version] = -1;
+        return stays;
+      });
     }
+    if (isWhole && this.#trace.label[event] === 0) this.#takeUpTo(n, heads, event);
     if (!life.heldAtHash.has(hash)) life.heldAtHash.set(hash, life.order.length);
+  }
+
+  #headsAt(n: number, state: number): Int32Array {
+    const { heads: changes, ref, actors } = this.#trace;
+    const heads = (this.#heads[n] ??= new Int32Array(actors.length));
+    const ordinal = ref[state] as number;
+    const end = changes.offsets[ordinal + 1] as number;
+    for (let i = changes.offsets[ordinal] as number; i < end; i++)
+      heads[changes.actor[i] as number] = changes.version[i] as number;
+    return heads;
+  }
+
+  #takeUpTo(n: number, heads: Int32Array, event: number): void {
+    const { compared } = this.#life(n, 0);
+    const { number } = this.#trace.versions;
+    for (let actor = 0; actor < heads.length; actor++) {
+      const versions = this.#versionsOf[actor] as number[];
+      let at = compared[actor] as number;
+      for (; at < versions.length; at++) {
+        const version = versions[at] as number;
+        if ((number[version] as number) > (heads[actor] as number)) break;
+        this.#take(n, version, event);
+      }
+      compared[actor] = at;
+    }
   }
 
   /** `disk` indexes `diskNames`: 0 kept, 1 torn, 2 lost. */
@@ -130,6 +206,8 @@ class HeldBuilder {
   }
 
   #snapshot(n: number, event: number): void {
+    // A real node cannot say what the snapshot holds: its next state does.
+    if (this.#trace.header.source === "live") this.#crash(n, event, 1);
     const { heads } = sideObject(this.#trace, this.#trace.ref[event] as number);
     if (!isObject(heads)) return;
     const { actors, versions } = this.#trace;
@@ -155,13 +233,22 @@ export function holds(since: Int32Array | null, version: number, event: number):
   return from >= 0 && from <= event;
 }
 
-/** By version: held by some node at the end of the trace. What is not, was lost for good. */
-export function survivors(trace: Trace, held: HeldIndex): Uint8Array<ArrayBuffer> {
-  const alive = new Uint8Array(trace.versions.count);
-  for (const lives of held.lives) {
-    const since = lives.at(-1)?.since;
-    if (since === undefined) continue;
-    for (let v = 0; v < alive.length; v++) if ((since[v] as number) >= 0) alive[v] = 1;
+/** In `lostAt`, of a version that some node holds at the end. */
+export const neverLost = 0x7fff_ffff;
+
+/** By version: the event with which its last copy went for good, with a disk or with a node that left. */
+export function lostAt(trace: Trace, held: HeldIndex): Int32Array<ArrayBuffer> {
+  const leftAt = new Int32Array(trace.nodes.length).fill(neverLost);
+  for (let i = 0; i < trace.count; i++) {
+    if (trace.kind[i] === Kind.leave) leftAt[trace.node[i] as number] = i;
+    else if (trace.kind[i] === Kind.restart) leftAt[trace.node[i] as number] = neverLost;
   }
-  return alive;
+  const lost = new Int32Array(trace.versions.count).fill(held.complete ? 0 : neverLost);
+  for (const [n, lives] of held.lives.entries())
+    for (const { since, to } of lives) {
+      const until = Math.min(to === trace.count ? neverLost : to, leftAt[n] as number);
+      for (let v = 0; v < lost.length; v++)
+        if ((since[v] as number) >= 0 && until > (lost[v] as number)) lost[v] = until;
+    }
+  return lost;
 }

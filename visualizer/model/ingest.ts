@@ -47,6 +47,10 @@ export class TraceBuilder {
   #headVersion = new IntList();
   /** By node: the head of each actor that it last reported. */
   #headsOf: IndexMap[] = [];
+  /** By node: the actors in its last state. */
+  #namedBy: number[][] = [];
+  /** By actor: the last line that had its head. */
+  #namedAt = new IndexMap();
 
   readonly #originUs: number;
   #header: TraceHeader | null = null;
@@ -352,21 +356,31 @@ export class TraceBuilder {
     const gaps = this.#fields.number("gaps");
     const rows = this.#fields.number("rows");
     const heads = (this.#headsOf[n] ??= new IndexMap());
-    let held = -gaps;
-    for (let i = 0; i < scanner.headCount; i++) {
-      const actor = this.#actors.number(scanner.headActors.at(i));
-      const version = scanner.headVersions.at(i);
-      held += version;
-      if (heads.get(actor) === version) continue;
+    const change = (actor: number, version: number): void => {
+      if (heads.get(actor) === version) return;
       heads.set(actor, version);
       this.#headActor.push(actor);
       this.#headVersion.push(version);
+    };
+    const named: number[] = [];
+    let sum = 0;
+    for (let i = 0; i < scanner.headCount; i++) {
+      const actor = this.#actors.number(scanner.headActors.at(i));
+      named.push(actor);
+      this.#namedAt.set(actor, this.#lines);
+      sum += scanner.headVersions.at(i);
+      change(actor, scanner.headVersions.at(i));
     }
+    // Authors that the line names no longer: lost with a disk, or left behind in a region.
+    for (const actor of this.#namedBy[n] ?? [])
+      if (this.#namedAt.get(actor) !== this.#lines) change(actor, 0);
+    this.#namedBy[n] = named;
     const at = this.#columns.push(t, Kind.state, n);
     this.#columns.peer[at] = Math.min(maxInt, rows);
+    this.#columns.label[at] = Number(scanner.isNumber(Field.waiting));
     this.#columns.value[at] = this.#hashes.number(hash);
     this.#columns.ref[at] = this.#headOffsets.length - 1;
-    this.#columns.aux[at] = packPair(Math.max(0, held), gaps);
+    this.#columns.aux[at] = packPair(Math.max(0, sum - gaps), gaps);
     this.#headOffsets.push(this.#headActor.length);
   }
 
@@ -377,7 +391,7 @@ export class TraceBuilder {
       throw new DamagedLine(`${kindNames[kind]} without its node n`);
     if (n >= 0) this.#nodes.touch(n);
     if (kind === Kind.join) this.#describe(object);
-    if (kind === Kind.restart && typeof object["actor"] === "string")
+    if ((kind === Kind.restart || kind === Kind.move) && typeof object["actor"] === "string")
       this.#nodes.writes(n, this.#actorOf(object["actor"]));
     const at = this.#columns.push(t, kind, n);
     this.#columns.ref[at] = this.#side.last;

@@ -21,6 +21,10 @@ export const kindNames = [
   "leave",
   "join",
   "snapshot",
+  "collect",
+  "outdated",
+  "move",
+  "schema",
   "violation",
   "end",
 ] as const;
@@ -47,8 +51,12 @@ export const Kind = {
   leave: 15,
   join: 16,
   snapshot: 17,
-  violation: 18,
-  end: 19,
+  collect: 18,
+  outdated: 19,
+  move: 20,
+  schema: 21,
+  violation: 22,
+  end: 23,
 } as const satisfies Record<KindName, number>;
 
 export const planeNames = ["swim", "gossip", "sync"] as const;

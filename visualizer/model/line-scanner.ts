@@ -32,6 +32,7 @@ const fieldNames = [
   "gaps",
   "rows",
   "heads",
+  "waiting",
 ] as const;
 
 export type FieldName = (typeof fieldNames)[number];

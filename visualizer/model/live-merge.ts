@@ -40,6 +40,8 @@ export class LiveMerge {
   readonly #byActor = new Map<string, number>();
   readonly #byName = new Map<string, number>();
   readonly #open: (Connection | undefined)[] = [];
+  /** By node: its region, as it last told it. */
+  readonly #regions = new Map<unknown, unknown>();
   #nodes = 0;
   #connections = 0;
   #beganUs = -1;
@@ -103,6 +105,12 @@ export class LiveMerge {
     else
       for (const node of described)
         if (node.n >= known) this.#write(connection.offset, { k: "join", ...node });
+    // A move begins with a restart, and may be over before the page has connected again.
+    const { region, actor } = list.find(({ n }) => n === 0) ?? {};
+    const { self: n, offset } = connection;
+    if (this.#regions.has(n) && this.#regions.get(n) !== region)
+      this.#write(offset, { k: "move", n, region, actor });
+    this.#regions.set(n, region);
   }
 
   /** The merged number of a node that a connection describes. */
@@ -133,6 +141,7 @@ export class LiveMerge {
       // Met in another connection already: no news.
       if (this.#nodes === known) return;
     } else for (const key of nodeFields(k)) event[key] = this.#number(connection, line[key]);
+    if (k === "move") this.#regions.set(event["n"], line["region"]);
     if (k === "send" && this.#tells(connection, event["n"], event["to"])) return;
     if (typeof m === "number")
       event["m"] = m * connectionsApart + (connection.id % connectionsApart);

@@ -125,11 +125,12 @@ class Present {
 
   take(line: string): void {
     // Most lines are messages: those are not read.
-    if (!/"k":"(?:member|state|join|crash|restart|pause|resume|leave)"/.test(line)) return;
+    if (!/"k":"(?:member|state|join|crash|restart|pause|resume|leave|move)"/.test(line)) return;
     const event = JSON.parse(line) as JsonObject;
     const { k, n, about } = event;
     if (k === "member") this.#last.set(`member ${String(n)} ${String(about)}`, line);
     else if (k === "state") this.#last.set(`state ${String(n)}`, line);
+    else if (k === "move") this.#last.set(`move ${String(n)}`, line);
     else if (k === "join") this.#joined.set(n as number, event);
     else if (k === "restart" || k === "resume") this.#last.delete(`life ${String(n)}`);
     else this.#last.set(`life ${String(n)}`, line);

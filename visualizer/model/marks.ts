@@ -1,10 +1,18 @@
-/** The moments worth jumping to: faults, divergence, convergence, violations, node life. */
+/** The moments worth jumping to: faults, divergence, convergence, violations, node life, milestones. */
 import type { AgreementSteps } from "./convergence.ts";
 import { Kind, kindName } from "./kinds.ts";
+import { isRebuild, type Milestone, type MilestoneKind, milestoneTitle } from "./milestones.ts";
 import type { Timeline } from "./timeline.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
-export type MarkKind = "fault" | "heal" | "divergence" | "convergence" | "violation" | "node";
+export type MarkKind =
+  | "fault"
+  | "heal"
+  | "divergence"
+  | "convergence"
+  | "violation"
+  | "node"
+  | MilestoneKind;
 
 export interface Mark {
   readonly kind: MarkKind;
@@ -17,7 +25,12 @@ export interface Mark {
 /** At most this many marks of each kind are listed; a flapping run has more than anybody can read. */
 const maxMarksPerKind = 2000;
 
-export function buildMarks(trace: Trace, timeline: Timeline, agreement: AgreementSteps): Mark[] {
+export function buildMarks(
+  trace: Trace,
+  timeline: Timeline,
+  agreement: AgreementSteps,
+  milestones: readonly Milestone[],
+): Mark[] {
   const marks: Mark[] = [];
   const counts = new Map<MarkKind, number>();
   const add = (mark: Mark): void => {
@@ -38,10 +51,14 @@ export function buildMarks(trace: Trace, timeline: Timeline, agreement: Agreemen
       const where = n < 0 ? "" : ` on ${nodeName(trace, n)}`;
       const text = `${String(check)}${where}: ${String(detail)}`;
       add({ kind: "violation", t: trace.t[i] as number, event: i, text });
-    } else if (kind >= Kind.crash && kind <= Kind.join) {
+    } else if (kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i)) {
       const text = `${nodeName(trace, trace.node[i] as number)}: ${kindName(kind)}`;
       add({ kind: "node", t: trace.t[i] as number, event: i, text });
     }
+  }
+  for (const { kind, event, isFirst } of milestones) {
+    const text = milestoneTitle(trace, event) ?? "";
+    if (isFirst) add({ kind, t: trace.t[event] as number, event, text });
   }
   addAgreement(agreement, add);
   return marks.sort((a, b) => a.t - b.t || a.event - b.event);

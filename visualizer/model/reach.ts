@@ -1,5 +1,7 @@
 /** How a write reached the nodes: who held it when, from commit to the last. */
 import { coveredFrom } from "./covered.ts";
+import { Kind } from "./kinds.ts";
+import { isMeantFor } from "./regions.ts";
 import type { Trace } from "./trace.ts";
 import { eventsOf, type TraceIndex } from "./trace-index.ts";
 
@@ -16,7 +18,7 @@ export interface Reach {
   readonly commit: number;
   /** Ascending by delay. */
   readonly arrivals: readonly Arrival[];
-  /** Nodes whose data the trace tells: what `arrivals` may grow to. */
+  /** Nodes that are to hold it and whose data the trace tells: what `arrivals` may grow to. */
   readonly total: number;
   /** Nodes that it knows of without their data, as a live trace does. */
   readonly untold: number;
@@ -30,6 +32,7 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
   let [total, untold] = [0, 0];
   for (const [node, lives] of index.held.lives.entries()) {
     if (trace.nodes[node]?.known !== true) continue;
+    if (!isMeantFor(trace, index.regions, version, node, commit)) continue;
     if (index.told[node] !== 1) {
       untold++;
       continue;
@@ -43,7 +46,7 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
       applied >= 0 ? applied : coveredFrom(trace, eventsOf(index, node), actor, number, commit);
     if (event < 0) continue;
     const delay = Math.max(0, (trace.t[event] as number) - (trace.t[commit] as number));
-    arrivals.push({ node, delay, overtaken: applied < 0 });
+    arrivals.push({ node, delay, overtaken: trace.kind[event] === Kind.state });
   }
   arrivals.sort((a, b) => a.delay - b.delay || a.node - b.node);
   return { version, commit, arrivals, total, untold };

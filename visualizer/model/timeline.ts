@@ -140,7 +140,7 @@ function readFault(trace: Trace, event: number): FaultBand {
   const from = trace.t[event] as number;
   const oneway = fault["oneway"] === true;
   const band = { id: faultId(object["id"]), kind, from, to: from, event, groups, oneway, nodes };
-  return { ...band, text: faultText(trace, band, fault) };
+  return { ...band, text: orderText(trace, fault) ?? faultText(trace, band, fault) };
 }
 
 function faultId(id: unknown): string {
@@ -152,6 +152,18 @@ function readGroups(groups: unknown): number[][] {
   return groups
     .filter((group) => Array.isArray(group))
     .map((group) => group.filter((n) => typeof n === "number") as number[]);
+}
+
+/** What an operator does is a fault to a scenario. @returns that in words; null for a real fault */
+export function orderText(
+  trace: Trace,
+  { kind, node, region }: Readonly<Record<string, unknown>>,
+): string | null {
+  if (typeof node !== "number") return null;
+  const name = nodeName(trace, node);
+  if (kind === "move") return `${name} is told to move to region ${String(region)}`;
+  if (kind === "alter") return `an operator has changed the schema on ${name}`;
+  return kind === "canary" ? `an operator has set a canary on ${name}` : null;
 }
 
 /** A fault in a few words: "partition: n0 n1 | n2 n3 n4". */

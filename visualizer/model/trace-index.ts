@@ -5,12 +5,14 @@ import {
   buildHeldSteps,
   type HeldSteps,
 } from "./convergence.ts";
-import { buildHeld, type HeldIndex, survivors } from "./held.ts";
+import { buildHeld, type HeldIndex, lostAt } from "./held.ts";
 import { IntList } from "./grow.ts";
 import { Kind } from "./kinds.ts";
 import { raiseLengths } from "./lives.ts";
 import { knownFromStart } from "./members.ts";
 import { buildMarks, type Mark } from "./marks.ts";
+import { findMilestones, isRebuild, type Milestone } from "./milestones.ts";
+import { buildRegions, type Regions } from "./regions.ts";
 import { tellers } from "./tellers.ts";
 import { buildTimeline, type Timeline } from "./timeline.ts";
 import { endTime, type Trace } from "./trace.ts";
@@ -33,7 +35,7 @@ export interface TraceIndex {
   readonly earliestSend: Float64Array<ArrayBuffer>;
   /** What happens to a node's data and beliefs, ascending: commits, applies, parts held, members. */
   readonly markEvents: Int32Array<ArrayBuffer>;
-  /** What begins and ends a node's life, snapshots and violations, ascending: few, and never to be missed. */
+  /** What begins and ends a node's life, and violations, ascending: few, and never to be missed. */
   readonly lifeEvents: Int32Array<ArrayBuffer>;
   /** Sends that never ended. */
   readonly unfinished: Int32Array<ArrayBuffer>;
@@ -41,8 +43,11 @@ export interface TraceIndex {
   /** By node: 1 where the trace tells its data. */
   readonly told: Uint8Array<ArrayBuffer>;
   readonly held: HeldIndex;
-  /** By version: 1 where some node holds it at the end. */
-  readonly survivors: Uint8Array<ArrayBuffer>;
+  /** By version: the event with which it was lost for good, else `neverLost`. */
+  readonly lostAt: Int32Array<ArrayBuffer>;
+  readonly regions: Regions;
+  /** Ascending. */
+  readonly milestones: readonly Milestone[];
   readonly heldSteps: HeldSteps;
   readonly agreement: AgreementSteps;
   readonly marks: readonly Mark[];
@@ -54,7 +59,10 @@ const minimapBins = 1024;
 
 export function buildIndex(trace: Trace): TraceIndex {
   const timeline = buildTimeline(trace);
-  const held = buildHeld(trace);
+  const regions = buildRegions(trace);
+  const held = buildHeld(trace, regions);
+  const lost = lostAt(trace, held);
+  const milestones = findMilestones(trace);
   raiseLengths(trace, held);
   const told = tellers(trace);
   const agreement = buildAgreement(trace, timeline, told);
@@ -65,10 +73,12 @@ export function buildIndex(trace: Trace): TraceIndex {
     known: knownFromStart(trace),
     told,
     held,
-    survivors: survivors(trace, held),
-    heldSteps: buildHeldSteps(trace, held),
+    lostAt: lost,
+    regions,
+    milestones,
+    heldSteps: buildHeldSteps(trace, lost, regions),
     agreement,
-    marks: buildMarks(trace, timeline, agreement),
+    marks: buildMarks(trace, timeline, agreement, milestones),
     traffic: buildTraffic(trace, 0, Math.max(1, endTime(trace)), minimapBins),
   };
 }
@@ -106,7 +116,8 @@ function buildMessages(
   const earliestSend = new Float64Array(Math.ceil(trace.count / blockEvents)).fill(Infinity);
   for (let i = 0; i < trace.count; i++) {
     const kind = trace.kind[i] as number;
-    if (kind >= Kind.crash && kind <= Kind.violation) lifeEvents.push(i);
+    const isLife = kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i);
+    if (isLife || kind === Kind.violation) lifeEvents.push(i);
     if (isMark(kind)) markEvents.push(i);
     switch (kind) {
       case Kind.member:

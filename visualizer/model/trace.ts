@@ -57,7 +57,7 @@ export interface Problem {
  * | apply | n | actor | index in `viaNames` | version | version id | won, lost |
  * | buffer | n | actor | | version | version id | have, of |
  * | need | n | actor | | from | | to |
- * | state | n | living rows | | hash id | state ordinal | held, gaps |
+ * | state | n | living rows | 1: versions wait | hash id | state ordinal | held, gaps |
  * | snapshot | n | from | | | side index | |
  * | others | n or −1 | | | | side index | |
  */

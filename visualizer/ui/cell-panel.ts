@@ -29,7 +29,7 @@ function explainSelection(
   const { index, trace, rows } = loaded;
   const vision =
     node < 0
-      ? referenceVision(trace, index.survivors, state.reference, state.event)
+      ? referenceVision(trace, index, state.reference, state.event)
       : nodeVision(index.held, node, state.event);
   return explain(rows, index, { row, column, node, vision });
 }
@@ -62,7 +62,7 @@ function columnTable(
 ): HTMLElement | null {
   const { index, trace, rows } = loaded;
   const { row, node } = selection;
-  const reference = referenceVision(trace, index.survivors, state.reference, state.event);
+  const reference = referenceVision(trace, index, state.reference, state.event, node);
   const here = node < 0 ? reference : nodeVision(index.held, node, state.event);
   const [mine, merged] = [rows.state(row, here), rows.state(row, reference)];
   const columns = trace.rows.tables[trace.rows.table[row] as number]?.columns ?? [];

@@ -4,6 +4,7 @@ import { speeds } from "../app/state.ts";
 import { formatTime } from "../model/format.ts";
 import type { MarkKind } from "../model/marks.ts";
 import { nextMark } from "../model/marks.ts";
+import { milestoneKinds } from "../model/milestones.ts";
 import type { Scene } from "../views/view.ts";
 import { h, icon, setText } from "./dom.ts";
 import { type IconName, icons } from "./icons.ts";
@@ -22,6 +23,7 @@ export const jumps: readonly Jump[] = [
   { kinds: ["divergence"], name: "divergence", icon: "apart", key: "d" },
   { kinds: ["convergence"], name: "convergence", icon: "together", key: "c" },
   { kinds: ["violation"], name: "violation", icon: "violation", key: "v" },
+  { kinds: milestoneKinds, name: "milestone", icon: "milestone", key: "m" },
 ];
 
 function speedText(speed: number): string {

@@ -1,11 +1,14 @@
 /** The sheet behind "?": every key, and every sign with its meaning. */
 import { type KeyAction, keyActions } from "../app/keys.ts";
 import type { Ctx } from "../draw/ctx.ts";
+import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { type Palette, planeDash } from "../draw/palette.ts";
 import { circle, cross, diamond, hatch, stateGlyph, triangle } from "../draw/shapes.ts";
 import { planeNames, stateNames } from "../model/kinds.ts";
+import { milestoneKinds, milestoneText } from "../model/milestones.ts";
 import { Dialog } from "./dialog.ts";
 import { h } from "./dom.ts";
+import { sign } from "./sign.ts";
 
 const groups: readonly (readonly [KeyAction["group"], string])[] = [
   ["time", "Time"],
@@ -70,6 +73,10 @@ function signs(palette: Palette): HTMLElement[] {
     ],
     ["node crashed", (ctx) => hatch(ctx, 4, 3, 32, 14, palette.drop, 1)],
     ["node paused", (ctx) => hatch(ctx, 4, 3, 32, 14, palette.states.suspect, -1)],
+    ...milestoneKinds.map((kind): [string, (ctx: Ctx) => void] => [
+      milestoneText[kind],
+      (ctx) => milestoneGlyph(ctx, kind, 20, 10, 8, palette),
+    ]),
     ...stateNames.map((name): [string, (ctx: Ctx) => void] => [
       name === "unknown" ? "not heard of yet" : `held to be ${name}`,
       (ctx) => stateGlyph(ctx, name, 20, 10, 6, palette),
@@ -80,17 +87,11 @@ function signs(palette: Palette): HTMLElement[] {
     ["≠", "differs", "a row that it has otherwise"],
     ["+", "extra", "a row that is deleted elsewhere"],
   ];
-  const pictures = list.flatMap(([text, draw]) => {
-    const canvas = h("canvas", { width: 80, height: 40, class: "sign", "aria-hidden": "true" });
-    const ctx = canvas.getContext("2d");
-    ctx?.scale(2, 2);
-    if (ctx !== null) draw(ctx);
-    return [h("dt", {}, canvas), h("dd", {}, text)];
-  });
+  const pictures = list.flatMap(([text, draw]) => [h("dt", {}, sign(draw)), h("dd", {}, text)]);
   return [
     ...pictures,
-    ...differences.flatMap(([sign, name, text]) => [
-      h("dt", {}, h("span", { class: `sign-cell ${name}`, "aria-hidden": "true" }, sign)),
+    ...differences.flatMap(([symbol, name, text]) => [
+      h("dt", {}, h("span", { class: `sign-cell ${name}`, "aria-hidden": "true" }, symbol)),
       h("dd", {}, text),
     ]),
   ];

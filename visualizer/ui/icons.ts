@@ -25,6 +25,7 @@ export const icons = {
   apart: "M3 10h5M12 10h5M8 5v10M12 5v10",
   together: "M3 10h4M13 10h4M5 7l3 3-3 3M15 7l-3 3 3 3",
   violation: "M10 3l8 14H2zM10 8v4M10 14.5v.6",
+  milestone: "M5 17V3h10l-2 3.500 2 3.500H5",
   live: "M10 12a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM6 14a5.600 5.600 0 0 1 0-8M14 6a5.600 5.600 0 0 1 0 8M3.500 16.500a9 9 0 0 1 0-13M16.500 3.500a9 9 0 0 1 0 13",
   copy: "M7 7h9v10H7zM4 13V3h9",
   more: "M4 10h.1M10 10h.1M16 10h.1",

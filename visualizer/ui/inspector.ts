@@ -6,6 +6,7 @@ import { fieldsOf, titleOf } from "../model/describe.ts";
 import { formatCount, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
 import { stateOf, viewOf } from "../model/members.ts";
+import { regionNameAt } from "../model/regions.ts";
 import { type NodeStatus, statusAt, statusesAt, statusText } from "../model/timeline.ts";
 import { isMessage, nodeName, type Trace } from "../model/trace.ts";
 import { eventsOf, type TraceIndex } from "../model/trace-index.ts";
@@ -14,6 +15,7 @@ import { disagreement } from "../../sim/verdict.ts";
 import type { Scene } from "../views/view.ts";
 import { cellPanel } from "./cell-panel.ts";
 import { type Child, h, replace } from "./dom.ts";
+import { milestoneLegend } from "./milestone-legend.ts";
 import { fieldList, iconButton, textButton } from "./widgets.ts";
 
 const listedBefore = 6;
@@ -46,7 +48,7 @@ export class Inspector {
     const { state, loaded } = scene;
     // A selection of an event says the same at any time; others are told as of the cursor.
     const moving = state.selection?.type === "event" ? 0 : state.event;
-    const key = [loaded, state.selection, moving, state.reference, state.observer];
+    const key = [loaded, state.selection, moving, state.reference, state.observer, scene.palette];
     if (key.some((part, i) => part !== this.#key[i])) {
       this.#key = key;
       replace(this.#selection, ...this.#describe(scene));
@@ -159,7 +161,6 @@ export class Inspector {
   #node(scene: Scene, n: number): Child[] {
     const { loaded, state } = scene;
     const { trace, index } = loaded;
-    const info = trace.nodes[n];
     const own = eventsOf(index, n);
     const lag = behind(index.heldSteps, n, state.event);
     const beliefs = viewOf(trace, { known: index.known, own, observer: n }, state.event);
@@ -177,7 +178,7 @@ export class Inspector {
       h("h2", {}, nodeName(trace, n)),
       fieldList([
         { name: "now", value: statusText[status] },
-        { name: "region", value: info === undefined || info.region === "" ? "–" : info.region },
+        { name: "region", value: regionNameAt(index.regions, n, state.event) || "–" },
         { name: "actor", value: actor ?? "–", mono: true },
         {
           name: "versions held",
@@ -205,7 +206,8 @@ export class Inspector {
     ];
   }
 
-  #overview({ loaded, state }: Scene): Child[] {
+  #overview(scene: Scene): Child[] {
+    const { loaded, state } = scene;
     const { trace, index, lanes } = loaded;
     const statuses = statusesAt(index.timeline, trace.nodes.length, state.t);
     const running = lanes.filter((n) => statuses[n] === "up");
@@ -257,6 +259,7 @@ export class Inspector {
       h("h2", {}, loaded.name),
       fieldList(fields),
       ...notes,
+      milestoneLegend(scene, this.#app),
       h(
         "p",
         { class: "hint" },

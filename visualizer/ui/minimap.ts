@@ -4,10 +4,12 @@
  */
 import type { AppApi } from "../app/app-api.ts";
 import type { Ctx, Size } from "../draw/ctx.ts";
+import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { font, type Palette } from "../draw/palette.ts";
 import { cross, diamond, triangle } from "../draw/shapes.ts";
 import { formatTime } from "../model/format.ts";
 import type { Mark } from "../model/marks.ts";
+import { isMilestoneKind } from "../model/milestones.ts";
 import { isNetworkFault } from "../model/timeline.ts";
 import { CanvasView } from "../views/canvas-view.ts";
 import { tickStep, tickText, timeTicks } from "../views/time-axis.ts";
@@ -69,6 +71,10 @@ export class Minimap extends CanvasView {
     this.#drawAgreement(ctx, loaded, bottom + 2, palette);
     this.#drawAxis(ctx, size, end, palette);
     this.#drawMarks(ctx, index.marks, end, bottom, palette);
+    // Collections first: there are many, and they are not to hide what is rare.
+    const collections = index.marks.filter(({ kind }) => kind === "collect");
+    for (const { kind, t } of new Set([...collections, ...index.marks]))
+      if (isMilestoneKind(kind)) milestoneGlyph(ctx, kind, this.#x(t, end), top + 7, 6.5, palette);
   }
 
   #drawTraffic(
@@ -156,6 +162,7 @@ export class Minimap extends CanvasView {
   ): void {
     let lastX = -100;
     for (const [i, mark] of marks.entries()) {
+      if (isMilestoneKind(mark.kind)) continue;
       const x = this.#x(mark.t, end);
       if (mark.kind !== "violation" && (mark.kind === "divergence" || x - lastX < 4)) continue;
       // Agreement between two writes is no news; what lasts is.

@@ -38,10 +38,11 @@ function contested(loaded: Loaded, t: number): { row: number; column: number } |
   const { trace, index, rows, lanes } = loaded;
   const event = lastAt(trace, t);
   const visions = lanes.map((n) => nodeVision(index.held, n, event));
-  const reference = referenceVision(trace, index.survivors, "written", event);
+  const reference = referenceVision(trace, index, "written", event);
+  const references = lanes.map(() => reference);
   const codes = new Uint8Array(lanes.length);
   for (let row = 0; row < trace.rows.count; row++) {
-    compareRow(rows, row, reference, visions, codes);
+    compareRow(rows, row, references, visions, codes);
     const differs = codes.indexOf(Difference.differs);
     if (differs < 0 || !codes.includes(Difference.same)) continue;
     const [mine, merged] = [

@@ -168,7 +168,7 @@ describe("explanations by the rules", () => {
           for (const node of [-1, 0, 1, 2]) {
             const vision =
               node < 0
-                ? referenceVision(trace, index.survivors, "written", event)
+                ? referenceVision(trace, index, "written", event)
                 : nodeVision(index.held, node, event);
             const told = explain(reader, index, { row: 0, column, node, vision });
             const have = node < 0 ? writes : (seen[node] ?? []);

@@ -12,7 +12,7 @@ function ask(trace: Trace, column: number, node = -1, event = trace.count - 1): 
   const index = buildIndex(trace);
   const vision =
     node < 0
-      ? referenceVision(trace, index.survivors, "written", event)
+      ? referenceVision(trace, index, "written", event)
       : nodeVision(index.held, node, event);
   return explain(new RowReader(trace), index, { row: 0, column, node, vision });
 }
@@ -104,7 +104,7 @@ describe("explanations", () => {
   test("a column that this life never wrote shows its default", () => {
     const trace = traceOf(commit(1, 0, 1, { key: "b" }), commit(2, 0, 2, { cells: [["n", 1]] }));
     const index = buildIndex(trace);
-    const vision = referenceVision(trace, index.survivors, "written", 1);
+    const vision = referenceVision(trace, index, "written", 1);
     const told = explain(new RowReader(trace), index, { row: 1, column: 0, node: -1, vision });
     expect(told.value).toBe("''");
     expect(told.sentences[0]).toContain("the column's default");

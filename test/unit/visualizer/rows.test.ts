@@ -145,11 +145,11 @@ describe("rows", () => {
         const reader = new RowReader(trace);
         const index = buildIndex(trace);
         const event = trace.count - 1;
-        const reference = referenceVision(trace, index.survivors, "written", event);
+        const reference = referenceVision(trace, index, "written", event);
         const visions = [0, 1, 2].map((n) => nodeVision(index.held, n, event));
         const codes = new Uint8Array(3);
         for (let row = 0; row < trace.rows.count; row++) {
-          compareRow(reader, row, reference, visions, codes);
+          compareRow(reader, row, [reference, reference, reference], visions, codes);
           const wanted = reader.state(row, reference);
           for (const [n, vision] of visions.entries()) {
             const state = reader.state(row, vision);
@@ -179,9 +179,9 @@ describe("rows", () => {
         const trace = readTrace(text);
         const index = buildIndex(trace);
         const event = trace.count - 1;
-        const reference = referenceVision(trace, index.survivors, "written", event);
+        const reference = referenceVision(trace, index, "written", event);
         const visions = [0, 1, 2].map((n) => nodeVision(index.held, n, event));
-        const diffs = diffTables(new RowReader(trace), reference, visions);
+        const diffs = diffTables(new RowReader(trace), [reference, reference, reference], visions);
         for (const [i, { name }] of trace.rows.tables.entries()) {
           const { missing, differs, extra } = diffs[i] as (typeof diffs)[number];
           for (const n of [0, 1, 2]) {
@@ -205,11 +205,12 @@ describe("rows", () => {
     ]);
     const trace = readTrace(text);
     const reader = new RowReader(trace);
-    const { held, survivors } = buildIndex(trace);
+    const index = buildIndex(trace);
+    const { held } = index;
     const event = trace.count - 1;
-    const reference = referenceVision(trace, survivors, "written", event);
+    const reference = referenceVision(trace, index, "written", event);
     const codes = new Uint8Array(1);
-    compareRow(reader, 0, reference, [nodeVision(held, 0, event)], codes);
+    compareRow(reader, 0, [reference], [nodeVision(held, 0, event)], codes);
     expect(codes[0]).toBe(Difference.differs);
     expect(reader.differingColumns(0, nodeVision(held, 0, event), reference)).toBeNull();
   });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Loaded } from "../../../visualizer/app/loaded.ts";
 import { freshState } from "../../../visualizer/app/navigation.ts";
 import { initialState } from "../../../visualizer/app/state.ts";
-import { buildHeld, heldSince, holds, survivors } from "../../../visualizer/model/held.ts";
+import { buildHeld, heldSince, holds, lostAt, neverLost } from "../../../visualizer/model/held.ts";
 import { nextMark } from "../../../visualizer/model/marks.ts";
 import { MembershipMatrix, stateOf, viewOf } from "../../../visualizer/model/members.ts";
 import {
@@ -203,7 +203,7 @@ describe("versions held", () => {
     expect(heldAt(trace, 0, 0)).toEqual([0]);
     expect(heldAt(trace, 0, 2)).toEqual([]);
     expect(heldAt(trace, 0, 3)).toEqual([1]);
-    expect([...survivors(trace, buildHeld(trace))]).toEqual([0, 1]);
+    expect([...lostAt(trace, buildHeld(trace))]).toEqual([1, neverLost]);
   });
 
   test("a torn disk falls back to the state that the node reports when it is back", () => {

@@ -4,6 +4,7 @@ import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitText } from "../../draw/labels.ts";
 import { font, planeDash, type Palette } from "../../draw/palette.ts";
 import { circle, cross, hatch, stateGlyph } from "../../draw/shapes.ts";
+import { regionNameAt } from "../../model/regions.ts";
 import { behind } from "../../model/convergence.ts";
 import { formatCount } from "../../model/format.ts";
 import { Kind, planeNames, type StateName, stateNames } from "../../model/kinds.ts";
@@ -354,7 +355,7 @@ function tipLines(scene: Scene, n: number): string[] {
   const look = looksOf(scene)[n] as Look;
   const lag = behind(loaded.index.heldSteps, n, state.event);
   const name = nodeName(loaded.trace, n);
-  const region = loaded.trace.nodes[n]?.region ?? "";
+  const region = regionNameAt(loaded.index.regions, n, state.event);
   return [
     region === "" ? name : `${name} · ${region}`,
     statusText[look.status],

@@ -18,8 +18,8 @@ export interface GridContent {
   readonly lanes: readonly number[];
   /** Difference of row `rows[i]` at node `lanes[k]`: `codes[i * lanes.length + k]`. */
   readonly codes: Uint8Array;
-  /** What the nodes are compared with, and each of them. */
-  readonly reference: Vision;
+  /** What each of the nodes is compared with, and what it has. */
+  readonly references: readonly Vision[];
   readonly visions: readonly Vision[];
 }
 
@@ -206,14 +206,14 @@ function apartText(
   { rows, trace }: Loaded,
   row: number,
   at: number,
-  { codes, visions, reference }: GridContent,
+  { codes, visions, references }: GridContent,
 ): string {
   const columns = trace.rows.tables[trace.rows.table[row] as number]?.columns ?? [];
   const apart = new Set<number>();
   let whole = false;
   for (const [k, vision] of visions.entries()) {
     if (codes[at * visions.length + k] === Difference.same) continue;
-    const differing = rows.differingColumns(row, vision, reference);
+    const differing = rows.differingColumns(row, vision, references[k] as Vision);
     if (differing === null) whole = true;
     else for (const column of differing) apart.add(column);
   }

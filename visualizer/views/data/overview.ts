@@ -1,12 +1,14 @@
-/**
- * Tables × nodes: how many rows of each table each node lacks or has otherwise. A regional table is another in
- * each region, and is compared with nothing.
- */
+/** Tables × nodes: how many rows of each table each node lacks or has otherwise. */
+import { schemaTable } from "../../../core/crdt/schema-rows.ts";
 import type { TableDiff } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
 import { nodeName } from "../../model/trace.ts";
 import { h, setText } from "../../ui/dom.ts";
 import type { Actions, Scene } from "../view.ts";
+
+export function tableTitle(name: string): string {
+  return name === schemaTable ? "(the schema)" : name;
+}
 
 export class Overview {
   readonly root = h("div", { class: "data-overview" });
@@ -20,21 +22,19 @@ export class Overview {
     this.#actions = actions;
   }
 
-  /** @param lanes the lanes shown; @param diffs by table, over all lanes. @param regional by table. */
+  /** @param nodes by lane; @param lanes those shown; @param diffs by table, over all lanes. */
   update(
     { loaded, state }: Scene,
+    nodes: readonly number[],
     lanes: readonly number[],
     diffs: readonly TableDiff[],
-    regional: readonly boolean[],
   ): void {
     const { tables } = loaded.trace.rows;
-    const shape = `${tables.map(({ name }) => name).join()}|${lanes.join()}`;
+    const shown = lanes.map((lane) => nodes[lane] as number);
+    const shape = `${tables.map(({ name }) => name).join()}|${shown.join()}`;
     if (shape !== this.#shape) {
       this.#shape = shape;
-      this.#build(
-        loaded.trace,
-        lanes.map((lane) => loaded.told[lane] as number),
-      );
+      this.#build(loaded.trace, shown);
     }
     const open = Math.max(
       0,
@@ -44,11 +44,8 @@ export class Overview {
       line.setAttribute("aria-current", i === open && tables.length > 1 ? "true" : "false");
     for (const [i, diff] of diffs.entries()) {
       setText(this.#totals[i] as HTMLElement, formatCount(diff.rows));
-      for (const [k, lane] of lanes.entries()) {
-        const cell = this.#cells[i]?.[k] as HTMLElement;
-        if (regional[i] === true) setText(cell, "its region's");
-        else this.#fill(cell, diff, lane);
-      }
+      for (const [k, lane] of lanes.entries())
+        this.#fill(this.#cells[i]?.[k] as HTMLElement, diff, lane);
     }
   }
 
@@ -84,7 +81,11 @@ export class Overview {
         h(
           "th",
           { scope: "row" },
-          h("button", { type: "button", class: "link mono", onclick: () => open(name) }, name),
+          h(
+            "button",
+            { type: "button", class: "link mono", onclick: () => open(name) },
+            tableTitle(name),
+          ),
         ),
         this.#totals[i] ?? null,
         ...(this.#cells[i] ?? []),

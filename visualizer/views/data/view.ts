@@ -1,9 +1,9 @@
 /** Data: tables and then keys against nodes, and where they differ from a reference state. */
 import {
   compareRow,
+  type Comparison,
+  comparisonAt,
   diffTables,
-  nodeVision,
-  referenceVision,
   type TableDiff,
 } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
@@ -14,7 +14,7 @@ import type { Actions, Scene, View } from "../view.ts";
 import { isDifferent, maxNodes } from "./cells.ts";
 import { type GridContent, KeyGrid } from "./key-grid.ts";
 import { rowsByTable } from "./key-order.ts";
-import { Overview } from "./overview.ts";
+import { Overview, tableTitle } from "./overview.ts";
 
 /** While playing the differences are told this often; every frame would be unreadable anyway. */
 const playingEveryMs = 120;
@@ -76,25 +76,21 @@ export class DataView implements View {
       setText(this.#summary, "This trace has too many nodes and versions to compare row by row.");
       return;
     }
-    const reference = referenceVision(trace, index.survivors, state.reference, state.event);
-    const all = loaded.told.map((n) => nodeVision(index.held, n, state.event));
-    const diffs = diffTables(loaded.rows, reference, all);
-    const regional = trace.rows.tables.map(
-      ({ name }) => loaded.rows.policies.table(name)?.regional === true,
-    );
-    const apart = apartByNode(
-      diffs.filter((_, i) => regional[i] === false),
-      all.length,
-    );
-    setText(this.#summary, summarise(scene, apart));
+    const compared = comparisonAt(trace, index, loaded.told, state.reference, state.event);
+    const all = compared.nodes;
+    const diffs = diffTables(loaded.rows, compared.references, compared.visions);
+    const apart = apartByNode(diffs, all.length);
+    setText(this.#summary, summarise(scene, all, apart));
     const shown = shownLanes(apart);
-    const lanes = shown.map((lane) => loaded.told[lane] as number);
-    const visions = shown.map((lane) => all[lane] as Vision);
-    this.#overview.update(scene, shown, diffs, regional);
+    this.#overview.update(scene, all, shown, diffs);
     const table = openTable(scene);
     this.#grid.root.hidden = table < 0;
     if (table < 0) return;
-    const content = this.#content(scene, table, reference, lanes, visions);
+    const content = this.#content(scene, table, {
+      nodes: shown.map((lane) => all[lane] as number),
+      visions: shown.map((lane) => compared.visions[lane] as Vision),
+      references: shown.map((lane) => compared.references[lane] as Vision),
+    });
     this.#grid.update(scene, content);
     const keys = rowsByTable(loaded)[table]?.length ?? 0;
     const text = state.onlyDiffering
@@ -106,28 +102,28 @@ export class DataView implements View {
       shown.length < all.length
         ? ` · ${shown.length} of ${all.length} nodes shown, those that differ first`
         : "";
-    const own = regional[table] === true ? " · each region has rows of its own" : "";
-    setText(this.#shown, `${trace.rows.tables[table]?.name ?? ""}: ${text}${own}${some}`);
+    const name = trace.rows.tables[table]?.name ?? "";
+    const isRegional = loaded.rows.policies.table(name)?.regional === true;
+    const own = isRegional ? " · each node is compared with its region" : "";
+    setText(this.#shown, `${tableTitle(name)}: ${text}${own}${some}`);
   }
 
   #content(
     { loaded, state }: Scene,
     table: number,
-    reference: Vision,
-    lanes: readonly number[],
-    visions: readonly Vision[],
+    { nodes: lanes, references, visions }: Comparison,
   ): GridContent {
     const rows = rowsByTable(loaded)[table] ?? new Int32Array();
     const kept: number[] = [];
     const codes = new Uint8Array(rows.length * lanes.length);
     const line = new Uint8Array(lanes.length);
     for (const row of rows) {
-      compareRow(loaded.rows, row, reference, visions, line);
+      compareRow(loaded.rows, row, references, visions, line);
       if (state.onlyDiffering && !line.some(isDifferent)) continue;
       codes.set(line, kept.length * lanes.length);
       kept.push(row);
     }
-    return { rows: Int32Array.from(kept), lanes, codes, reference, visions };
+    return { rows: Int32Array.from(kept), lanes, codes, references, visions };
   }
 
   svg(): string | null {
@@ -174,16 +170,18 @@ function shownLanes(apart: Int32Array): number[] {
     .sort((a, b) => Number(apart[a] === 0) - Number(apart[b] === 0) || a - b);
 }
 
-function summarise({ loaded, state }: Scene, apart: Int32Array): string {
+function summarise({ loaded, state }: Scene, nodes: readonly number[], apart: Int32Array): string {
   const told =
     loaded.trace.header.source === "live"
       ? ` Told by ${loaded.told.map((n) => nodeName(loaded.trace, n)).join(", ")}; what was written before this trace began, or elsewhere, is not in it.`
       : "";
+  const others = loaded.told.length - nodes.length;
+  const away = others === 0 ? "" : ` Not compared: ${others} that left or will join later.`;
   const most = apart.reduce((max, x) => Math.max(max, x), 0);
   const against =
     state.reference === "end" ? "the final state" : "the merge of everything written so far";
-  if (most === 0) return `Every node holds ${against}.${told}`;
-  const worst = nodeName(loaded.trace, loaded.told[apart.indexOf(most)] as number);
+  if (most === 0) return `Every node holds ${against}.${away}${told}`;
+  const worst = nodeName(loaded.trace, nodes[apart.indexOf(most)] as number);
   const equal = apart.filter((x) => x === 0).length;
-  return `${equal} of ${apart.length} nodes hold ${against}; ${worst} is furthest from it, with ${formatCount(most)} rows.${told}`;
+  return `${equal} of ${apart.length} nodes hold ${against}; ${worst} is furthest from it, with ${formatCount(most)} rows.${away}${told}`;
 }

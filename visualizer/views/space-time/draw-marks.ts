@@ -1,10 +1,12 @@
-/** What happens on a node: commits, applies, membership, life and violations, as shapes on its lane. */
+/** What happens on a node: commits, applies, membership, life, milestones and violations, as shapes on its lane. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
+import { milestoneGlyph } from "../../draw/milestone-glyph.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { circle, cross, diamond, stateGlyph, triangle } from "../../draw/shapes.ts";
 import { countUpTo } from "../../model/count-up-to.ts";
 import { Kind, stateNames } from "../../model/kinds.ts";
+import type { MilestoneKind } from "../../model/milestones.ts";
 import type { Geometry } from "./geometry.ts";
 import type { VisibleMessages } from "./messages.ts";
 
@@ -47,6 +49,10 @@ export function sortOf(kind: number, label: number): Sort | null {
     case Kind.leave:
     case Kind.join:
     case Kind.snapshot:
+    case Kind.collect:
+    case Kind.outdated:
+    case Kind.move:
+    case Kind.schema:
       return "life";
     case Kind.violation:
       return "violation";
@@ -90,6 +96,31 @@ export function drawMarks(
   }
   const small = g.resolution > 4000 || g.laneHeight < 20;
   for (const sort of sorts) drawSort(ctx, loaded, sort, bySort.get(sort) ?? [], g, palette, small);
+  drawMilestones(ctx, loaded, visible, g, palette);
+}
+
+/** Each stands off its lane on a stem, clear of the commits. */
+function drawMilestones(
+  ctx: Ctx,
+  { trace, index, laneOf }: Loaded,
+  visible: VisibleMessages,
+  g: Geometry,
+  palette: Palette,
+): void {
+  for (const { kind, event } of index.milestones) {
+    const n = trace.node[event] as number;
+    if (event < visible.first || event >= visible.last || (laneOf[n] ?? -1) < 0) continue;
+    const [x, y] = [g.x(trace.t[event] as number), g.y(n)];
+    const rise = milestoneRise(kind, g);
+    ctx.fillStyle = palette.ink;
+    ctx.fillRect(x - 0.5, y - Math.max(0, rise), 1, Math.abs(rise));
+    milestoneGlyph(ctx, kind, x, y - rise, g.laneHeight < 30 ? 5.5 : 7.5, palette);
+  }
+}
+
+/** How far above the lane its sign is. Collections and needs of a snapshot are below, so that they hide no rebuild. */
+export function milestoneRise(kind: MilestoneKind, { laneHeight }: Geometry): number {
+  return Math.min(20, laneHeight * 0.3) * (kind === "outdated" || kind === "collect" ? -1 : 1);
 }
 
 function drawSort(

@@ -3,7 +3,7 @@ import type { Loaded } from "../../app/loaded.ts";
 import { Kind } from "../../model/kinds.ts";
 import { firstAt } from "../../model/trace.ts";
 import { lineOf } from "./draw-messages.ts";
-import { sortOf } from "./draw-marks.ts";
+import { milestoneRise, sortOf } from "./draw-marks.ts";
 import type { Geometry } from "./geometry.ts";
 import type { VisibleMessages } from "./messages.ts";
 
@@ -23,6 +23,11 @@ export function pick(
   let best = -1;
   let distance = reachPx;
   const { trace, laneOf, lanes } = loaded;
+  const milestone = loaded.index.milestones.findLast(({ kind, event }) => {
+    const top = g.y(trace.node[event] as number) - milestoneRise(kind, g);
+    return Math.max(Math.abs(g.x(trace.t[event] as number) - x), Math.abs(top - y)) < reachPx;
+  });
+  if (milestone !== undefined) return milestone.event;
   const lane = g.laneAt(y);
   const from = firstAt(trace, g.t(x - reachPx));
   const to = Math.min(firstAt(trace, g.t(x + reachPx)), from + maxLooked);

@@ -1,0 +1,100 @@
+/** The rare events by which a cluster lives with change: schemas, collections, rebuilds and moves, each in words. */
+import { Kind } from "./kinds.ts";
+import { schemaChanges } from "./schema-words.ts";
+import { nodeName, sideObject, type Trace } from "./trace.ts";
+
+export const milestoneKinds = ["schema", "collect", "outdated", "snapshot", "move"] as const;
+export type MilestoneKind = (typeof milestoneKinds)[number];
+
+export function isMilestoneKind(kind: string): kind is MilestoneKind {
+  return (milestoneKinds as readonly string[]).includes(kind);
+}
+
+/** What the sign of each means. */
+export const milestoneText: Readonly<Record<MilestoneKind, string>> = {
+  schema: "schema change",
+  collect: "collection of tombstones",
+  outdated: "node needs a snapshot",
+  snapshot: "node rebuilt from a snapshot",
+  move: "node moved to another region",
+};
+
+export interface Milestone {
+  readonly kind: MilestoneKind;
+  readonly event: number;
+  /** False where it repeats what another node did: all of them take part in one collection. */
+  readonly isFirst: boolean;
+}
+
+export function findMilestones(trace: Trace): Milestone[] {
+  const milestones: Milestone[] = [];
+  const eras = new Set<unknown>();
+  for (let event = 0; event < trace.count; event++) {
+    const kind = milestoneKind(trace, event);
+    if (kind === null) continue;
+    const era = kind === "collect" ? sideObject(trace, trace.ref[event] as number)["era"] : null;
+    milestones.push({ kind, event, isFirst: era === null || !eras.has(era) });
+    eras.add(era);
+  }
+  return milestones;
+}
+
+function milestoneKind(trace: Trace, i: number): MilestoneKind | null {
+  switch (trace.kind[i]) {
+    case Kind.commit:
+      return schemaChanges(trace).has(trace.ref[i] as number) ? "schema" : null;
+    case Kind.schema:
+      return "schema";
+    case Kind.collect:
+      return "collect";
+    case Kind.outdated:
+      return "outdated";
+    case Kind.snapshot:
+      return "snapshot";
+    case Kind.move:
+      return "move";
+    default:
+      return null;
+  }
+}
+
+/** Whether a `crash` or `restart` only frames a `snapshot`: between them is nothing but what the node writes again. */
+export function isRebuild({ kind, node }: Trace, i: number): boolean {
+  let other = i + 1;
+  if (kind[i] === Kind.restart) for (other = i - 1; kind[other] === Kind.commit; ) other--;
+  else if (kind[i] !== Kind.crash) return false;
+  return kind[other] === Kind.snapshot && node[other] === node[i];
+}
+
+/** The sentence for a milestone, or for an event that belongs to one; null for any other. */
+export function milestoneTitle(trace: Trace, i: number): string | null {
+  const name = nodeName(trace, trace.node[i] as number);
+  const field = (key: string): unknown => sideObject(trace, trace.ref[i] as number)[key];
+  switch (trace.kind[i]) {
+    case Kind.commit:
+    case Kind.apply: {
+      const change = schemaChanges(trace).get(trace.ref[i] as number);
+      if (change === undefined) return null;
+      if (trace.kind[i] === Kind.commit) return `${name} changes the schema: ${change}`;
+      return `${name} applies a schema change: ${change}`;
+    }
+    case Kind.schema:
+      return `${name} has another schema now`;
+    case Kind.collect:
+      return `${name} collects tombstones: all members know of these deletes`;
+    case Kind.outdated:
+      return field("why") === "outlier"
+        ? `${name} needs a snapshot: its rows differ from those of the others`
+        : `${name} needs a snapshot: the others have collected tombstones without it`;
+    case Kind.crash:
+      return isRebuild(trace, i) ? `${name} shuts down for a rebuild` : null;
+    case Kind.snapshot:
+      return `${name} is rebuilt from a snapshot of ${nodeName(trace, trace.peer[i] as number)}`;
+    case Kind.restart:
+      return isRebuild(trace, i) ? `${name} goes on with the snapshot, as a fresh author` : null;
+    case Kind.move:
+      return `${name} has moved to region ${String(field("region"))}`;
+    default:
+      return null;
+  }
+}

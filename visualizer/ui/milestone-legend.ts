@@ -1,0 +1,29 @@
+/** The milestones that a trace has: sign, meaning and number of each kind, and a way to the next one. */
+import type { AppApi } from "../app/app-api.ts";
+import { milestoneGlyph } from "../draw/milestone-glyph.ts";
+import { formatCount } from "../model/format.ts";
+import { milestoneKinds, milestoneText } from "../model/milestones.ts";
+import type { Scene } from "../views/view.ts";
+import { h } from "./dom.ts";
+import { sign } from "./sign.ts";
+
+export function milestoneLegend(
+  { loaded, state, palette }: Scene,
+  app: AppApi,
+): HTMLElement | null {
+  const items = milestoneKinds.flatMap((kind) => {
+    const all = loaded.index.milestones.filter((one) => one.kind === kind && one.isFirst);
+    const next = all.find(({ event }) => event > state.event) ?? all[0];
+    if (next === undefined) return [];
+    const onclick = (): void => app.selectHere({ type: "event", event: next.event });
+    return h(
+      "li",
+      {},
+      sign((ctx) => milestoneGlyph(ctx, kind, 20, 10, 8, palette)),
+      h("button", { type: "button", class: "link", onclick }, milestoneText[kind]),
+      h("span", { class: "when" }, formatCount(all.length)),
+    );
+  });
+  if (items.length === 0) return null;
+  return h("ul", { class: "links milestones", "aria-label": "Milestones" }, ...items);
+}
