@@ -310,9 +310,8 @@ export class NetRequests {
   /** Records the store's new schema. */
   tookSchema({ schema, summary, quarantined }: SchemaNews): void {
     const { host } = this.#parts;
-    host?.schemaChanged(schema.hash, quarantined.length > 0);
     this.schemas.statements = schema.statements;
-    host?.handle({ type: "committed", chunks: [], summary });
+    host?.schemaChanged(schema.hash, quarantined.length > 0, summary);
     for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);
   }
 

@@ -195,10 +195,11 @@ export class ReplicaHost {
   }
 
   /** The store has another schema, or has applied versions that waited. @param waiting some still do */
-  schemaChanged(hash: string, waiting: boolean): void {
+  schemaChanged(hash: string, waiting: boolean, summary: StoreSummary): void {
     this.replica.schemaChanged(hash, waiting);
     if (hash !== this.#schemaHash) this.#trace({ k: "schema", hash });
     this.#schemaHash = hash;
+    this.handle({ type: "committed", chunks: [], summary });
     if (this.tracing) this.#options.trace(this.state());
   }
 

@@ -22,19 +22,33 @@ export const milestoneText: Readonly<Record<MilestoneKind, string>> = {
 export interface Milestone {
   readonly kind: MilestoneKind;
   readonly event: number;
-  /** False where it repeats what another node did: all of them take part in one collection. */
+  /** False where it repeats another: all nodes tell of one collection, and real ones of one schema. */
   readonly isFirst: boolean;
 }
 
 export function findMilestones(trace: Trace): Milestone[] {
   const milestones: Milestone[] = [];
   const eras = new Set<unknown>();
+  let schema: unknown = null;
   for (let event = 0; event < trace.count; event++) {
     const kind = milestoneKind(trace, event);
     if (kind === null) continue;
-    const era = kind === "collect" ? sideObject(trace, trace.ref[event] as number)["era"] : null;
-    milestones.push({ kind, event, isFirst: era === null || !eras.has(era) });
-    eras.add(era);
+    let isFirst = true;
+    if (kind === "collect") {
+      const { era } = sideObject(trace, trace.ref[event] as number);
+      isFirst = !eras.has(era);
+      eras.add(era);
+    } else if (trace.kind[event] === Kind.schema) {
+      const { hash } = sideObject(trace, trace.ref[event] as number);
+      isFirst = hash !== schema;
+      schema = hash;
+    } else if (kind === "schema") {
+      // A real node tells of its new schema just before the commit that made it, which says more.
+      const last = milestones.at(-1)?.event ?? -1;
+      if (trace.kind[last] === Kind.schema && trace.node[last] === trace.node[event])
+        milestones.pop();
+    }
+    milestones.push({ kind, event, isFirst });
   }
   return milestones;
 }

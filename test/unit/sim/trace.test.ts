@@ -89,7 +89,10 @@ test("SI15: heads are the highest versions held whole; lower ones that are not a
     const ledger = new Ledger([{ actor: actorA, head, gaps, partial }]);
     const lines: string[] = [];
     const summary = { hash: "0123456789abcdef", rows: 3 };
-    new SimTrace((line) => lines.push(line)).state(1, 0, summary, ledger);
+    new SimTrace((line) => lines.push(line)).state(1, 0, summary, {
+      ledgers: [ledger],
+      waiting: false,
+    });
     return JSON.parse(lines[0] as string);
   };
   const line = { t: 1, k: "state", n: 0, hash: "0123456789abcdef", rows: 3 };

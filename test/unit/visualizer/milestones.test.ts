@@ -186,6 +186,12 @@ describe("words", () => {
     ]);
   });
 
+  test("SI38: a schema that several real nodes report is one mark", () => {
+    const hashes = ["a", "a", "b", "b"];
+    const trace = traceOf(...hashes.map((hash, t) => ({ t, k: "schema", n: t % 2, hash })));
+    expect(buildIndex(trace).marks.map(({ t }) => t)).toEqual([0, 2]);
+  });
+
   test("SI38: a followed node that is back in another region has moved", () => {
     const merge = new LiveMerge(1);
     for (const [now, region] of ["ams", "ams", "iad"].entries()) {
