@@ -67,7 +67,12 @@ interface Options {
   readonly fs: Files;
 }
 
+/** May return a generator, which the engine runs. */
+export type Filter = (this: unknown, ...values: unknown[]) => unknown;
+
 export interface Engine {
+  readonly filters: Readonly<Record<string, unknown>>;
+  registerFilter(name: string, filter: Filter): void;
   registerTag(name: string, tag: RenderedTag): void;
   parse(text: string, file: string): object;
   render(template: object): Promise<unknown>;

@@ -9,6 +9,7 @@ import { type Parameters, PatinaError } from "../../client/client.ts";
 import { readText } from "../../config/read-text.ts";
 import { systemReason } from "../exit-codes.ts";
 import { hintOf } from "../node/find-node.ts";
+import { keepIntegersExact } from "./big-integers.ts";
 import {
   type Context,
   type Engine,
@@ -65,6 +66,7 @@ export class TemplateFile {
       },
     });
     this.#liquid.registerTag("sql", sqlTag(ask));
+    keepIntegersExact(this.#liquid);
   }
 
   /** The files read for the last rendering, including the template itself. */
