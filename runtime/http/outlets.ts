@@ -7,6 +7,7 @@ import { constants, type Http2ServerResponse } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { Form } from "./live-lines.ts";
+import { watchForStall } from "./stalled-stream.ts";
 import { takeSocket } from "./taken-socket.ts";
 
 export interface Outlet {
@@ -25,6 +26,8 @@ export interface Outlet {
 export interface AnswerOptions {
   readonly headers: Readonly<Record<string, string>>;
   readonly framing: Form["framing"];
+  /** A client that reads nothing for this long is disconnected. */
+  readonly takesNothingMs: number;
   /** Called when the client is gone. */
   readonly closed: () => void;
   /** Called with the socket if it was detached from the HTTP server. */
@@ -34,13 +37,15 @@ export interface AnswerOptions {
 /** Sends the headers at once, because clients wait for them even when there is no data yet. */
 export function openAnswer(
   response: ServerResponse,
-  { headers, framing, closed, taken }: AnswerOptions,
+  { headers, framing, takesNothingMs, closed, taken }: AnswerOptions,
 ): Outlet {
   if (response.req.httpVersionMajor >= 2) {
     response.writeHead(200, headers);
     response.flushHeaders();
     response.on("close", closed);
-    return new StreamOutlet(response as unknown as Http2ServerResponse, framing);
+    const outlet = new StreamOutlet(response as unknown as Http2ServerResponse, framing);
+    watchForStall(outlet.out, takesNothingMs, () => outlet.break(null));
+    return outlet;
   }
   // No keep-alive: another request on this connection would have to wait for the stream to end.
   response.writeHead(200, { ...headers, connection: "close" });
@@ -49,7 +54,9 @@ export function openAnswer(
   const free = takeSocket(response);
   if (free !== null) taken(free);
   (free ?? response).on("close", closed);
-  return new SocketOutlet(free ?? (socket as Socket), { framing, chunked });
+  const outlet = new SocketOutlet(free ?? (socket as Socket), { framing, chunked });
+  watchForStall(outlet.out, takesNothingMs, () => outlet.break(null));
+  return outlet;
 }
 
 const lastChunk = Buffer.from("0\r\n\r\n");

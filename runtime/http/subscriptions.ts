@@ -218,6 +218,7 @@ async function follow(
       outlet = openAnswer(response, {
         headers: headersOf(found, byEvents),
         framing: byEvents ? "events" : "lines",
+        takesNothingMs: ctx.takesNothingMs,
         closed: leave,
         taken: ctx.keep,
       });

@@ -19,7 +19,6 @@ export function takeSocket(response: ServerResponse): Socket | null {
   socket.removeAllListeners();
   socket.on("error", leave);
   socket.on("end", leave);
-  socket.on("timeout", closeIfStalled);
   // Discard further input, but still notice when the client closes.
   socket.resume();
   return socket;
@@ -27,8 +26,4 @@ export function takeSocket(response: ServerResponse): Socket | null {
 
 function leave(this: Socket): void {
   this.destroy();
-}
-
-function closeIfStalled(this: Socket): void {
-  if (this.writableLength > 0) this.destroy();
 }

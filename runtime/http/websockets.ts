@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { ServerResponse } from "../process/node-http.ts";
 import type { Form } from "./live-lines.ts";
 import type { Outlet } from "./outlets.ts";
+import { watchForStall } from "./stalled-stream.ts";
 
 /** The part of the `ws` package that is used here. */
 interface WebSocket {
@@ -78,9 +79,7 @@ export function openWebSocket(
   let outlet: Outlet | null = null;
   server.handleUpgrade(request, socket, head, (opened) => {
     opened.on("error", () => socket.destroy());
-    socket.setTimeout(takesNothingMs, () => {
-      if (socket.writableLength > 0) socket.destroy();
-    });
+    watchForStall(socket, takesNothingMs, () => socket.destroy());
     socket.on("close", closed);
     outlet = new MessageOutlet(socket, opened);
   });

@@ -230,6 +230,16 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect(await stream.over()).toBe("broken");
   });
 
+  test("are broken off where a client stops reading after a long silence", async () => {
+    const served = await start({}, undefined, { takesNothingMs: 200 });
+    const stream = await subscribe(served);
+    await stream.next();
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    stream.pause();
+    await write(served, "INSERT INTO kv VALUES ('a', hex(zeroblob(5000000)))");
+    await expect.poll(() => metric(served, "patina_http_streams"), { timeout: 20_000 }).toBe(0);
+  });
+
   test("count as requests that are answered once their headers are sent", async () => {
     const served = await start();
     const counted = 'patina_http_requests_total{endpoint="/v1/subscriptions",status="200"}';
