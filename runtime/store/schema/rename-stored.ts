@@ -152,8 +152,12 @@ export function renameTable(db: Db, from: string, to: string): void {
 }
 
 function renameColumns(db: Db, { from, to }: Renaming): void {
+  const columnsOf = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck();
   for (const table of [to.name, asideNameOf(to.name)]) {
-    if (isTable(db, table)) alterColumns(db, table, columnsToRename(from, to));
+    // An aside table may lack the generated columns, or not exist at all.
+    const has = new Set((columnsOf.all(table) as string[]).map(foldCase));
+    const columns = columnsToRename(from, to).filter(([name]) => has.has(foldCase(name)));
+    alterColumns(db, table, columns);
   }
 }
 
