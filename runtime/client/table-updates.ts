@@ -34,6 +34,7 @@ const passing: ReadonlySet<string> = new Set([
   "shutting_down",
   "overloaded",
   "store_failed",
+  "schema_changed",
 ]);
 
 export async function* tableUpdates(

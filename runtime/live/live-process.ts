@@ -38,7 +38,7 @@ export interface LiveProcessOptions
   extends Pick<LiveOptions, "path" | "logPath" | "keepMs" | "logBytes"> {
   /** Default: the most that any node allows. */
   readonly room?: LiveRoom;
-  readonly node: Pick<NodeService, "onChange" | "onSchema">;
+  readonly node: Pick<NodeService, "onChange" | "onSchema" | "schema">;
   /** Default: a process. */
   readonly start?: StartLive;
   readonly log?: (level: "info" | "warn" | "error", message: string, fields?: object) => void;

@@ -3,13 +3,18 @@
  * for a while after, so a returning client gets what it missed and a slow one blocks nothing.
  */
 import { randomUUID } from "node:crypto";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { LiveSubscription, RowUpdate, UpdateSink } from "../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../service/node-service.ts";
 import { rowText } from "../service/value-text.ts";
+import { splitSchema } from "../store/sql/schema-source.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */
 const remembered = 20_000;
 const mostAtOnce = 1_000;
+const readAgain = "read the table, and follow it from now on";
+
+type Node = Pick<NodeService, "onChange" | "onSchema" | "schema">;
 
 interface Follower {
   readonly sink: UpdateSink;
@@ -31,17 +36,20 @@ interface Table {
 }
 
 export class TableUpdates {
-  readonly #node: Pick<NodeService, "onChange">;
+  readonly #node: Node;
   readonly #keepMs: number;
   readonly #tables = new Map<string, Table>();
 
   /** @param keepMs how long a table's updates are kept after its last follower leaves. */
-  constructor(node: Pick<NodeService, "onChange">, keepMs: number) {
+  constructor(node: Node, keepMs: number) {
     this.#node = node;
     this.#keepMs = keepMs;
   }
 
-  /** @param name in lower case. @throws ServiceError if the updates after `from` are no longer kept. */
+  /**
+   * @param name in lower case.
+   * @throws ServiceError if there is no such table, or the updates after `from` are no longer kept.
+   */
   watch(name: string, from: number | null, sink: UpdateSink): LiveSubscription {
     let table = this.#tables.get(name);
     if (table === undefined) this.#tables.set(name, (table = this.#begin(name)));
@@ -50,9 +58,7 @@ export class TableUpdates {
     if (from !== null && (from + 1 < first || from > found.last)) {
       this.#forgetLater(found);
       const why = `updates of ${name} after ${from} are not there any more, min change id: ${first}`;
-      throw new ServiceError("not_found", why, {
-        hint: "read the table, and follow it from now on",
-      });
+      throw new ServiceError("not_found", why, { hint: readAgain });
     }
     if (found.timer !== null) clearTimeout(found.timer);
     found.timer = null;
@@ -74,20 +80,29 @@ export class TableUpdates {
   }
 
   #begin(name: string): Table {
+    if (!this.#exists(name)) throw noTable(name);
     let isBegun = false;
+    const unwatchRows = this.#node.onChange(
+      (changes) => {
+        // A first null marks the start. Earlier changes predate all followers and need not be sent.
+        if (!isBegun) isBegun = changes === null;
+        else if (changes === null) this.#end(table, missed());
+        else for (const change of changes) this.#changed(table, change);
+      },
+      { tables: new Set([name]), exact: true },
+    );
+    // The store may have dropped the table before it was asked to watch it, and then reports nothing.
+    const unwatchSchema = this.#node.onSchema(() => {
+      if (!this.#exists(name)) this.#end(table, noTable(name));
+    });
     const table: Table = {
       id: randomUUID(),
       name,
       followers: new Set(),
-      unwatch: this.#node.onChange(
-        (changes) => {
-          // A first null marks the start. Earlier changes predate all followers and need not be sent.
-          if (!isBegun) isBegun = changes === null;
-          else if (changes === null) this.#missed(table);
-          else for (const change of changes) this.#changed(table, change);
-        },
-        { tables: new Set([name]), exact: true },
-      ),
+      unwatch: () => {
+        unwatchRows();
+        unwatchSchema();
+      },
       updates: [],
       // Starting from the clock keeps numbers above all those of earlier runs.
       last: Date.now() * 1000,
@@ -96,9 +111,19 @@ export class TableUpdates {
     return table;
   }
 
+  /** Whether it is an ordinary table. No rows are reported for virtual and internal ones. */
+  #exists(name: string): boolean {
+    const split = splitSchema(
+      this.#node.schema().statements.map((text) => ({ name: "schema", text })),
+    );
+    return (
+      split.ok && split.objects.some((one) => one.kind === "table" && foldCase(one.name) === name)
+    );
+  }
+
   #changed(table: Table, { keys, fates }: TableChange): void {
     if (keys === null) {
-      this.#missed(table);
+      this.#end(table, reshaped(table.name));
       return;
     }
     const updates = keys.map((key, i): RowUpdate => {
@@ -127,6 +152,7 @@ export class TableUpdates {
       const at = table.updates.length - (table.last - follower.last);
       if (at < 0) {
         table.followers.delete(follower);
+        this.#forgetLater(table);
         follower.sink.end(tooSlow());
         return;
       }
@@ -140,13 +166,6 @@ export class TableUpdates {
     table.timer.unref();
   }
 
-  /** Ends the followers when updates may have been lost, as when another store process has taken over. */
-  #missed(table: Table): void {
-    const message = "some updates may not have been told";
-    const hint = "read the table, and follow it from now on";
-    this.#end(table, new ServiceError("store_failed", message, { hint }));
-  }
-
   #end(table: Table, why: ServiceError | null): void {
     this.#tables.delete(table.name);
     if (table.timer !== null) clearTimeout(table.timer);
@@ -157,6 +176,21 @@ export class TableUpdates {
 }
 
 function tooSlow(): ServiceError {
-  const hint = "read the table, and follow it from now on";
-  return new ServiceError("overloaded", `more than ${remembered} updates were waiting`, { hint });
+  const why = `more than ${remembered} updates were waiting`;
+  return new ServiceError("overloaded", why, { hint: readAgain });
+}
+
+/** As when another store process has taken over. */
+function missed(): ServiceError {
+  const why = "some updates may not have been told";
+  return new ServiceError("store_failed", why, { hint: readAgain });
+}
+
+function reshaped(name: string): ServiceError {
+  const why = `table ${name} was renamed, dropped or changed as a whole, and its rows are not reported one by one`;
+  return new ServiceError("schema_changed", why, { hint: readAgain });
+}
+
+function noTable(name: string): ServiceError {
+  return new ServiceError("sql", `table not found in schema: ${name}`);
 }

@@ -92,6 +92,7 @@ export class TableChanges {
     engine.begin();
     try {
       engine.fold();
+      const looks = engine.changes.looks();
       const changed = change();
       if (changed) this.adoptPlans();
       if (changed) engine.reload();
@@ -99,6 +100,7 @@ export class TableChanges {
       if (hasRegion && !engine.region.isKept) engine.region.keep();
       settleAll(engine);
       if (changed) fill?.();
+      if (changed) engine.changes.reshaped(looks);
       engine.commit(true);
       return changed;
     } catch (error) {

@@ -10,6 +10,7 @@ import type { RowKey } from "../clocks/clock-index.ts";
 import type { Db } from "../file/db.ts";
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
+import { reshapedTables, type TableLooks, tableLooks } from "./table-looks.ts";
 import type { TablePlan } from "./table-plan.ts";
 
 export interface TableChange {
@@ -134,6 +135,21 @@ export class ChangeFeed {
   /** Records that any row of the table may have changed. */
   addTable(table: string): void {
     if (this.isOn && this.#wants(table)) this.#tables.add(table);
+  }
+
+  /** Call before a schema change, and pass the result to `reshaped`. */
+  looks(): TableLooks | null {
+    return this.isOn ? tableLooks(this.#db) : null;
+  }
+
+  /** Call just before a schema change is committed. Reports as a whole the tables that it renamed, dropped or remade. */
+  reshaped(before: TableLooks | null): void {
+    if (before === null) return;
+    for (const table of reshapedTables(before, tableLooks(this.#db))) {
+      this.addTable(table);
+      // Its rows cannot be looked up in the table as it was.
+      this.#exact.drop(table);
+    }
   }
 
   /** Replaces the rows of tables with too many changes by the table name. */

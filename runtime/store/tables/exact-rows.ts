@@ -67,6 +67,10 @@ export class ExactRows {
     if (!rows.has(text)) rows.set(text, { key, wasThere: false });
   }
 
+  drop(table: string): void {
+    this.#rows.delete(table);
+  }
+
   clear(): void {
     if (this.#rows.size > 0) this.#rows.clear();
   }

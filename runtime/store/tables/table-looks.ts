@@ -1,0 +1,24 @@
+/** Finds the tables whose rows a schema change may alter without writing them one by one. */
+import type { Db } from "../file/db.ts";
+
+/** By table name, one text per column. A table that is made anew gets another number, and so other texts. */
+export type TableLooks = ReadonlyMap<string, ReadonlySet<string>>;
+
+const columns = `SELECT o.name, json_array(o.n, c.name, c.pk)
+  FROM patina_object AS o, pragma_table_xinfo(o.name) AS c WHERE o.kind = 'table'`;
+
+export function tableLooks(db: Db): TableLooks {
+  const looks = new Map<string, Set<string>>();
+  for (const [table, column] of db.prepare(columns).raw().all() as [string, string][]) {
+    looks.set(table, (looks.get(table) ?? new Set<string>()).add(column));
+  }
+  return looks;
+}
+
+/** The tables that came, went, were made anew or lost a column's name. One that only gains columns is not among them. */
+export function reshapedTables(before: TableLooks, after: TableLooks): string[] {
+  return [...new Set([...before.keys(), ...after.keys()])].filter((table) => {
+    const [was, is] = [before.get(table), after.get(table)];
+    return was === undefined || is === undefined || [...was].some((column) => !is.has(column));
+  });
+}
