@@ -35,6 +35,8 @@ export class LiveEngine {
   /** For each actor, the version up to which all writes are visible to reads from now on. */
   #versions: Versions = {};
   #watched = "";
+  /** How many schemas have been adopted. */
+  #adoptions = 0;
   /** The subscription whose potentially slow query was started last. */
   #lastStartedId = "";
   readonly #cleanupTimer: NodeJS.Timeout;
@@ -253,11 +255,15 @@ export class LiveEngine {
   async #open(live: Subscription): Promise<void> {
     const { n, id, query } = live;
     live.versions = this.#versions;
+    const adoptions = this.#adoptions;
     try {
       await query.open();
     } catch (error) {
+      const isOutdated = this.#isOfFormerSchema(error, adoptions);
       this.#remove(live);
-      throw error;
+      throw isOutdated
+        ? new ServiceError("schema_changed", "the schema has changed meanwhile")
+        : error;
     }
     if (this.#closed) return;
     this.#turns.ran(live);
@@ -274,6 +280,12 @@ export class LiveEngine {
     this.#turns.relevance.add(query);
     live.opening = null;
     live.busy = false;
+    if (adoptions !== this.#adoptions) {
+      // The schema changed during the first run.
+      this.#runner.begin();
+      this.#adopt([live]);
+      this.#runner.end();
+    }
     this.#reportTables();
     this.#turns.soon();
   }
@@ -304,6 +316,7 @@ export class LiveEngine {
     live.busy = true;
     live.running = { beganMs: performance.now(), staleMs: sinceMs };
     const versions = this.#versions;
+    const adoptions = this.#adoptions;
     try {
       const replace = await live.query.runLater();
       if (this.#closed || !this.#subscriptions.has(live)) return;
@@ -312,7 +325,9 @@ export class LiveEngine {
       this.#publish(live, changes, versions);
       this.#flush();
     } catch (error) {
-      if (!this.#closed) this.#failed(live, error, sinceMs);
+      // Adopting a schema schedules another run.
+      if (!this.#closed && !this.#isOfFormerSchema(error, adoptions))
+        this.#failed(live, error, sinceMs);
     } finally {
       live.running = null;
       live.busy = false;
@@ -408,9 +423,23 @@ export class LiveEngine {
     return false;
   }
 
+  /**
+   * Whether a run may have failed only because the schema changed under it: a keyed query also selects the key columns.
+   * @param adoptions their number when the run began.
+   */
+  #isOfFormerSchema(error: unknown, adoptions: number): boolean {
+    if (this.#closed || plainError(error).code !== "sql") return false;
+    this.#turns.lookAtSchema();
+    return adoptions !== this.#adoptions;
+  }
+
   /** Prepares every query again for the new schema, in which it may read different tables. */
   #adoptSchema(): void {
-    const lives = [...this.#subscriptions].filter(({ opening }) => opening === null);
+    this.#adoptions++;
+    this.#adopt([...this.#subscriptions].filter(({ opening }) => opening === null));
+  }
+
+  #adopt(lives: readonly Subscription[]): void {
     const { schema } = this.#runner;
     const reads = schema.readsOf(lives.map(({ query }) => query.request.statement.sql));
     lives.forEach((live, i) => {

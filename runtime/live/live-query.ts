@@ -10,7 +10,6 @@ import type { LiveRequest, LiveRow } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
 import { rowText } from "../service/value-text.ts";
-import { ownPrefix } from "../store/sql/schema-source.ts";
 import { type KeyedQuery, keyedQuery } from "./keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
 import type { LiveSchema } from "./live-schema.ts";
@@ -21,6 +20,7 @@ import { bytesOfRow } from "./row-bytes.ts";
 import type { Run } from "./run-memory.ts";
 import { isSmall } from "./small-query.ts";
 import { type Instruction, whyUnsteady } from "./unsteady.ts";
+import { cannotFollow, refuseUnwatchable } from "./unwatchable.ts";
 import { recursiveTimeoutMs } from "./recursive-runs.ts";
 
 /** The timeout of the first run. */
@@ -94,7 +94,7 @@ export class LiveQuery implements Asking {
   async open(): Promise<void> {
     const { statement, reads, prompt } = this.request;
     if (isExplaining(statement.sql)) throw plan();
-    refuseUnwatchable(reads);
+    refuseUnwatchable(statement.sql, reads);
     const { program, length } = await this.#runner.explain(statement, prompt);
     this.#runner.begin();
     try {
@@ -167,7 +167,9 @@ export class LiveQuery implements Asking {
   note(table: string, rows: readonly Written[] | null): void {
     const written = this.#written;
     if (written === null) return;
-    if (rows === null || this.keyed === null) {
+    // Rows that were written before the primary key changed may be reported after it.
+    const width = this.keyed?.sources.find((source) => source.table === table)?.keyWidth;
+    if (rows === null || width === undefined || rows.some(([, key]) => key.length !== width)) {
       this.#written = null;
       return;
     }
@@ -367,30 +369,9 @@ function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow 
   return { cells: rowText(values.slice(0, width)), keys, sort };
 }
 
-/** Refuses queries that read no table, or an internal one: no changes would be reported for them. */
-function refuseUnwatchable(reads: readonly string[] | null): void {
-  if (reads?.length === 0) {
-    throw new ServiceError(
-      "refused",
-      "the query reads no table, so there are no writes to follow",
-      {
-        hint: "ask it once, by /v1/queries",
-      },
-    );
-  }
-  const own = reads?.find((table) => table.startsWith(ownPrefix));
-  if (own !== undefined) throw cannotFollow(own === ownPrefix ? "a table of the node's own" : own);
-}
-
 function plan(): ServiceError {
   return new ServiceError("refused", "changes of a query's plan cannot be followed", {
     hint: "ask for it once, by /v1/queries",
-  });
-}
-
-function cannotFollow(table: string): ServiceError {
-  return new ServiceError("refused", `changes of ${table} cannot be followed`, {
-    hint: "it can be read by /v1/queries; subscribe to tables that are replicated, or local",
   });
 }
 

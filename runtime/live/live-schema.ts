@@ -108,14 +108,17 @@ export class LiveSchema {
 
   /** The text of a query and of each view that it may use. */
   textsOf(sql: string): readonly string[] {
-    const texts = [sql];
-    for (const object of this.#objects.values()) {
-      if (object.kind === "view" && !texts.includes(object.sql)) {
-        const name = foldCase(object.name);
-        if (texts.some((text) => foldCase(text).includes(name))) texts.push(object.sql);
+    const texts = new Set([sql]);
+    // The loop also visits the texts that it adds.
+    for (const text of texts) {
+      const folded = foldCase(text);
+      for (const [name, object] of this.#objects) {
+        // A quote within a name may be doubled in the text, so the parts around it are looked for.
+        const isNamed = (): boolean => name.split(/["'`]/).every((part) => folded.includes(part));
+        if (object.kind === "view" && isNamed()) texts.add(object.sql);
       }
     }
-    return texts;
+    return [...texts];
   }
 
   /** The tables that each query reads under this schema; null if SQLite does not report them. */

@@ -23,6 +23,7 @@ export interface Asking {
 type Mark<T> = (one: T, table: string, rows: readonly Written[] | null) => void;
 
 interface Column<T> {
+  readonly name: string;
   readonly isKey: boolean;
   readonly byValue: Map<string, Set<T>>;
 }
@@ -70,13 +71,23 @@ export class Relevance<T extends Asking> {
         undo.push(() => interest.all.delete(one));
         continue;
       }
-      let column = interest.columns.get(constant.column);
+      // A change of the primary key leaves queries of both kinds here until all have adopted it.
+      const id = `${constant.isKey} ${constant.column}`;
+      let column = interest.columns.get(id);
       if (column === undefined) {
-        column = { isKey: constant.isKey, byValue: new Map() };
-        interest.columns.set(constant.column, column);
+        column = { name: constant.column, isKey: constant.isKey, byValue: new Map() };
+        interest.columns.set(id, column);
         interest.lookup = null;
       }
-      undo.push(put(column.byValue, constant.value, one));
+      const { byValue } = column;
+      put(byValue, constant.value, one);
+      undo.push(() => {
+        take(byValue, constant.value, one);
+        if (byValue.size > 0) return;
+        // The column may be gone from the table by the next lookup.
+        interest.columns.delete(id);
+        interest.lookup = null;
+      });
     }
   }
 
@@ -112,9 +123,8 @@ export class Relevance<T extends Asking> {
     const rows = keys?.map((key): Written => [encodeKeyText(key), key]) ?? null;
     for (const one of interest.all) this.#mark(one, table, rows);
     for (const { isKey, byValue } of interest.columns.values()) {
-      if (rows === null) {
-        for (const all of byValue.values()) for (const one of all) this.#mark(one, table, null);
-      } else if (isKey) {
+      if (rows === null) this.#markAll(byValue, table);
+      else if (isKey) {
         for (const row of rows) {
           for (const one of byValue.get(row[0]) ?? []) this.#mark(one, table, [row]);
         }
@@ -132,49 +142,51 @@ export class Relevance<T extends Asking> {
   settle(runner: QueryRunner): void {
     for (const [table, interest] of this.#byTable) {
       if (interest.pending.size === 0) continue;
-      const columns = [...interest.columns].filter(([, { isKey }]) => !isKey);
-      const lookup = this.#lookup(
-        runner,
-        table,
-        interest,
-        columns.map(([column]) => column),
-      );
-      for (const row of interest.pending) {
-        const [text, key] = row;
-        for (const one of interest.holders.get(text) ?? []) this.#mark(one, table, [row]);
-        const [values] = lookup === null ? [] : runner.rows(lookup, [], keyValues(key));
-        columns.forEach(([, { byValue }], i) => {
-          const value = values === undefined ? null : fromSqlExact(values[i]);
-          if (value === null) return;
-          for (const one of byValue.get(encodeKeyText([value])) ?? [])
-            this.#mark(one, table, [row]);
-        });
+      const columns = [...interest.columns.values()].filter(({ isKey }) => !isKey);
+      try {
+        if (columns.length > 0) this.#lookUp(runner, table, interest, columns);
+      } catch {
+        // The rows may date from another schema. Each query runs in full, and fails on its own if it must.
+        for (const { byValue } of columns) this.#markAll(byValue, table);
       }
       interest.pending.clear();
     }
   }
 
-  /** Returns null if the table no longer exists, or there are no columns to look up. */
-  #lookup(
+  /** @throws if the table, a column or the form of the key is no longer as it was. */
+  #lookUp(
     runner: QueryRunner,
     name: string,
     interest: Interest<T>,
-    columns: readonly string[],
-  ): Ready | null {
+    columns: readonly Column<T>[],
+  ): void {
     const table = runner.schema.table(name);
-    if (table === null || columns.length === 0) return null;
+    if (table === null) throw new Error(`no such table: ${name}`);
     const is = table.keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`);
-    const sql = `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table.name)} WHERE ${is.join(" AND ")}`;
-    return (interest.lookup = runner.prepare(sql, interest.lookup));
+    const names = columns.map((column) => quoteName(column.name));
+    const sql = `SELECT ${names.join(", ")} FROM ${quoteName(table.name)} WHERE ${is.join(" AND ")}`;
+    const lookup = (interest.lookup = runner.prepare(sql, interest.lookup));
+    for (const row of interest.pending) {
+      const [text, key] = row;
+      for (const one of interest.holders.get(text) ?? []) this.#mark(one, name, [row]);
+      const [values] = runner.rows(lookup, [], keyValues(key));
+      columns.forEach(({ byValue }, i) => {
+        const value = values === undefined ? null : fromSqlExact(values[i]);
+        if (value === null) return;
+        for (const one of byValue.get(encodeKeyText([value])) ?? []) this.#mark(one, name, [row]);
+      });
+    }
+  }
+
+  #markAll(byValue: Column<T>["byValue"], table: string): void {
+    for (const all of byValue.values()) for (const one of all) this.#mark(one, table, null);
   }
 }
 
-/** @returns a function that removes the entry again. */
-function put<T>(map: Map<string, Set<T>>, key: string, one: T): () => void {
+function put<T>(map: Map<string, Set<T>>, key: string, one: T): void {
   const all = map.get(key);
   if (all === undefined) map.set(key, new Set([one]));
   else all.add(one);
-  return () => take(map, key, one);
 }
 
 function take<T>(map: Map<string, Set<T>>, key: string, one: T): void {

@@ -18,6 +18,8 @@ export interface ColumnShape extends Taking {
 
 export interface TableShape {
   readonly name: string;
+  /** The name that it had before a rename. */
+  readonly was?: string;
   readonly isLocal: boolean;
   readonly columns: readonly ColumnShape[];
   /** PRIMARY KEY, UNIQUE, CHECK and FOREIGN KEY behind the columns. */
@@ -46,8 +48,10 @@ export interface SchemaShape {
 }
 
 /** One definition a line, which is what shrinking takes away. */
-export function tableSql({ name, isLocal, columns, constraints, options }: TableShape): string {
-  const mark = isLocal ? " /* patina: local */" : "";
+export function tableSql(table: TableShape): string {
+  const { name, was, isLocal, columns, constraints, options } = table;
+  const former = was === undefined ? "" : ` /* patina: was ${was} */`;
+  const mark = former + (isLocal ? " /* patina: local */" : "");
   const definitions = [...columns.map(({ sql }) => sql), ...constraints];
   return `CREATE TABLE ${name}${mark} (\n  ${definitions.join(",\n  ")}\n)${options}`;
 }

@@ -1,13 +1,14 @@
 /**
  * Two databases that merge what the other has written, live queries over one of them, and clients that follow: with
- * random schemas, queries, writes and reloads, amid restarts and crashes. After each step what every client has put
- * together must be what the query gives when it is run anew.
+ * random schemas, queries, writes, reloads and changes of the cluster's schema, amid restarts and crashes. After each
+ * step what every client has put together must be what the query gives when it is run anew.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
 import { actorId } from "../../core/base/ids.ts";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { inThread } from "../../runtime/live/in-thread.ts";
 import { LiveProcess } from "../../runtime/live/live-process.ts";
 import { cellsOf } from "../../runtime/live/query-runner.ts";
@@ -15,7 +16,9 @@ import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
 import type { LiveSubscription } from "../../runtime/service/live.ts";
 import type { ServiceError, Statement } from "../../runtime/service/node-service.ts";
 import { bound } from "../../runtime/service/query-rules.ts";
+import { storedStatements } from "../../runtime/store/file/stored-statements.ts";
 import { openReader } from "../../runtime/store/local/reader.ts";
+import { SchemaRefusedError } from "../../runtime/store/schema/apply-schema.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { ChangeListeners, listenTo } from "../../runtime/writer/change-listeners.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";
@@ -23,7 +26,9 @@ import { type SchemaShape, schemaSql } from "../../sim/random-schema/shape.ts";
 import { makeStages } from "../../sim/random-schema/stages.ts";
 import { firstRows, makeTransaction } from "../../sim/random-schema/statements.ts";
 import { makeStatement } from "./random-query.ts";
+import { editSchema } from "./schema-edits.ts";
 import { Subscriber } from "./subscriber.ts";
+import { TableFollower } from "./table-follower.ts";
 
 const t0 = 1_780_000_000_000;
 const settleMs = 20_000;
@@ -45,6 +50,11 @@ export class LiveWorld {
   readonly #stages: readonly SchemaShape[];
   #stage = 0;
   #stageOfOther = 0;
+  /** What the changes of the cluster's schema have made of the last stage. An undo takes the last one away. */
+  readonly #edited: SchemaShape[] = [];
+  #edits = 0;
+  /** The schema as it was last announced. */
+  #statements: readonly string[];
   readonly #store: SqliteStore;
   readonly #other: SqliteStore;
   readonly #reader: Database.Database;
@@ -54,6 +64,7 @@ export class LiveWorld {
   });
   #live: LiveProcess;
   #following: Following[] = [];
+  #tableFollowers: TableFollower[] = [];
   #wallMs = t0;
   /** What was done, to be read when something is wrong. */
   readonly story: string[] = [];
@@ -65,6 +76,8 @@ export class LiveWorld {
   refused = 0;
   /** Of those that were compared, how many ask for written rows alone. */
   byKeys = 0;
+  /** Changes of the cluster's schema that were applied or undone. */
+  schemaChanges = 0;
 
   /** @param readers as of `inThread`. */
   constructor(draw: Draw, readers = 0) {
@@ -79,12 +92,13 @@ export class LiveWorld {
     this.#store = store(this.#path, "a");
     this.#other = store(":memory:", "b");
     this.#reader = openReader(this.#path);
+    this.#statements = storedStatements(this.#reader);
     this.#live = this.#start();
     for (const sql of firstRows(draw, this.#schema)) this.#run(this.#store, [sql]);
   }
 
   get #schema(): SchemaShape {
-    return this.#stages[this.#stage] as SchemaShape;
+    return this.#edited.at(-1) ?? (this.#stages[this.#stage] as SchemaShape);
   }
 
   #tell(what: string): void {
@@ -95,6 +109,7 @@ export class LiveWorld {
     const live = new LiveProcess({
       node: {
         onChange: (changed, wish = { tables: null }) => this.#listeners.add(changed, wish),
+        schema: () => ({ statements: this.#statements, hash: "", tables: [], version: 0 }),
         onSchema: (changed) => {
           this.#schemaWatchers.add(changed);
           return () => this.#schemaWatchers.delete(changed);
@@ -123,7 +138,9 @@ export class LiveWorld {
     const draw = this.#draw;
     const kind = draw.between(0, 99);
     if (this.#following.length === 0 || kind < 14) await this.#follow();
-    else if (kind < 60) this.#write(this.#store);
+    else if (kind < 18) await this.#followTable();
+    else if (kind < 24) await this.#changeSchema();
+    else if (kind < 62) this.#write(this.#store);
     else if (kind < 72) this.#write(this.#other);
     else if (kind < 82) this.#merge(this.#other, this.#store);
     else if (kind < 86) this.#merge(this.#store, this.#other);
@@ -143,7 +160,8 @@ export class LiveWorld {
 
   #write(store: SqliteStore): void {
     const isHere = store === this.#store;
-    const schema = this.#stages[isHere ? this.#stage : this.#stageOfOther] as SchemaShape;
+    const stage = this.#stages[isHere ? this.#stage : this.#stageOfOther] as SchemaShape;
+    const schema = this.#edited.at(-1) ?? stage;
     const statements = makeTransaction(this.#draw, schema);
     this.#tell(`${isHere ? "write" : "write elsewhere"}: ${statements.join("; ")}`);
     this.#run(store, statements);
@@ -154,6 +172,70 @@ export class LiveWorld {
     const wants = from.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
     const { chunks, overwritten } = from.serve(wants, Number.MAX_SAFE_INTEGER);
     to.receive(this.#wallMs, chunks, overwritten);
+    // Rows that were written under a former key.
+    Array.from(to.schemaChanges.carry(this.#wallMs));
+    this.#announceSchema();
+  }
+
+  #announceSchema(): void {
+    const before = this.#statements;
+    this.#statements = storedStatements(this.#reader);
+    if (before.join(";") === this.#statements.join(";")) return;
+    for (const changed of this.#schemaWatchers) changed();
+  }
+
+  /** Applies or undoes a change of the cluster's schema on either node, at times while a query is being opened. */
+  async #changeSchema(): Promise<void> {
+    const draw = this.#draw;
+    while (Math.min(this.#stage, this.#stageOfOther) < this.#stages.length - 1) this.#reload();
+    const store = draw.chance(70) ? this.#store : this.#other;
+    const other = store === this.#store ? this.#other : this.#store;
+    this.#merge(other, store);
+    if (draw.chance(50)) this.#write(this.#store);
+    const opening = draw.chance(20) ? this.#follow() : null;
+    try {
+      if (this.#edited.length > 0 && draw.chance(30)) this.#undo(store);
+      else this.#edit(store);
+    } catch (error) {
+      if (!(error instanceof SchemaRefusedError)) throw error;
+      this.#tell(`  refused: ${error.message}`);
+    }
+    this.#merge(store, other);
+    this.#announceSchema();
+    if (draw.chance(50)) this.#write(this.#store);
+    await opening;
+  }
+
+  #edit(store: SqliteStore): void {
+    const queries = this.#following.map(({ statement }) => statement.sql);
+    const next = editSchema(this.#draw, this.#schema, queries, `New${++this.#edits}`);
+    const sql = schemaSql(next);
+    this.#tell(`${store === this.#store ? "apply" : "apply elsewhere"}: ${sql.join("; ")}`);
+    const outcome = store.changeSchema((this.#wallMs += 7), sql, { mayDrop: () => true });
+    if (outcome.type === "failed") throw new Error(outcome.error);
+    if (outcome.chunks.length === 0) return;
+    this.#edited.push(next);
+    this.schemaChanges++;
+  }
+
+  #undo(store: SqliteStore): void {
+    const found = store.schemaChanges.undoable((this.#wallMs += 7));
+    if ("why" in found) return;
+    this.#tell(store === this.#store ? "undo" : "undo elsewhere");
+    const outcome = store.schemaChanges.undo(this.#wallMs, found);
+    if (outcome.type === "failed") throw new Error(outcome.error);
+    this.#edited.pop();
+    this.schemaChanges++;
+  }
+
+  async #followTable(): Promise<void> {
+    const tables =
+      "SELECT name FROM patina_object WHERE kind = 'table' AND name NOT GLOB 'patina_*'";
+    const table = this.#draw.one(this.#reader.prepare(tables).pluck().all() as string[]);
+    this.#tell(`follow updates of ${table}`);
+    const follower = new TableFollower(this.#reader, table);
+    await this.#live.watch(foldCase(table), null, follower);
+    this.#tableFollowers.push(follower);
   }
 
   #reload(): void {
@@ -166,7 +248,7 @@ export class LiveWorld {
       const schema = schemaSql(this.#schema);
       this.#tell(`reload: ${schema.join("; ")}`);
       this.#store.migrate(this.#wallMs, schema);
-      for (const changed of this.#schemaWatchers) changed();
+      this.#announceSchema();
     }
   }
 
@@ -179,7 +261,7 @@ export class LiveWorld {
 
   async #subscribe(following: Following): Promise<void> {
     const { statement, ordered } = following;
-    const inspector = new SqlInspector(() => schemaSql(this.#schema));
+    const inspector = new SqlInspector(() => this.#statements);
     const found = inspector.inspect(statement.sql);
     inspector.close();
     this.#tell(`follow${ordered ? " in order" : ""}: ${JSON.stringify(statement)}`);
@@ -199,7 +281,8 @@ export class LiveWorld {
       const fresh = this.#fresh(statement);
       this.#tell(`  refused: ${(error as Error).message}`);
       this.refused++;
-      if (!("type" in fresh) && !["refused", "timeout"].includes((error as ServiceError).code)) {
+      const mayRun = ["refused", "timeout", "schema_changed"];
+      if (!("type" in fresh) && !mayRun.includes((error as ServiceError).code)) {
         throw new Error(`refused, and can be run: ${(error as Error).stack}`, { cause: error });
       }
     }
@@ -252,6 +335,7 @@ export class LiveWorld {
   async #restart(isCrash: boolean): Promise<void> {
     this.#tell(isCrash ? "crash" : "restart");
     const followed = this.#following;
+    this.#tableFollowers = [];
     if (isCrash) this.#live.abandon();
     else await this.#live.close();
     for (const { client } of followed)
@@ -273,6 +357,7 @@ export class LiveWorld {
 
   async #check(): Promise<void> {
     await this.#settle();
+    for (const follower of this.#tableFollowers) follower.check();
     for (const following of this.#following) {
       const { statement, ordered, client, live } = following;
       const what = `${JSON.stringify(statement)}${ordered ? " in order" : ""}`;

@@ -18,7 +18,7 @@ const [count = "20000", seed = "live"] = positionals;
 const worlds = Math.ceil(Number(count) / stepsOfWorld);
 if (!(worlds > 0)) wrongUse(`${count} is no number of steps`, usage);
 
-let [found, compared, changes, refused, byKeys] = [0, 0, 0, 0, 0];
+let [found, compared, changes, refused, byKeys, schemaChanges] = [0, 0, 0, 0, 0, 0];
 for (let n = 0; n < worlds; n++) {
   const world = new LiveWorld(new Draw(createRng(`${seed} ${n}`)), values.readers ? 2 : 0);
   try {
@@ -33,8 +33,11 @@ for (let n = 0; n < worlds; n++) {
   changes += world.changes;
   refused += world.refused;
   byKeys += world.byKeys;
+  schemaChanges += world.schemaChanges;
 }
 console.log(`${worlds * stepsOfWorld} steps, seed ${seed}: ${found} clients had other rows`);
 console.log(`${compared} times rows were compared, ${byKeys} of them found by their keys`);
-console.log(`${changes} changes, ${refused} refusals`);
+console.log(
+  `${changes} changes, ${refused} refusals, ${schemaChanges} changes of the cluster's schema`,
+);
 process.exitCode = found === 0 ? 0 : 1;

@@ -149,9 +149,28 @@ const others: Make = (draw, schema) => {
   ]);
 };
 
+/** What most programs follow. Changes find these by the value. */
+const byValue: Make = (draw, { tables }) => {
+  const table = draw.one(tables);
+  const column = draw.one(table.columns);
+  const shown = draw.chance(50) ? draw.one(namesOf(table)) : list(draw, namesOf(table));
+  return `SELECT ${shown} FROM ${table.name} WHERE ${column.name} = ${keyValue(draw, column)}`;
+};
+
+const ofSchema: Make = (draw, { tables }) => {
+  const { name } = draw.one(tables);
+  return draw.one([
+    "SELECT name, sql FROM sqlite_schema WHERE tbl_name NOT GLOB 'patina_*' AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'patina_*'",
+    `PRAGMA table_info(${name})`,
+    `SELECT name, type FROM pragma_table_xinfo('${name.replaceAll('"', "")}')`,
+  ]);
+};
+
 /** By how often they are wanted. */
 const shapes = new Map<Make, number>([
   [plain, 4],
+  [byValue, 4],
+  [ofSchema, 1],
   [join, 3],
   [natural, 1],
   [nested, 2],

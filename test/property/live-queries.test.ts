@@ -5,9 +5,10 @@ import { createRng } from "../../sim/rng.ts";
 import { deep } from "../depth.ts";
 import { LiveWorld } from "../live/live-world.ts";
 
-test("LQ01: clients have what a new run gives, amid writes, merges, reloads, restarts and crashes", async () => {
+test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema changes, restarts and crashes", async () => {
   const worlds = deep(12);
   let changes = 0;
+  let schemaChanges = 0;
   for (let n = 0; n < worlds; n++) {
     const world = new LiveWorld(new Draw(createRng(`live queries ${n}`)));
     try {
@@ -18,6 +19,8 @@ test("LQ01: clients have what a new run gives, amid writes, merges, reloads, res
       world.close();
     }
     changes += world.changes;
+    schemaChanges += world.schemaChanges;
   }
   expect(changes).toBeGreaterThan(worlds * 50);
+  expect(schemaChanges).toBeGreaterThan(worlds);
 }, 60_000);
