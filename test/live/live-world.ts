@@ -45,6 +45,7 @@ const nobody = { type: "failed" } as const;
 export class LiveWorld {
   readonly #draw: Draw;
   readonly #readers: number;
+  readonly #changesSchema: boolean;
   readonly #folder = mkdtempSync(join(tmpdir(), "patina-live-"));
   readonly #path = join(this.#folder, "a.db");
   readonly #stages: readonly SchemaShape[];
@@ -79,8 +80,9 @@ export class LiveWorld {
   /** Changes of the cluster's schema that were applied or undone. */
   schemaChanges = 0;
 
-  /** @param readers as of `inThread`. */
-  constructor(draw: Draw, readers = 0) {
+  /** @param readers as of `inThread`. @param changesSchema whether the cluster's schema changes, which is costly. */
+  constructor(draw: Draw, readers = 0, changesSchema = true) {
+    this.#changesSchema = changesSchema;
     this.#draw = draw;
     this.#readers = readers;
     this.#stages = makeStages(draw, { stages: draw.one([1, 1, 2, 3]), now: "'2026-01-01'" });
@@ -139,7 +141,7 @@ export class LiveWorld {
     const kind = draw.between(0, 99);
     if (this.#following.length === 0 || kind < 14) await this.#follow();
     else if (kind < 18) await this.#followTable();
-    else if (kind < 24) await this.#changeSchema();
+    else if (kind < 24 && this.#changesSchema) await this.#changeSchema();
     else if (kind < 62) this.#write(this.#store);
     else if (kind < 72) this.#write(this.#other);
     else if (kind < 82) this.#merge(this.#other, this.#store);

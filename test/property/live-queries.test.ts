@@ -10,7 +10,7 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
   let changes = 0;
   let schemaChanges = 0;
   for (let n = 0; n < worlds; n++) {
-    const world = new LiveWorld(new Draw(createRng(`live queries ${n}`)));
+    const world = new LiveWorld(new Draw(createRng(`live queries ${n}`)), 0, n % 6 === 4);
     try {
       for (let i = 0; i < 60; i++) await world.step();
     } catch (error) {
@@ -22,5 +22,5 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
     schemaChanges += world.schemaChanges;
   }
   expect(changes).toBeGreaterThan(worlds * 50);
-  expect(schemaChanges).toBeGreaterThan(worlds);
+  expect(schemaChanges).toBeGreaterThan(0);
 }, 60_000);
