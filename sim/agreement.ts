@@ -1,7 +1,6 @@
 /**
- * Since when every live node has held the same state. Kept as states change, not by comparing all:
- * where all are equal the sum over the nodes is a multiple of each, so one addition tells nearly
- * always that they are not.
+ * Tracks since when all live nodes have had the same state hash. Updated on each change, with a running sum of the
+ * hashes: if all are equal, the sum is the hash times the node count, so most disagreement shows without a scan.
  */
 import { hashOfSummary } from "../core/crdt/state-summary.ts";
 import type { WireHash } from "../core/wire/wire-hash.ts";
@@ -14,7 +13,7 @@ export class Agreement {
   readonly #kernel: Kernel;
   /** By node; null: not live. */
   readonly #hashes: (WireHash | null)[] = [];
-  /** What all of them have, while they agree. */
+  /** The shared hash, while the live nodes agree. */
   #common: WireHash | null = null;
   #live = 0;
   #sumHi = 0;
@@ -31,7 +30,7 @@ export class Agreement {
     return seen.size;
   }
 
-  /** A live node's state, new or changed. */
+  /** Records a live node's new or changed state. */
   changed(node: SimNode): void {
     if (!node.live) return;
     this.#drop(node.n);
@@ -40,13 +39,13 @@ export class Agreement {
     this.#live++;
     this.#sumHi = (this.#sumHi + hash.hi) | 0;
     this.#sumLo = (this.#sumLo + hash.lo) | 0;
-    this.#judge(hash);
+    this.#updateAgreement(hash);
   }
 
-  /** A node is live no more. */
+  /** Removes a node that is no longer live. */
   gone(node: SimNode): void {
     this.#drop(node.n);
-    this.#judge(this.#hashes.find((hash) => hash !== null) ?? null);
+    this.#updateAgreement(this.#hashes.find((hash) => hash !== null) ?? null);
   }
 
   #drop(n: number): void {
@@ -59,9 +58,9 @@ export class Agreement {
     this.#sumLo = (this.#sumLo - hash.lo) | 0;
   }
 
-  /** @param one the state of any live node: that of the one that changed. */
-  #judge(one: WireHash | null): void {
-    if (one !== null && !this.#allAre(one)) {
+  /** @param one the hash of any live node, usually the node that changed; null if no node is live */
+  #updateAgreement(one: WireHash | null): void {
+    if (one !== null && !this.#allEqual(one)) {
       this.sinceUs = -1;
       this.#common = null;
     } else {
@@ -70,7 +69,7 @@ export class Agreement {
     }
   }
 
-  #allAre({ hi, lo }: WireHash): boolean {
+  #allEqual({ hi, lo }: WireHash): boolean {
     const common = this.#common;
     if (common !== null && common.hi === hi && common.lo === lo) return true;
     if (Math.imul(hi, this.#live) !== this.#sumHi || Math.imul(lo, this.#live) !== this.#sumLo) {

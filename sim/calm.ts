@@ -1,6 +1,6 @@
 /**
- * Whether a cluster has come to rest: the same data and the same books everywhere, and every member known
- * as it is. The books may name parts of versions whose rest went with a disk; then everybody's do.
+ * Whether the cluster has settled: equal data and ledgers on all nodes, and accurate member lists. A ledger may list a
+ * partial version whose other chunks were lost with a disk, provided that all ledgers do.
  */
 import { membershipProblems } from "./check/membership.ts";
 import { regionalProblem } from "./check/regional.ts";

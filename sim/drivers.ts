@@ -1,4 +1,4 @@
-/** What drives a run from outside while its first phase lasts: workloads, planned faults, the nemesis. */
+/** Drives the first phase of a run: workloads, planned faults and the nemesis. */
 import type { Rng } from "../core/base/rng.ts";
 import type { TableSchema } from "../core/crdt/schema.ts";
 import { evCollect, evFault, evNemesis, evWorkload } from "./event-kinds.ts";
@@ -34,7 +34,7 @@ export class Drivers {
     scenario.workload.forEach((_, i) => this.#workRngs.push(rng.fork(`workload/${i}`)));
   }
 
-  /** Enters everything that the scenario plans into the kernel. */
+  /** Schedules the scenario's faults, workloads and tombstone collection in the kernel. */
   plan(): void {
     const { scenario, kernel } = this.#world;
     scenario.faults.forEach((fault, i) => {
@@ -51,7 +51,7 @@ export class Drivers {
     });
   }
 
-  /** The hosts find tombstones. */
+  /** Signals every running node to collect tombstones, and schedules the next round. */
   collectDue(): void {
     if (this.stopped) return;
     for (const node of this.#world.nodes) {
@@ -110,11 +110,11 @@ export class Drivers {
     if (nextUs <= work.toMs * 1000) kernel.schedule(nextUs, evWorkload, index, 0, 0, null);
     const draw = rng.unit();
     const ops = randomOps(work, table, rng);
-    const node = oneReady(this.#poolOf(work, index), draw);
+    const node = pickReadyNode(this.#poolOf(work, index), draw);
     if (node !== undefined) this.#submit(node, { type: "ops", ops, planned: false });
   }
 
-  /** The nodes that take the transactions of a workload: worked out anew when there is another node. */
+  /** The nodes that a workload may write on. Cached until a node is added. */
   #poolOf(work: RandomWorkload, index: number): readonly SimNode[] {
     const { nodes } = this.#world;
     if (work.nodes === null) return nodes;
@@ -135,8 +135,8 @@ export class Drivers {
   }
 }
 
-/** Of the nodes that take transactions, the one at `draw` (0 to 1) of their number. */
-function oneReady(pool: readonly SimNode[], draw: number): SimNode | undefined {
+/** Picks one of the nodes that can take a transaction, using the random number `draw` (0 to 1). */
+function pickReadyNode(pool: readonly SimNode[], draw: number): SimNode | undefined {
   let ready = 0;
   for (let i = 0; i < pool.length; i++) if (isReady(pool[i] as SimNode)) ready++;
   let left = Math.floor(draw * ready);

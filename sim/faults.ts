@@ -1,6 +1,6 @@
 /**
- * Begins and lifts faults: those that the scenario plans and those that the nemesis draws. A fault that makes no sense at
- * its moment, such as the crash of a node that is down already, is passed over.
+ * Starts and lifts faults, whether planned by the scenario or drawn by the nemesis. A fault that does not apply when it
+ * is due, such as a crash of a node that is already down, is skipped.
  */
 import { assert, unreachable } from "../core/base/assert.ts";
 import type { Address } from "../core/base/ids.ts";
@@ -23,21 +23,21 @@ export interface ActiveFault {
 
 /** A graceful leave that takes longer than this is cut short. */
 export const leaveWithinUs = 10_000_000;
-/** Clusters up to this size know each other as bootstrap nodes; larger ones name three and draw two. */
+/** Up to this many other initial nodes, all are seeds. Above it, the seeds are the first three and two at random. */
 const smallCluster = 8;
 
 export class Faults {
   /** How many of each kind began. */
   readonly begun: Partial<Record<FaultKind, number>> = {};
-  /** As they ran, with their times: what shrinking starts from. */
+  /** The faults that ran, with their actual times: the input for shrinking. */
   readonly ran: { readonly id: number; fault: Fault }[] = [];
-  /** Told of partitions that end. */
+  /** Notified when a partition ends. */
   watch: Partitions | null = null;
   readonly #world: SimWorld;
   readonly #rng: Rng;
   readonly #active = new Map<number, ActiveFault>();
   #nextId = 1;
-  /** Numbers of nodes that planned joins will take; the nemesis's own come after. */
+  /** How many node numbers are reserved for planned joins; the nemesis's joins come after them. */
   readonly #reserved: number;
 
   constructor(world: SimWorld, rng: Rng) {
@@ -57,13 +57,13 @@ export class Faults {
     );
   }
 
-  /** Carries out one entry of the scenario or one idea of the nemesis; false if it made no sense now. */
+  /** Applies a fault from the scenario or the nemesis. Returns false if it does not apply now. */
   carryOut(fault: Fault): boolean {
     const before = this.#nextId;
     if (!this.#carryOut(fault)) return false;
     if (fault.kind === "random") return true;
     const atMs = this.#world.kernel.nowUs / 1000;
-    // A fault that began is entered with its id, so that its end can be filled in.
+    // Records the id of a fault that started, so that its end time can be filled in later.
     const id = this.#nextId > before ? before : 0;
     this.ran.push({ id, fault: { ...fault, atMs } });
     return true;
@@ -172,19 +172,19 @@ export class Faults {
         this.#leave(node);
         return true;
       case "schema":
-        this.#happen(fault);
+        this.#recordInstant(fault);
         this.#world.deploy(node, fault.schema);
         return true;
       case "alter":
         if (!node.alter(schemaEdit(fault.change))) return false;
-        this.#happen(fault);
+        this.#recordInstant(fault);
         this.#world.writeAltered(fault.change);
         return true;
       case "canary":
         if (!node.orderCanary(fault.seconds)) return false;
         this.#count("canary");
-        this.#tell("fault", this.#nextId, fault);
-        this.#tell("lift", this.#nextId++, fault);
+        this.#traceFault("fault", this.#nextId, fault);
+        this.#traceFault("lift", this.#nextId++, fault);
         return true;
       case "hostile":
         if (!up) return false;
@@ -193,7 +193,7 @@ export class Faults {
         if (node.store === null || !rot(node)) return false;
         this.#world.lookedOver(node);
         this.#world.rotted = true;
-        this.#happen(fault);
+        this.#recordInstant(fault);
         this.#world.disturbed();
         return true;
       default:
@@ -207,14 +207,14 @@ export class Faults {
     const { fault, fromUs } = active;
     if (fault.kind === "partition") this.watch?.ends(fault, fromUs);
     this.#active.delete(id);
-    this.#enterEnd(id, fault);
-    this.#tell("lift", id, active.fault);
+    this.#recordEnd(id, fault);
+    this.#traceFault("lift", id, active.fault);
     active.lift();
     this.#world.disturbed();
   }
 
-  /** Where the scenario can say when a fault ends, what ran is entered with its end. */
-  #enterEnd(id: number, fault: Fault): void {
+  /** Records the end time in `ran`, if this kind of fault has a field for it. */
+  #recordEnd(id: number, fault: Fault): void {
     const entry = this.ran.find((ran) => ran.id === id);
     if (entry === undefined) return;
     const nowMs = this.#world.kernel.nowUs / 1000;
@@ -226,13 +226,13 @@ export class Faults {
     for (const { id } of this.active) this.lift(id);
   }
 
-  /** Whom a node asks for the cluster when it starts. */
+  /** The bootstrap addresses of a starting node. */
   seedsOf(node: SimNode): Address[] {
     const { nodes, scenario } = this.#world;
     if (scenario.seeds !== undefined) {
       return scenario.seeds.filter((n) => n !== node.n).map((n) => (nodes[n] as SimNode).address);
     }
-    // The initial nodes but this one, counted and not listed: there may be ten thousand.
+    // Indexes the other initial nodes without building a list: there may be ten thousand.
     const initial = scenario.nodes.length;
     const count = node.n < initial ? initial - 1 : initial;
     const other = (i: number): Address => (nodes[i < node.n ? i : i + 1] as SimNode).address;
@@ -251,17 +251,17 @@ export class Faults {
       fault.kind === "hostile" ? fault.toMs : "untilMs" in fault ? fault.untilMs : null;
     if (untilMs !== null) kernel.schedule(untilMs * 1000, evLift, id, 0, 0, null);
     this.#count(fault.kind);
-    this.#tell("fault", id, fault);
+    this.#traceFault("fault", id, fault);
     this.#world.disturbed();
     return id;
   }
 
-  /** A fault that is over as soon as it has happened. */
-  #happen(fault: Fault): void {
+  /** Counts and traces an instantaneous fault. */
+  #recordInstant(fault: Fault): void {
     const id = this.#nextId++;
     this.#count(fault.kind);
-    this.#tell("fault", id, fault);
-    this.#tell("lift", id, fault);
+    this.#traceFault("fault", id, fault);
+    this.#traceFault("lift", id, fault);
   }
 
   #beginCut(fault: Fault, begin: (id: number) => void): boolean {
@@ -279,11 +279,11 @@ export class Faults {
     end: () => void,
   ): boolean {
     this.#begin(fault, () => {
-      if (line === "pause" && node.life === "paused") this.#life(node, "resume");
+      if (line === "pause" && node.life === "paused") this.#traceLifecycle(node, "resume");
       end();
     });
     begin();
-    if (line !== null) this.#life(node, line);
+    if (line !== null) this.#traceLifecycle(node, line);
     return true;
   }
 
@@ -294,20 +294,20 @@ export class Faults {
   }
 
   #crash(fault: Extract<Fault, { kind: "crash" }>, node: SimNode): void {
-    // What held the process ends with it.
-    for (const kind of ["pause", "block", "hostile"] as const) this.#forget(kind, node);
+    // Faults on the process end with the process.
+    for (const kind of ["pause", "block", "hostile"] as const) this.#discard(kind, node);
     this.#begin(fault, () => this.#restart(node));
     const t = this.#world.kernel.nowUs;
     this.#world.crash(node, fault.disk);
     this.#world.trace.write({ t, k: "crash", n: node.n, disk: fault.disk });
   }
 
-  /** Ends a fault that has lost its object. */
-  #forget(kind: FaultKind, node: SimNode): void {
+  /** Drops an active fault whose process is going away. */
+  #discard(kind: FaultKind, node: SimNode): void {
     const active = this.on(kind, node.n);
     if (active === undefined) return;
     this.#active.delete(active.id);
-    this.#tell("lift", active.id, active.fault);
+    this.#traceFault("lift", active.id, active.fault);
     if (kind === "hostile") active.lift();
   }
 
@@ -321,8 +321,8 @@ export class Faults {
 
   #move(node: SimNode, fault: Extract<Fault, { kind: "move" }>): void {
     const world = this.#world;
-    for (const kind of ["block", "hostile"] as const) this.#forget(kind, node);
-    this.#happen(fault);
+    for (const kind of ["block", "hostile"] as const) this.#discard(kind, node);
+    this.#recordInstant(fault);
     world.crash(node, "kept");
     world.trace.write({ t: world.kernel.nowUs, k: "crash", n: node.n, disk: "kept" });
     node.region = fault.region;
@@ -351,7 +351,7 @@ export class Faults {
   #leave(node: SimNode): void {
     for (const kind of ["block", "hostile"] as const) this.#liftOn(kind, node);
     this.#count("leave");
-    this.#life(node, "leave");
+    this.#traceLifecycle(node, "leave");
     this.#world.leave(node);
   }
 
@@ -365,11 +365,11 @@ export class Faults {
     return true;
   }
 
-  #life(node: SimNode, k: "pause" | "resume" | "leave"): void {
+  #traceLifecycle(node: SimNode, k: "pause" | "resume" | "leave"): void {
     this.#world.trace.write({ t: this.#world.kernel.nowUs, k, n: node.n });
   }
 
-  #tell(k: "fault" | "lift", id: number, fault: Fault): void {
+  #traceFault(k: "fault" | "lift", id: number, fault: Fault): void {
     this.#world.trace.write({ t: this.#world.kernel.nowUs, k, id, fault });
   }
 
@@ -377,14 +377,14 @@ export class Faults {
     this.begun[kind] = (this.begun[kind] ?? 0) + 1;
   }
 
-  /** Whether the nemesis may let a node join: only once all planned joiners have taken their numbers. */
+  /** Whether the nemesis may add a node: only after all planned joiners have taken their node numbers. */
   get joinerReady(): boolean {
     const planned = this.#world.scenario.nodes.length + this.#reserved;
     return this.#world.nodes.length >= planned;
   }
 }
 
-/** A store that can damage itself for the sake of tests. */
+/** A store that can corrupt its own data, for tests. */
 interface Rotting {
   rot(): boolean;
 }

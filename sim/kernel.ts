@@ -1,7 +1,7 @@
 /**
- * Virtual time: a heap of events ordered by (time, order of scheduling). Time is an integer number
- * of microseconds since the run began. The heap is a 4-ary one in typed arrays, and what an event
- * carries lies in slots that are used again: scheduling allocates nothing.
+ * Virtual time: a heap of events ordered by (time, order of scheduling). Time is an integer number of microseconds
+ * since the run began. The heap is 4-ary, in typed arrays, and event payloads live in reused slots, so scheduling
+ * allocates nothing.
  */
 import { assert } from "../core/base/assert.ts";
 
@@ -12,7 +12,7 @@ export class Kernel {
   nowUs = 0;
   /** How many events were taken so far. */
   taken = 0;
-  // What the event taken last carries; meaning is the scheduler's.
+  // The payload of the last event taken. Its meaning is up to the code that scheduled it.
   kind = 0;
   a = 0;
   b = 0;
@@ -59,12 +59,12 @@ export class Kernel {
     this.#cs[slot] = c;
     this.#refs[slot] = ref;
     const time = atUs <= this.nowUs ? this.nowUs : Math.ceil(atUs);
-    this.#rise(this.#size++, time, this.#order++, slot);
+    this.#siftUp(this.#size++, time, this.#order++, slot);
   }
 
   /**
-   * Sets the clock to `us` in place of an event that would be due then and be the very next one;
-   * false where it would not be. For whoever is busy until `us` with nobody to interrupt.
+   * Advances the clock to `us` without scheduling an event, if such an event would be the very next one; otherwise
+   * returns false. A fast path for a node that is busy until `us` with nothing else due.
    */
   skipTo(us: number): boolean {
     const at = Math.ceil(us);
@@ -94,7 +94,7 @@ export class Kernel {
     this.#free[this.#freeCount++] = slot;
     const last = --this.#size;
     if (last > 0) {
-      this.#sink(
+      this.#siftDown(
         this.#times[last] as number,
         this.#orders[last] as number,
         this.#slots[last] as number,
@@ -110,14 +110,14 @@ export class Kernel {
   }
 
   /** Places an entry at `hole` or above it. */
-  #rise(hole: number, time: number, order: number, slot: number): void {
+  #siftUp(hole: number, time: number, order: number, slot: number): void {
     const times = this.#times;
     const orders = this.#orders;
     const slots = this.#slots;
     let at = hole;
     while (at > 0) {
       const parent = (at - 1) >> 2;
-      // A new entry has the highest order, so equal times stay behind their elders.
+      // A new entry has the highest order, so it stays behind earlier entries with the same time.
       if ((times[parent] as number) <= time) break;
       times[at] = times[parent] as number;
       orders[at] = orders[parent] as number;
@@ -130,7 +130,7 @@ export class Kernel {
   }
 
   /** Places an entry at the root or below it. */
-  #sink(time: number, order: number, slot: number): void {
+  #siftDown(time: number, order: number, slot: number): void {
     const times = this.#times;
     const orders = this.#orders;
     const slots = this.#slots;

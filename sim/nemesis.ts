@@ -1,4 +1,4 @@
-/** The seeded nemesis of the fault kind `random`: begins and ends faults of the listed kinds at its own whim. */
+/** The seeded nemesis of the fault kind `random`: starts and ends faults of the listed kinds at random. */
 import type { Rng } from "../core/base/rng.ts";
 import { shuffle } from "../core/base/rng.ts";
 import type { Faults } from "./faults.ts";
@@ -9,11 +9,11 @@ import type { SimWorld } from "./world.ts";
 
 type Plan = Extract<Fault, { kind: "random" }>;
 
-/** Faults of one nemesis in force at a time. */
+/** The most faults that one nemesis keeps active at a time. */
 const maxActive = 4;
-/** Nodes that it adds in a run at the most. */
+/** The most nodes that one nemesis adds in a run. */
 const maxJoins = 2;
-/** From a blink to a year and back, in milliseconds. */
+/** Wall clock jumps in milliseconds, from an hour back to a year ahead. */
 const jumpsMs = [-3_600_000, -5000, -300, 300, 5000, 60_000, 3_600_000, 31_536_000_000];
 const slowFactors = [10, 100, 500];
 const fates: readonly DiskFate[] = ["kept", "kept", "torn", "torn", "lost"];
@@ -23,7 +23,7 @@ export class Nemesis {
   readonly #world: SimWorld;
   readonly #faults: Faults;
   readonly #rng: Rng;
-  readonly #mine = new Set<number>();
+  readonly #ownFaultIds = new Set<number>();
   #joins = 0;
   #leaves = 0;
 
@@ -34,9 +34,9 @@ export class Nemesis {
     this.#rng = rng;
   }
 
-  /** One whim. */
+  /** One step: ends one of its active faults or starts a new one. */
   act(): void {
-    const active = this.#faults.active.filter(({ id }) => this.#mine.has(id));
+    const active = this.#faults.active.filter(({ id }) => this.#ownFaultIds.has(id));
     const rng = this.#rng;
     if (active.length > 0 && (active.length >= maxActive || rng.below(2) === 0)) {
       const { id, fault } = active[rng.below(active.length)] as (typeof active)[number];
@@ -50,21 +50,22 @@ export class Nemesis {
       if (fault === null) continue;
       const known = new Set(this.#faults.active.map(({ id }) => id));
       if (!this.#faults.carryOut(fault)) continue;
-      for (const { id } of this.#faults.active) if (!known.has(id)) this.#mine.add(id);
+      for (const { id } of this.#faults.active) if (!known.has(id)) this.#ownFaultIds.add(id);
       return;
     }
   }
 
-  /** Its time is over: what it began ends. */
+  /** Ends all faults that this nemesis started. */
   finish(): void {
-    for (const { id, fault } of this.#faults.active) if (this.#mine.has(id)) this.#end(id, fault);
+    for (const { id, fault } of this.#faults.active)
+      if (this.#ownFaultIds.has(id)) this.#end(id, fault);
   }
 
   #end(id: number, fault: Fault): void {
-    this.#mine.delete(id);
+    this.#ownFaultIds.delete(id);
     const atMs = this.#world.kernel.nowUs / 1000;
     const end = endOf(fault, atMs);
-    // Ends that a scenario file can say are said so, for those who shrink the run.
+    // Uses a scenario entry to end the fault if there is one, so that the shrinker can replay it.
     if (end === null) this.#faults.lift(id);
     else this.#faults.carryOut(end);
   }
@@ -75,7 +76,7 @@ export class Nemesis {
     const up = this.#world.nodes.filter((node) => node.live && node.life === "running");
     const one = up[rng.below(Math.max(1, up.length))];
     if (one === undefined) return null;
-    // Someone must be there to be harmed by the rest.
+    // Keeps about half of the nodes running, so that the other faults have something to act on.
     const spare = up.length > Math.max(1, Math.floor(this.#world.nodes.length / 2));
     switch (kind) {
       case "partition":
@@ -106,7 +107,7 @@ export class Nemesis {
           factor: slowFactors[rng.below(slowFactors.length)] as number,
         };
       case "leave":
-        // A cluster of two may lose nobody for good.
+        // Leaving is permanent, so small clusters are spared.
         if (up.length < 4 || this.#leaves * 3 >= this.#world.nodes.length) return null;
         this.#leaves++;
         return { kind, atMs, node: one.n };
@@ -134,7 +135,7 @@ export class Nemesis {
     shuffle(numbers, rng);
     const count = numbers.length > 2 && rng.below(4) === 0 ? 3 : 2;
     const groups: number[][] = Array.from({ length: count }, () => []);
-    // One to each group first: none is empty.
+    // Gives each group one node first, so that none is empty.
     numbers.forEach((n, i) => groups[i < count ? i : rng.below(count)]?.push(n));
     return { kind: "partition", atMs, groups, oneway: rng.below(4) === 0, untilMs: null };
   }
@@ -174,7 +175,7 @@ export class Nemesis {
   }
 }
 
-/** The entry of a scenario that ends a fault, or null where only lifting it does. */
+/** The scenario entry that ends a fault, or null if the fault can only be lifted directly. */
 function endOf(fault: Fault, atMs: number): Fault | null {
   switch (fault.kind) {
     case "crash":

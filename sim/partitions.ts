@@ -1,4 +1,4 @@
-/** How far the sides of each partition had drifted apart when it was lifted: what people ask first. */
+/** Measures how far the sides of each partition had diverged when it was lifted. */
 import { sameRow, storedRows } from "./check/model.ts";
 import type { SimNode } from "./host/node.ts";
 import type { PartitionReport } from "./result.ts";
@@ -35,7 +35,7 @@ export class Partitions {
     });
   }
 
-  /** Versions that any of the nodes holds: per author the highest count. */
+  /** How many versions the nodes hold between them, taken as the sum of the highest count per author. */
   #versionsOfAll(nodes: readonly SimNode[]): number {
     const counts = new Map<string, number>();
     for (const node of nodes) {

@@ -1,4 +1,4 @@
-/** What a run says of itself: the object that `patina sim --json` prints. */
+/** The result of a run: the object that `patina sim --json` prints. */
 import type { FaultKind, Scenario } from "./scenario/scenario.ts";
 import { buildScenario, findBuiltIn } from "./scenarios/built-in.ts";
 import type { CheckName } from "./check/check.ts";
@@ -7,18 +7,18 @@ export interface RunResult {
   readonly scenario: string;
   readonly seed: string;
   readonly store: "memory" | "sqlite";
-  /** At the start. */
+  /** The number of nodes at the start. */
   readonly nodes: number;
-  /** As many violations as expected, and convergence unless violations were expected. */
+  /** Whether the run had exactly the expected number of violations and, if none were expected, converged. */
   readonly ok: boolean;
   readonly converged: boolean;
   /** From the last disturbance to the moment from which every live node held the same state; null without convergence. */
   readonly convergedAfterMs: number | null;
-  /** Of the live nodes' common state; the empty string without convergence. */
+  /** The state hash that all live nodes share; empty without convergence. */
   readonly stateHash: string;
   readonly traceHash: string;
   readonly virtualMs: number;
-  /** Of the host's clock, when the caller gave one; else 0. */
+  /** Real time taken, if the caller passed `wallClock`; otherwise 0. */
   readonly wallMs: number;
   readonly events: number;
   readonly messages: number;
@@ -41,7 +41,7 @@ export interface ViolationReport {
   readonly check: CheckName;
   readonly atMs: number;
   readonly node?: number;
-  /** Its name, where the violation is of one node. */
+  /** The node's name, if the violation concerns one node. */
   readonly nodeName?: string;
   readonly detail: string;
   /** The command that repeats the run. */
@@ -60,21 +60,23 @@ export interface PartitionReport {
   readonly oneway: boolean;
   /** Different data states among live nodes when it was lifted. */
   readonly states: number;
-  /** Versions that the live node holding fewest lacked then, of all that any of them held. */
+  /** How many versions the live node with the fewest was missing, out of all that live nodes held. */
   readonly versionsApart: number;
   /** Rows that differed then between the live node holding fewest versions and the one holding most. */
   readonly rowsApart: number;
 }
 
-/** The line that repeats a run. */
+/** The command line that reproduces a run. */
 export function reproLine(command: string, seed: string): string {
   return `${command} --seed ${quoted(seed)}`;
 }
 
-/** Systems pass no longer word to a program (Linux: 128 KiB). */
+/** Stays below the operating system's limit for one argument (Linux: 128 KiB). */
 const longestWord = 120_000;
 
-/** The command of a run on the memory store: a scenario that is not built in is part of the command itself. */
+/**
+ * The command that runs a scenario on the memory store. A scenario that is not built in is inlined as JSON, if it fits.
+ */
 export function reproCommand(scenario: Scenario): string {
   const text = JSON.stringify(scenario);
   const builtIn = findBuiltIn(scenario.name);
@@ -88,7 +90,7 @@ export function reproCommand(scenario: Scenario): string {
   return `patina sim ${word.length > longestWord ? quoted(`${scenario.name}.json`) : word}`;
 }
 
-/** Percent-encoded so far that no shell needs quotes around it. */
+/** Percent-encodes `text` so that no shell needs quotes around it. */
 function shellSafe(text: string): string {
   const hex = (sign: string): string => `%${sign.charCodeAt(0).toString(16)}`;
   return encodeURIComponent(text).replaceAll(/[!'()*~]/g, hex);

@@ -1,11 +1,10 @@
 /**
- * Randomness of the simulator: seedrandom's alea over a path of names. A fork is named by its
- * parent's path and its purpose, never by how much the parent has drawn, so it costs nothing until
- * its first draw and a draw added in one place shifts nothing elsewhere.
+ * The simulator's randomness: seedrandom's alea, seeded with a path of names. A fork's seed is its parent's path plus
+ * its purpose, and never depends on how much the parent has drawn. So a fork costs nothing until its first draw, and
+ * adding a draw in one place changes no other stream.
  *
- * A large cluster has tens of thousands of streams, each drawn from once in a while, so what
- * counts is how much memory a draw has to fetch. The library begins a stream; its state then lies
- * in one place of 32 bytes among all others of the run, where the generator's step is done.
+ * A large cluster has tens of thousands of rarely used streams, so cache misses dominate. The library only seeds a
+ * stream. Its 32 bytes of state are then packed next to those of the run's other streams and stepped in place.
  */
 // oxlint-disable-next-line typescript/triple-slash-reference -- an ambient module has nothing to import
 /// <reference path="./alea.d.ts" />
@@ -25,7 +24,7 @@ class Streams {
   #block = new Float64Array(0);
   #used = 0;
 
-  /** Begins the stream of `seed`: its block; its place there is `at`. */
+  /** Seeds a new stream and returns the block that holds its state, at offset `at`. */
   begin(seed: string): Float64Array<ArrayBuffer> {
     if (this.#used === this.#block.length) {
       const streams = this.#block.length / stateNumbers;
@@ -39,7 +38,7 @@ class Streams {
     return this.#block;
   }
 
-  /** Where the stream begun last has its state. */
+  /** The offset of the newest stream's state in its block. */
   get at(): number {
     return this.#used - stateNumbers;
   }

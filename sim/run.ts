@@ -1,7 +1,7 @@
 /**
- * One simulated run in two phases: workload and faults under the safety checks, then everything
- * healed and convergence demanded, and quiet after it. A run can be driven to its end at once
- * (`runScenario`) or step by step, for progress on a terminal or a page (`createRun`).
+ * One simulated run, in two phases. First, workload and faults run under the safety checks. Then all faults are lifted,
+ * and the cluster must converge and go quiet. A run can be driven to its end at once (`runScenario`) or step by step,
+ * to show progress on a terminal or a page (`createRun`).
  */
 import { assert } from "../core/base/assert.ts";
 import { createRng } from "./rng.ts";
@@ -36,13 +36,13 @@ export interface RunOptions {
   /** Called with each line of the trace, newline included. */
   readonly trace?: (line: string) => void;
   readonly progress?: (progress: Progress) => void;
-  /** Milliseconds of a clock of the host's, for `wallMs` alone. */
+  /** A real clock in milliseconds, used only for `wallMs`. */
   readonly wallClock?: () => number;
-  /** The checks made; all by default. */
+  /** The checks to run; all by default. */
   readonly checks?: readonly CheckName[];
-  /** Keeps what ran, for shrinking. */
+  /** Records the transactions that ran, for shrinking. */
   readonly record?: boolean;
-  /** The command that runs this scenario, without the seed, for the line that repeats the run. */
+  /** The command that runs this scenario, without the seed. Used in the `repro` line of a violation. */
   readonly command?: string;
 }
 
@@ -60,11 +60,11 @@ export interface Progress {
   readonly faultsInForce: readonly Fault[];
 }
 
-/** Between two looks at whether the cluster has come to rest. */
+/** How often to check whether the cluster has settled. */
 const pollUs = 50_000;
-/** Quiet must last for two such windows. */
+/** The cluster must stay quiet for two such windows in a row. */
 const quietWindowUs = { lan: 5_000_000, wan: 15_000_000, fast: 5_000_000 } as const;
-/** Looks from outside in the first phase; at least this long between two. */
+/** How many times the checks sample in the first phase, and the minimum interval between samples. */
 const samplesPerRun = 12;
 const minSampleUs = 1_000_000;
 const progressUs = 250_000;
@@ -94,7 +94,7 @@ export class Run {
   #deadlineUs = Infinity;
   #mark: TrafficMark | null = null;
   #quietWindows = 0;
-  #restless = "";
+  #notQuietReason = "";
   #converged = false;
   #nextProgressUs = 0;
   #nextPollUs = 0;
@@ -142,7 +142,7 @@ export class Run {
   step(untilUs: number): boolean {
     const kernel = this.#kernel;
     while (this.#phase !== "done") {
-      const turnUs = this.#nextTurnUs();
+      const turnUs = this.#nextPhaseCheckUs();
       const targetUs = turnUs < untilUs ? turnUs : untilUs;
       while (kernel.take(targetUs)) {
         this.#dispatch();
@@ -152,7 +152,7 @@ export class Run {
         }
       }
       kernel.advance(targetUs);
-      if (kernel.nowUs >= turnUs) this.#turn();
+      if (kernel.nowUs >= turnUs) this.#advancePhase();
       else return false;
     }
     return true;
@@ -182,7 +182,7 @@ export class Run {
       nodes: world.nodes.map(({ n, name, region, actor }) => ({ n, name, region, actor })),
       schema: scenario.schema.filter((sql) => !isForSql(sql)),
     });
-    // Who knows everybody asks nobody: ten thousand lists of ten thousand members would be sent.
+    // A warm start uses no seeds: otherwise ten thousand nodes would each fetch a list of ten thousand members.
     const warm = scenario.start === "warm";
     const known: Identity[] = warm ? world.nodes.map((node) => node.identity) : [];
     for (const node of world.nodes) {
@@ -273,8 +273,8 @@ export class Run {
     }
   }
 
-  /** When the run's own course must be thought over next. */
-  #nextTurnUs(): number {
+  /** When `#advancePhase` must run next, to report progress or change phase. */
+  #nextPhaseCheckUs(): number {
     if (this.#phase === "faults") {
       const endUs = Math.ceil(this.scenario.durationMs * 1000);
       return this.#options.progress === undefined ? endUs : Math.min(endUs, this.#nextProgressUs);
@@ -283,7 +283,7 @@ export class Run {
     return (this.#mark?.atUs ?? 0) + quietWindowUs[this.scenario.profile];
   }
 
-  #turn(): void {
+  #advancePhase(): void {
     const nowUs = this.#kernel.nowUs;
     if (nowUs >= this.#nextProgressUs) {
       this.#nextProgressUs = nowUs + progressUs;
@@ -299,7 +299,7 @@ export class Run {
         else if (nowUs >= this.#deadlineUs) this.#finish(false);
         return;
       case "quiet":
-        this.#judgeQuiet();
+        this.#checkQuiet();
         return;
       case "done":
         return;
@@ -332,7 +332,7 @@ export class Run {
     this.#mark = markTraffic(this.#kernel.nowUs, this.world.traffic);
   }
 
-  #judgeQuiet(): void {
+  #checkQuiet(): void {
     const mark = this.#mark as TrafficMark;
     const after = markTraffic(this.#kernel.nowUs, this.world.traffic);
     const live = this.world.nodes.filter((node) => node.live).length;
@@ -344,7 +344,7 @@ export class Run {
       return;
     }
     this.#quietWindows = 0;
-    this.#restless = why ?? "members or data are not what they were";
+    this.#notQuietReason = why ?? "members or data are not what they were";
     const { profile } = this.scenario;
     if (this.#kernel.nowUs < this.#deadlineUs + 2 * quietWindowUs[profile]) return;
     const wanted = this.#options.checks;
@@ -352,7 +352,7 @@ export class Run {
       this.world.report(
         "quiescence",
         null,
-        `traffic does not fall to its idle level: ${this.#restless}`,
+        `traffic does not fall to its idle level: ${this.#notQuietReason}`,
       );
     }
     this.#finish(isCalm(this.world));
@@ -381,7 +381,10 @@ export class Run {
     this.#options.progress?.(this.progress());
   }
 
-  /** Lets go of what memos of the process keep of this run, which is of no use to the next ones. Called at its end, or by whoever ends it early. */
+  /**
+   * Clears the process-wide caches filled by this run, which later runs cannot use. Called when the run ends; a caller
+   * that stops a run early must call it too.
+   */
   abandon(): void {
     forgetPushes();
     forgetPrepared();
@@ -438,7 +441,7 @@ export class Run {
     };
   }
 
-  /** The tables of every node that ever was, as they are now. */
+  /** The current tables of every node that has existed in the run. */
   dump(): Dump {
     return dumpNodes(this.world.nodes);
   }

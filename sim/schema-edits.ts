@@ -1,6 +1,6 @@
 /**
- * What operators do to the schema of a running cluster, each beginning with the one that his node has. They leave
- * alone what the workload writes, and work on columns and tables of their own, whose names begin with x.
+ * Schema changes that simulated operators make on a running cluster, each starting from the schema of the operator's
+ * node. They leave the workload's columns alone and use their own columns and tables, whose names begin with x.
  */
 import { putTogether, type TableText, takeApart } from "../core/crdt/schema-text.ts";
 import type { ColumnSchema, TableSchema } from "../core/crdt/schema.ts";
@@ -10,7 +10,7 @@ import type { SchemaEdit } from "./store-factory.ts";
 
 const names = ["x0", "x1", "x2"];
 
-/** The change of this number; where it makes no sense nothing changes. */
+/** Schema edit number `n`. It changes nothing if it does not apply to the schema. */
 export function schemaEdit(n: number): SchemaEdit {
   const name = names[n % names.length] as string;
   const other = names[(n + 1) % names.length] as string;
@@ -48,7 +48,7 @@ export function schemaEdit(n: number): SchemaEdit {
         if (tables.some((one) => one.name === name)) return put(isOwn(table.name) ? null : table);
         return [...statements, `CREATE TABLE ${name} (k TEXT NOT NULL PRIMARY KEY, ${other} TEXT)`];
       case 5: {
-        // What was text becomes a number, and text again.
+        // Toggles the column's type between TEXT and INTEGER.
         const parts = table.parts.map((part) => {
           if (part.column !== name) return part;
           return {
@@ -65,7 +65,7 @@ export function schemaEdit(n: number): SchemaEdit {
   };
 }
 
-/** Writes of a node with these tables into the columns and tables that operators have made. */
+/** Upserts into those columns and tables of `tables` that the schema edits created. */
 export function alteredOps(tables: readonly TableSchema[], n: number): Op[] {
   return tables.flatMap((table): Op[] => {
     const keys = table.keyColumns.map((i) => table.columns[i] as ColumnSchema);

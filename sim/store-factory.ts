@@ -1,6 +1,6 @@
 /**
- * Where the nodes of a run keep their data: handed in from outside, so that the simulator runs on
- * stores that it does not know. A disk outlives its node's processes.
+ * Creates the disks of a run's nodes. The caller passes it in, so the simulator depends on no particular store. A disk
+ * outlives its node's processes.
  */
 import type { ActorId, NodeId } from "../core/base/ids.ts";
 import type { CommitOutcome, ReceiveOutcome, Store } from "../core/node/store.ts";
@@ -8,54 +8,62 @@ import type { CommitOutcome, ReceiveOutcome, Store } from "../core/node/store.ts
 export interface StoreFactory {
   readonly name: "memory" | "sqlite";
   disk(node: number): Disk;
-  /** An image of another node's disk, taken now. @param lies it lacks something that is there, where the kind of store can do that */
+  /**
+   * A copy of another node's disk as it is now.
+   * @param lies drop some data from the copy, if the store supports that
+   */
   copy(node: number, of: Disk, wallMs: number, lies?: boolean): Disk;
 }
 
 export interface Disk {
-  /** `freshActor` and `freshNodeId` are taken by a disk that is new or was lost; the actor also by one that may have lost commits. */
+  /**
+   * A new or lost disk takes `freshActor` and `freshNodeId`. A disk that may have lost commits takes only the actor.
+   */
   open(options: {
     readonly schema: readonly string[];
     readonly freshActor: ActorId;
     readonly freshNodeId: NodeId;
     readonly wallMs: number;
-    /** What the node is called, "" by default. */
+    /** The node's name, "" by default. */
     readonly name?: string;
-    /** Where the node is to be, "" by default; its store may still have the rows of another region. */
+    /** The node's configured region, "" by default. Its store may still hold the rows of another region. */
     readonly region?: string;
   }): {
     readonly store: SimStore;
     readonly nodeId: NodeId;
     /** The highest identity epoch saved; 0 on a new disk. */
     readonly lastEpoch: number;
-    /** Nothing was on the disk. */
+    /** Whether the disk was empty. */
     readonly fresh: boolean;
-    /** The store that an image has taken the place of, when it is opened for the first time since. */
+    /** On the first open after `adopt`, the store that the image replaced; otherwise null. */
     readonly aside: SimStore | null;
   };
-  /** What is on `image`, a copy of another node's disk, takes the place of the data: under a fresh actor and node id. */
+  /** Replaces the data with `image`, a copy of another node's disk, under a fresh actor and node id. */
   adopt(image: Disk): void;
   saveEpoch(epoch: number): void;
-  /** What a crash does to the data. `torn`: all since the store's last checkpoint is gone. */
+  /** Applies a crash to the data. `torn` loses everything since the store's last checkpoint. */
   crash(disk: "kept" | "torn" | "lost"): void;
 }
 
 export type SchemaEdit = (statements: readonly string[]) => readonly string[];
 
 export interface SimStore extends Store {
-  /** Versions that wait for a schema that knows them. */
+  /** How many versions wait for a schema that has their tables and columns. */
   readonly quarantined: number;
-  /** Gives the whole cluster another schema, made of the one that this node has, whatever is dropped by it. */
+  /** Changes the cluster's schema to `edit` of this node's schema, even if that drops data. */
   alter(wallMs: number, edit: SchemaEdit): CommitOutcome;
-  /** Has the node of this name apply changes of its last table first, all others so many seconds later; 0: all at once again. */
+  /**
+   * Makes the last table a canary table: the node named `first` applies its changes at once, all others `seconds`
+   * later. 0 turns the delay off.
+   */
   orderCanary(wallMs: number, first: string, seconds: number): CommitOutcome;
-  /** It holds versions back for that. */
+  /** Whether the store is holding back versions of a canary table. */
   readonly holdsBack: boolean;
-  /** Applies those whose time has come; null: there are none. */
+  /** Applies the held-back versions that are due. Null if there are none. */
   releaseDue(wallMs: number): ReceiveOutcome | null;
   /** Counts changes of the schema that came from the cluster. */
   readonly followed: number;
-  /** Writes as this actor, which nobody has been yet, from now on. */
+  /** Switches to `actor`, which must be unused, for all further writes. */
   renew(actor: ActorId): void;
 }
 
@@ -66,11 +74,11 @@ export interface SqlStore extends SimStore {
   look(): FileLook;
 }
 
-/** What is in a node's file, for whoever compares it with another. */
+/** The contents of a node's file, for comparison with another node's. */
 export interface FileLook {
   /** By replicated table: its rows, each with the storage class and the exact value of every column. */
   readonly tables: ReadonlyMap<string, readonly string[]>;
-  /** By virtual table: what it finds. */
+  /** By virtual table: its search results. */
   readonly searches: ReadonlyMap<string, readonly string[]>;
   /** `patina_conflicts`. */
   readonly conflicts: readonly string[];

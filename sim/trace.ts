@@ -1,6 +1,6 @@
 /**
- * Writes the trace of a run and keeps its hash. The hash covers the fields of every event whether
- * or not anybody asked for the lines, which are built only then.
+ * Writes the trace of a run and keeps its hash. The hash always covers the fields of every event; the text lines are
+ * built only if there is a sink.
  */
 import { formatHlc } from "../core/clock/hlc.ts";
 import type { MemberState } from "../core/node/event.ts";
@@ -45,7 +45,7 @@ const memberCodes: Readonly<Record<MemberState, number>> = {
   left: 4,
 };
 
-/** Numbers of message kinds; 255 for what is no message. */
+/** The number of each message kind. Anything else hashes as 255. */
 const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 
 /** What a node holds. */
@@ -151,7 +151,7 @@ export class SimTrace {
     hash.word(codes.commit);
     hash.integer(t);
     hash.word(n);
-    this.#author(actor);
+    this.#hashAuthor(actor);
     hash.integer(version);
     hash.integer(first.hlc.ms);
     hash.word(first.hlc.counter);
@@ -175,7 +175,7 @@ export class SimTrace {
     hash.word(codes.apply);
     hash.integer(t);
     hash.word(n);
-    this.#author(actor);
+    this.#hashAuthor(actor);
     hash.integer(version);
     hash.word(via === "gossip" ? 1 : 2);
     hash.word(won);
@@ -188,7 +188,7 @@ export class SimTrace {
     hash.word(codes.buffer);
     hash.integer(t);
     hash.word(n);
-    this.#author(actor);
+    this.#hashAuthor(actor);
     hash.integer(version);
     hash.word(have);
     hash.word(of);
@@ -200,13 +200,13 @@ export class SimTrace {
     hash.word(codes.need);
     hash.integer(t);
     hash.word(n);
-    this.#author(actor);
+    this.#hashAuthor(actor);
     hash.integer(from);
     hash.integer(to);
     this.#sink?.(traceLine({ t, k: "need", n, actor, from, to }));
   }
 
-  /** Heads and gaps stand in the hash by the ledger's own hash of them: walking all authors costs. */
+  /** Hashes the ledger's own hash in place of heads and gaps: walking all authors is slow. */
   state(t: number, n: number, summary: StoreSummary, books: Books): void {
     const { hash } = this;
     const { rows } = summary;
@@ -234,8 +234,8 @@ export class SimTrace {
     this.#sink(traceLine(books.waiting ? { ...state, waiting: 1 } : state));
   }
 
-  /** An author counts in full where it is named first, and by a number after that. */
-  #author(actor: string): void {
+  /** Hashes an author's full id the first time, and only its number after that. */
+  #hashAuthor(actor: string): void {
     let number = this.#authors.get(actor);
     if (number === undefined) {
       number = this.#authors.size;
@@ -245,7 +245,7 @@ export class SimTrace {
     this.hash.word(number);
   }
 
-  /** Everything that is rare enough to be hashed as its line. */
+  /** Writes any other event. These are rare enough to be hashed as text. */
   write(event: TraceEvent): void {
     const line = traceLine(event);
     this.hash.word(codes.other);

@@ -2,7 +2,7 @@
 export class Traffic {
   readonly messages = [0, 0, 0];
   readonly bytes = [0, 0, 0];
-  /** Messages that carry versions or rows, not talk about them. */
+  /** Messages that carry versions or rows, as opposed to control messages. */
   dataMessages = 0;
   /** How often a node's data state changed. */
   stateChanges = 0;

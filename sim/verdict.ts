@@ -1,7 +1,7 @@
-/** In what a run's nodes do not agree at its end, in words: data and membership are different things. */
+/** Describes in words how a run's nodes disagree at its end, distinguishing data from membership. */
 export interface Outcome {
   readonly converged: boolean;
-  /** Names of the checks that were broken. */
+  /** Names of the checks that failed. */
   readonly broken: ReadonlySet<string>;
 }
 

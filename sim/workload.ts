@@ -10,7 +10,7 @@ import type { OpJson, Row, Workload } from "./scenario/scenario.ts";
 
 export type RandomWorkload = Extract<Workload, { kind: "random" }>;
 
-/** One in so many inserts is a strict one, which fails where the row is alive. */
+/** One insert in this many is a plain insert, which fails if the row exists. The others are upserts. */
 const strictInsertEvery = 16;
 
 /** One random transaction. */
@@ -20,7 +20,7 @@ export function randomOps(work: RandomWorkload, table: TableSchema, rng: Rng): O
   return ops;
 }
 
-/** Until the next transaction, in microseconds: half to one and a half times the mean. */
+/** The delay until the next transaction, in microseconds: half to one and a half times the mean. */
 export function randomGapUs(work: RandomWorkload, rng: Rng): number {
   return (1e6 / work.ratePerSec) * (0.5 + rng.unit());
 }
@@ -47,7 +47,7 @@ function dataColumn(table: TableSchema, i: number): ColumnSchema {
   return table.columns[table.dataColumns[i] as number] as ColumnSchema;
 }
 
-/** The key columns of row `number`: all told by the number, each in its own type. */
+/** The key of row `number`: each key column's value is derived from the number, in the column's type. */
 function keyRow(table: TableSchema, number: number): Row {
   const row: Record<string, Value> = {};
   table.keyColumns.forEach((index, position) => {
@@ -71,7 +71,7 @@ function keyRow(table: TableSchema, number: number): Row {
   return row;
 }
 
-/** Keys come again and again, and a text made anew would be hashed anew by whoever looks it up. */
+/** Caches key strings: they recur, and a newly built string would be hashed again for a map lookup. */
 const textKeys: string[] = [];
 const maxTextKeys = 4096;
 

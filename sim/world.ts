@@ -1,6 +1,6 @@
 /**
- * The nodes of a run, the network between them, and what is known about both: turns kernel events
- * into calls, keeps the trace, and tells the checks what happened.
+ * The nodes of a run, the network between them, and the bookkeeping for both. Turns kernel events into calls, writes
+ * the trace, and reports events to the checks.
  */
 import type { DropReason, OutdatedReason } from "../core/trace/trace-event.ts";
 import { assert } from "../core/base/assert.ts";
@@ -32,11 +32,11 @@ import type { Disk, StoreFactory } from "./store-factory.ts";
 import type { SimTrace } from "./trace.ts";
 import { Traffic } from "./traffic.ts";
 
-/** A node's data state is written at most this often. */
+/** A node's `state` line is written to the trace at most this often. */
 const stateEveryUs = 100_000;
-/** What a snapshot of a small disk takes. */
+/** How long a snapshot of a small disk takes. */
 const snapshotTakesUs = 100_000;
-/** Violations kept; a run that goes wrong in so many ways says no more by further ones. */
+/** The most violations kept; more would add no information. */
 const maxViolations = 1000;
 
 export interface Violation {
@@ -47,7 +47,7 @@ export interface Violation {
   readonly detail: string;
 }
 
-/** A random transaction as it ran: what shrinking starts from. */
+/** A random transaction that ran: the input for shrinking. */
 export interface RanTask {
   readonly atUs: number;
   readonly node: number;
@@ -75,7 +75,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   rotted = false;
   hostile = false;
   #checks: readonly Check[] = [];
-  // Those that want to be told of what happens by the thousand.
+  // The checks that subscribe to each high-volume event.
   #storedChecks: readonly Check[] = [];
   #noticedChecks: readonly Check[] = [];
   #receivedChecks: readonly Check[] = [];
@@ -84,10 +84,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly #stores: StoreFactory;
   #schema: readonly string[];
   readonly #shared = { directory: new Directory(), chunks: new ChunkPool() };
-  /** Each node's present life, −1 while it is down: at hand, since every message is judged by two of them. */
+  /** Each node's boot number, −1 while it is down. A flat array, because every message reads two entries. */
   readonly #boots: number[] = [];
   readonly #addresses: Address[] = [];
-  /** Where several nodes have one address: all of them. */
+  /** The nodes at each address that more than one node uses. */
   readonly #sharers = new Map<Address, SimNode[]>();
   readonly #sharedRng: Rng;
   readonly #leavers: SimNode[] = [];
@@ -143,9 +143,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   /**
-   * Makes a machine; it does not run yet.
-   * @param twin the node whose address it takes; null: its own
-   * @param original the node whose disk it has an image of; null: its disk is empty
+   * Creates a node without starting it.
+   * @param twin the node whose address it shares; null for its own address
+   * @param original the node whose disk it copies; null for an empty disk
    */
   addNode(spec: NodeSpec, twin: number | null = null, original: number | null = null): SimNode {
     const n = this.nodes.length;
@@ -174,7 +174,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     return node;
   }
 
-  /** Gives a node other schema files: the newest there are, which joiners get and, once the faults are over, everybody. */
+  /**
+   * Gives a node new schema files. They become the newest schema, which joiners get, and all nodes after the faults
+   * end.
+   */
   deploy(node: SimNode, schema: readonly string[]): void {
     this.#schema = schema;
     if (node.schema === schema) return;
@@ -246,7 +249,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.disturbedUs = this.kernel.nowUs;
   }
 
-  // What the network asks and tells.
+  // Called by the network (`NetworkPort`).
 
   bootOf(n: number): number {
     return this.#boots[n] as number;
@@ -274,7 +277,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     });
   }
 
-  // What the nodes ask and tell.
+  // Called by the nodes (`World`).
 
   numberOf(at: Address): number {
     const n = numberIn(at);
@@ -293,8 +296,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     return (up[this.#sharedRng.below(up.length)] as SimNode).n;
   }
 
-  /** Which of the nodes at an address is meant. */
-  #bearerOf(at: Address, nodeId: NodeId): number {
+  /** The number of the node with this id, among the nodes that share an address. */
+  #numberByNodeId(at: Address, nodeId: NodeId): number {
     const sharers = this.#sharers.get(at);
     return sharers?.find((node) => node.nodeId === nodeId)?.n ?? this.numberOf(at);
   }
@@ -310,7 +313,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   nobodyAt(node: SimNode, to: Address, plane: Plane): void {
-    // An address that is nobody's is as a node that is down, numbered past all others.
+    // Treats an address that belongs to no node like a node that is down.
     const n = this.numberOf(to);
     if (n >= 0) this.network.sendNowhere(node.n, n, planeIndex[plane]);
     else node.signal({ type: "unreachable", to, plane });
@@ -327,40 +330,45 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     if (task.type === "ops" && task.planned !== true) {
       this.ranTasks?.push({ atUs: this.kernel.nowUs, node: node.n, ops: task.ops });
     }
-    if (chunks.length > 0) this.#written(node, chunks, summary, false);
+    if (chunks.length > 0) this.#recordVersion(node, chunks, summary, false);
   }
 
-  /** After a change of the schema everybody writes, each into the tables that it has. */
+  /** After a schema change, every node writes to the added columns and tables that it has. */
   writeAltered(change: number): void {
     for (const node of this.nodes) {
       const ops = node.store === null ? [] : alteredOps(node.store.tables, change + node.n);
-      // The change makes them again where what ran is spelled out.
+      // `planned`, so not recorded for shrinking: replaying the schema change repeats these writes.
       if (ops.length > 0) node.submit({ type: "ops", ops, planned: true });
     }
   }
 
   altered(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void {
     this.disturbed();
-    this.#written(node, chunks, summary, false);
+    this.#recordVersion(node, chunks, summary, false);
   }
 
   writtenAgain(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void {
-    this.#written(node, chunks, summary, true);
+    this.#recordVersion(node, chunks, summary, true);
   }
 
-  #written(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary, again: boolean): void {
+  #recordVersion(
+    node: SimNode,
+    chunks: readonly Chunk[],
+    summary: StoreSummary,
+    again: boolean,
+  ): void {
     this.trace.commit(this.kernel.nowUs, node.n, chunks);
     if (this.#checks.length > 0) this.history.record(node.n, this.kernel.nowUs, chunks);
     for (const check of this.checks) check.committed?.(node, chunks, again);
     node.dirtied();
-    this.#summarised(node, summary);
+    this.#updateSummary(node, summary);
   }
 
   moved(node: SimNode, summary: StoreSummary): void {
     this.#tellRegion(node);
     this.disturbed();
     node.dirtied();
-    this.#summarised(node, summary);
+    this.#updateSummary(node, summary);
   }
 
   writeFailed(_node: SimNode): void {
@@ -380,7 +388,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
         }
       }
       node.dirtied();
-      this.#summarised(node, response.summary);
+      this.#updateSummary(node, response.summary);
     } else if (request.type === "keepCollection" && response.type === "keepCollection") {
       this.history.collected(request.collection);
       const event = node.rareEvents.kept(request.collection);
@@ -388,7 +396,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.dirtied();
     } else if (response.type === "mergeRows") {
       node.dirtied();
-      this.#summarised(node, response.summary);
+      this.#updateSummary(node, response.summary);
     }
   }
 
@@ -397,7 +405,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const t = this.kernel.nowUs;
     switch (notice.type) {
       case "member": {
-        const about = this.#bearerOf(notice.about, notice.nodeId);
+        const about = this.#numberByNodeId(notice.about, notice.nodeId);
         if (about < 0) return;
         this.trace.member(t, node.n, about, notice.state, notice.incarnation, notice.epoch);
         return;
@@ -424,12 +432,12 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.kernel.schedule(atUs, evSnapshot, node.n, this.numberOf(peer), node.boot, null);
   }
 
-  /** A node that was left behind is rebuilt from a snapshot of a peer's disk, if it can have one. */
+  /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
   snapshotDue(node: SimNode, peer: SimNode | undefined): void {
     if (node.life !== "running" || node.leaving || node.blocked) return;
     if (peer === undefined || peer.life !== "running" || peer.blocked) return;
     if (this.apart(node.n, peer.n) || this.apart(peer.n, node.n)) return;
-    // A snapshot may have columns that its own schema lacks. The newest has all.
+    // The snapshot may have columns that the node's schema lacks. The newest schema has them all.
     if (node.schema !== peer.schema && node.schema !== this.#schema) return;
     if (peer.replica?.giveSnapshot() !== true) return;
     const snapshot = this.#imageOf(peer.n, node.n);
@@ -454,12 +462,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   broke(node: SimNode, error: unknown): void {
-    const text = error instanceof Error ? `${error.message} (${where(error)})` : String(error);
+    const text =
+      error instanceof Error ? `${error.message} (${sourceFileOf(error)})` : String(error);
     this.broken = true;
     this.report("no-crash", node.n, text);
   }
 
-  /** Nodes that have said farewell stop between two events. */
+  /** Stops the nodes that have finished leaving. Called between events. */
   stopLeavers(): void {
     if (this.#leavers.length === 0) return;
     for (const node of this.#leavers.splice(0)) if (node.leaving) this.stop(node);
@@ -489,7 +498,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     );
   }
 
-  /** The `state` line of a node. */
+  /** Writes a node's `state` line to the trace. */
   tellState(node: SimNode): void {
     node.statePending = false;
     if (node.replica === null) return;
@@ -501,15 +510,15 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.trace.state(nowUs, node.n, node.summary, { ledgers, waiting });
   }
 
-  /** The host looked over a node's store, as it does now and then, and tells the replica what it found. */
+  /** Rereads a store's summary, as a real host does periodically, and passes it to the replica. */
   lookedOver(node: SimNode): void {
     assert(node.store !== null, "a store that is open is looked over");
     const summary = node.store.summary();
-    this.#summarised(node, summary);
+    this.#updateSummary(node, summary);
     node.signal({ type: "committed", chunks: [], summary });
   }
 
-  #summarised(node: SimNode, summary: StoreSummary): void {
+  #updateSummary(node: SimNode, summary: StoreSummary): void {
     assert(node.store !== null, "a store that answers is open");
     const before = node.summary;
     node.summary = summary;
@@ -518,13 +527,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       this.agreement.changed(node);
     }
     if (node.statePending) return;
-    // At once at the earliest: by then the replica's books are in step with the store.
+    // Always deferred to a later event: by then the replica's ledger has caught up with the store.
     node.statePending = true;
     this.kernel.schedule(node.stateToldUs + stateEveryUs, evState, node.n, 0, node.boot, null);
   }
 }
 
-/** The number in an address `n123`, without looking it up; −1 where there is none. */
+/** Parses the number in an address such as `n123`; −1 if there is none. */
 function numberIn(at: Address): number {
   let n = 0;
   for (let i = 1; i < at.length; i++) {
@@ -539,8 +548,8 @@ function equalSummaries(a: StoreSummary, b: StoreSummary): boolean {
   return a === b || equalHashes(hashOfSummary(a), hashOfSummary(b));
 }
 
-/** Where an error came from, without the machine's paths: the same text everywhere. */
-function where(error: Error): string {
+/** The source file that an error came from, as a relative path, so the text is the same on every machine. */
+function sourceFileOf(error: Error): string {
   const line = (error.stack ?? "").split("\n").find((l) => /\/(core|sim|runtime)\//.test(l)) ?? "";
   const match = /\/((?:core|sim|runtime)\/[^:)]+)/.exec(line);
   return match?.[1] ?? "unknown place";

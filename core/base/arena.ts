@@ -1,8 +1,7 @@
 /**
- * Integer arrays that are made by the thousand and live as long as one another, cut from large
- * buffers. Every buffer outside V8's heap brings its next garbage collection nearer by its size,
- * and a collection looks at all that lives: ten thousand lists of members made one by one are
- * half a hundred collections, and cut from a few buffers they are a dozen.
+ * Allocates many integer arrays with the same lifetime from a few large buffers. Every buffer outside V8's heap brings
+ * the next garbage collection closer by its size, and a collection scans all live objects. Ten thousand member lists
+ * cause about fifty collections if allocated one by one, and a dozen from an arena.
  */
 import { assert } from "./assert.ts";
 

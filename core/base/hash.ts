@@ -1,4 +1,4 @@
-/** Hashes of numbers and text. They are the same on every machine, and not meant to withstand an enemy. */
+/** Non-cryptographic hashes of numbers and text. They are the same on every machine. */
 
 /** A hash of 64 bits as two signed 32-bit integers. */
 export interface Lanes {

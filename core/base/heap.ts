@@ -73,7 +73,7 @@ export class KeyedHeap<T> {
     this.#size = 0;
   }
 
-  /** Puts an item down from the root. */
+  /** Sifts an item down from the root. */
   #sink(key: number, seq: number, value: T | undefined): void {
     const keys = this.#keys;
     const seqs = this.#seqs;

@@ -36,7 +36,7 @@ export function nodeId(text: string): NodeId {
   return text as NodeId;
 }
 
-/** The order that decides wherever actors are compared: by code unit of the hex digits, which is the order of the bytes. */
+/** The order of actors everywhere: by code unit of the hex digits, which equals byte order. */
 export function compareIds(a: string, b: string): -1 | 0 | 1 {
   return a < b ? -1 : a > b ? 1 : 0;
 }

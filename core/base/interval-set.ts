@@ -7,13 +7,13 @@ import { assert } from "./assert.ts";
 
 export type Interval = readonly [from: number, to: number];
 
-/** What all sets of one range share; never written to. */
+/** Shared by all sets with at most one range; never written to. */
 const none: number[] = [];
 
 export class IntervalSet {
   /**
-   * The last range stands in the set itself, empty while `#to` < `#from`: most sets are that one
-   * range, most questions are about its end, and what lies elsewhere in memory has to be fetched.
+   * The last range is stored inline, and is empty while `#to` < `#from`. Most sets have only this range and most
+   * queries are about its end, so this saves a memory access.
    */
   #from = 1;
   #to = 0;
@@ -172,7 +172,7 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= to;
   }
 
-  /** True when something of `other` is in. */
+  /** Whether the two sets intersect. */
   meets(other: IntervalSet): boolean {
     if (this.isEmpty || other.isEmpty) return false;
     if (this.hasAny(other.#from, other.#to)) return true;
@@ -267,7 +267,7 @@ export class IntervalSet {
     return true;
   }
 
-  /** All ranges in one array, for changes further below; `#takeLast` ends that. */
+  /** Moves the last range into `#ends`, so that all ranges can be edited in one array. `#takeLast` moves it back. */
   #spilled(): number[] {
     if (this.#ends === none) this.#ends = [];
     if (!this.isEmpty) this.#ends.push(this.#from, this.#to);
@@ -285,7 +285,7 @@ export class IntervalSet {
     }
   }
 
-  /** Number of the first range in `#ends` whose upper end is at or after `n`; their number when there is none. */
+  /** The index of the first range in `#ends` that ends at or after `n`; the number of ranges there if none does. */
   #firstEndingAtOrAfter(n: number): number {
     const ends = this.#ends;
     let low = 0;

@@ -1,7 +1,6 @@
 /**
- * Arrays with room for what is known to come and no more: one that grows by `push` begins with room
- * for seventeen, and setting a length is a call out of compiled code. Most lists in the protocol
- * have one or two items.
+ * Allocates small arrays at their exact size. An array that grows by `push` starts with capacity for seventeen items,
+ * and setting `length` calls out of compiled code. Most lists in the protocol have one or two items.
  */
 
 /** `count` times `filler`, for the caller to replace. The count is bounded by the caller. */
@@ -25,7 +24,7 @@ export function roomFor<T>(count: number, filler: T): T[] {
   }
 }
 
-/** Takes all items out and keeps the memory for those to come, which setting the length to 0 would give back. */
+/** Empties the array but keeps its capacity, which setting `length` to 0 would free. */
 export function emptyList(items: unknown[]): void {
   while (items.length > 0) items.pop();
 }

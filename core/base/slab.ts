@@ -1,11 +1,10 @@
 /**
- * Copies of short byte strings, carved out of shared buffers. A Uint8Array of more than 64 bytes
- * with a buffer of its own costs about a microsecond in V8, a view of a buffer that exists a
- * twentieth of that; at hundreds of thousands of messages a second this decides.
+ * Copies of short byte strings, carved out of shared buffers. In V8 a Uint8Array of more than 64 bytes with its own
+ * buffer costs about a microsecond, and a view of an existing buffer a twentieth of that. This matters at hundreds of
+ * thousands of messages a second.
  *
- * A view keeps its whole slab alive. So what lives long and what is gone at once come from
- * different slabs, and whoever sends a view to another thread copies it first, since a
- * structured clone would take the whole slab along.
+ * A view keeps its whole slab alive, so long-lived and short-lived data use different slabs. Copy a view before sending
+ * it to another thread: a structured clone would take the whole slab along.
  */
 import { assert } from "./assert.ts";
 

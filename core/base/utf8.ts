@@ -1,7 +1,7 @@
 /**
- * UTF-8 (RFC 3629) of our own, because the core may not reach for a host's TextEncoder. Encoding
- * replaces a lone surrogate by U+FFFD, as SQLite's bindings do; decoding refuses every byte
- * sequence that a right encoder never makes: overlong forms, surrogates, values past U+10FFFF.
+ * Our own UTF-8 (RFC 3629), because the core may not use the host's TextEncoder. Encoding replaces a lone surrogate by
+ * U+FFFD, as SQLite's bindings do. Decoding refuses every sequence that a correct encoder never produces: overlong
+ * forms, surrogates, values past U+10FFFF.
  */
 
 const replacement = 0xfffd;
@@ -23,8 +23,8 @@ export function utf8Length(text: string): number {
 }
 
 /**
- * Writes `text` into `target` from `at` on and returns the offset after it. The caller owes the
- * room: three bytes a UTF-16 code unit always suffice.
+ * Writes `text` into `target` at `at` and returns the offset after it. The caller ensures that it fits: three bytes per
+ * UTF-16 code unit always suffice.
  */
 export function writeUtf8(text: string, target: Uint8Array, at: number): number {
   const units = text.length;
@@ -92,7 +92,7 @@ function decodeAscii(bytes: Uint8Array, from: number, to: number): string {
   return text;
 }
 
-/** A typed array is an array-like of numbers to `apply`, whatever its type says. */
+/** `apply` accepts a typed array as an array-like, although its TypeScript signature does not. */
 function fromUnits(units: Uint8Array | Uint16Array): string {
   return String.fromCharCode.apply(null, units as unknown as number[]);
 }

@@ -1,13 +1,11 @@
 /**
- * The hybrid logical clock of one actor (Kulkarni et al., OPODIS 2014, algorithm 1), with a guard
- * against wall clocks that are far off. It lives in the store, is saved in the transaction that
- * used it, and never reads a clock by itself.
+ * The hybrid logical clock of one actor (Kulkarni et al., OPODIS 2014, algorithm 1), with a guard against wall clocks
+ * that are far off. It lives in the store, is saved in the transaction that used it, and never reads a clock by itself.
  *
- * Stamps fall in two classes that share no value. Normal ones have counters below `farCounter`
- * and rise for ever. A transaction that overwrites a cell from the far future needs a stamp above
- * that cell, but must not drag the clock along; it takes one with a counter from `farCounter` up,
- * and these rise by a maximum of their own. So when time at last reaches such a stamp's
- * millisecond, a normal stamp made then is still another one.
+ * Stamps fall into two disjoint classes. Normal ones have counters below `farCounter` and always increase. A
+ * transaction that overwrites a cell from the far future needs a stamp above that cell's, but must not drag the clock
+ * along. It gets a far stamp, with a counter from `farCounter` up; these have their own high-water mark. So when real
+ * time reaches a far stamp's millisecond, no normal stamp collides with it.
  */
 import { assert } from "../base/assert.ts";
 import { compareHlc, type Hlc } from "./hlc.ts";
@@ -15,7 +13,7 @@ import { compareHlc, type Hlc } from "./hlc.ts";
 /** A remote stamp further ahead of the local wall clock than this is from the far future. */
 export const defaultDriftMs = 10_000;
 
-/** The first counter of stamps that overwrite far-future cells: normal ones have 32,768 a millisecond. */
+/** The first counter of far stamps. That leaves 32,768 normal stamps per millisecond. */
 export const farCounter = 0x8000;
 const maxCounter = 0xffff;
 const maxMs = 2 ** 48 - 1;
@@ -60,12 +58,12 @@ export class HybridClock {
   }
 
   /**
-   * The stamp of a local transaction: later than all made and seen before, and than
-   * `overwrittenMax`, the latest stamp of the cells and rows that it overwrites.
+   * The stamp for a local transaction: later than all stamps made or seen before, and later than `overwrittenMax`, the
+   * latest stamp of the cells and rows that it overwrites.
    *
    * @param wallMs the wall clock, milliseconds since 1970.
-   * @returns null when no stamp is left above `overwrittenMax`, which only a forged one brings about;
-   * the clock has not changed and the transaction cannot be made.
+   * @returns null if no stamp is left above `overwrittenMax`, which takes a forged stamp. The clock is then unchanged
+   *   and the transaction cannot commit.
    */
   tick(wallMs: number, overwrittenMax: Hlc | null): Hlc | null {
     const wall = wholeMs(wallMs);
@@ -83,8 +81,8 @@ export class HybridClock {
   }
 
   /**
-   * A stamp of another actor was merged. Near ones advance the clock, far ones never do.
-   * @param isOwn this actor has it from the one that it was before, and must not make it again
+   * Records a merged stamp of another actor. Near stamps advance the clock, far ones never do.
+   * @param isOwn the stamp comes from this node's former actor, and must not be issued again
    */
   observe(wallMs: number, stamp: Hlc, isOwn = false): "near" | "far" {
     assert(isStamp(stamp), "an observed stamp fits 48 and 16 bits");
@@ -121,7 +119,7 @@ function nextFar(stamp: Hlc): Hlc {
     : { ms: stamp.ms + 1, counter: farCounter };
 }
 
-/** Whole milliseconds inside a stamp's 48 bits: a clock that stands before 1970 counts as standing at 1970. */
+/** Whole milliseconds, clamped to a stamp's 48 bits: a time before 1970 counts as 1970. */
 function wholeMs(wallMs: number): number {
   assert(!Number.isNaN(wallMs), "the wall clock is a number");
   return Math.min(Math.max(0, Math.floor(wallMs)), maxMs);

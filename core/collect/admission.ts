@@ -7,13 +7,13 @@
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 
-/** Between two questions to one member. */
+/** The minimum time between two questions to one member. */
 const askEveryMs = 500;
 /** Members remembered. Overflow policy: all are forgotten, and asked again. */
 const maxKnown = 65_536;
 
 interface Known {
-  /** Of the member's present start: a restart voids what was known. */
+  /** The member's current epoch: a restart voids this entry. */
   readonly epoch: number;
   /** The latest round that it has agreed to, or takes part in; −1: it has not said. */
   upTo: number;
@@ -32,8 +32,8 @@ export class Admission {
   }
 
   /**
-   * A member was not admitted.
-   * @returns how many questions it has left unanswered, with the one that is due now; 0: it was asked a moment ago
+   * Records a question to a member that was not admitted.
+   * @returns how many questions it has not answered, including this one; 0 if it is too soon to ask again
    */
   ask(now: Now, from: Address, epoch: number): number {
     const known = this.#of(from, epoch);
@@ -42,7 +42,7 @@ export class Admission {
     return ++known.asked;
   }
 
-  /** A member has told which round it has agreed to. @returns whether that admits it, which it was not before */
+  /** Records which round a member has agreed to. @returns whether the member is newly admitted */
   told(from: Address, epoch: number, upTo: number): boolean {
     const before = this.admits(from);
     const known = this.#of(from, epoch);

@@ -29,15 +29,15 @@ import { LeftBehind } from "./left-behind.ts";
 const leftOutMs = 10_000;
 /** A node that was left behind asks its host for a snapshot this often, until it has one. */
 const snapshotEveryMs = 1000;
-/** Members of its own region have this long to say that they have one. */
+/** How long members of this node's region get to offer a snapshot. */
 const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
 const maxAskedEarly = 256;
 /** How many others are asked whether this node was left behind. */
 const maxAskedAtOnce = 8;
-/** After so many questions without an answer the operator is told. */
+/** After this many unanswered questions the operator is notified. */
 const unansweredToTell = 20;
-/** A node that began with an empty database has heard of all rounds by then. */
+/** By this time a node that started with an empty database has heard of all rounds. */
 const freshMs = 60_000;
 
 export class Collector {
@@ -48,7 +48,7 @@ export class Collector {
   readonly #follower: Follower;
   readonly #snapshotTimer: TimerSlot;
   #leftOutSinceMs = Infinity;
-  /** When a member first said that this node was left behind, and was not believed. */
+  /** When a member first claimed, unconfirmed, that this node was left behind. */
   #doubtSinceMs = Infinity;
   readonly #leftBehind: LeftBehind;
   #fresh: boolean;
@@ -82,12 +82,12 @@ export class Collector {
     return this.#kept.value.era;
   }
 
-  /** The others have forgotten tombstones without this node. */
+  /** Whether the others have forgotten tombstones without this node. */
   get outdated(): boolean {
     return this.#leftBehind.sure;
   }
 
-  /** `settle` is to be called: a round waits for versions that this node does not hold yet. */
+  /** Whether `settle` must be called: a round waits for versions that this node does not hold yet. */
   get waits(): boolean {
     return this.#follower.waits;
   }
@@ -102,7 +102,8 @@ export class Collector {
     this.#admission.restarted(about, epoch);
     this.#leader.memberChanged(now, notice, out);
     this.#follower.memberChanged(now, notice, out);
-    // So that its first data need not be refused. In a large cluster few members ever send data to this one.
+    // Ask now, so that the member's first data is not refused. Not in a large cluster, where few members ever send data
+    // to this one.
     const { members, self } = this.#options;
     if (state !== "alive" || about === self || members.aliveCount > maxAskedEarly) return;
     this.admits(now, about, out);
@@ -137,7 +138,7 @@ export class Collector {
     return true;
   }
 
-  /** The store has enough tombstones for a round. */
+  /** Called when the store has enough tombstones for a round. */
   collect(now: Now, out: Effect[]): void {
     if (!this.outdated && this.#follower.round === 0) this.#leader.collect(now, out);
   }
@@ -153,7 +154,7 @@ export class Collector {
     this.#dispatch(now, from, decoded.message, out);
   }
 
-  /** The store's answer to request `id`; false when that is not one of these. */
+  /** Handles the store's answer to request `id`. False if the request was not the collector's. */
   stored(now: Now, id: number, response: StoreResponse, out: Effect[]): boolean {
     return this.#kept.stored(now, id, response, out);
   }
@@ -196,7 +197,7 @@ export class Collector {
   #give(now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]): void {
     const { self } = this.#options;
     for (const { address } of to) if (address !== self) sendCollect(address, order, out);
-    // Its own answer may end the step, so it comes last.
+    // This node's own answer may end the step, so it comes last.
     this.#follower.obey(now, self, order, out);
   }
 
@@ -231,15 +232,15 @@ export class Collector {
     const took = told.closing === this.#follower.round ? told.closing : 0;
     const upTo = Math.max(told.era, told.agreed, took);
     const isNew = this.#admission.told(from, this.#epochOf(from), upTo);
-    // It is ahead, and was not believed so far.
+    // The sender claims a later era, which is not confirmed yet.
     if (told.era > kept.value.era) return;
     if (isNew) this.#options.admitted(now, from, out);
     this.#noteLeftOut(now, from, told, out);
   }
 
   /**
-   * Whether the round that this node has agreed to has failed: another of its members has not agreed, and has given it
-   * up. So nobody can have begun to forget.
+   * Whether the round that this node has agreed to has failed: another of its members left it without agreeing. Then no
+   * member can have started to forget tombstones.
    */
   #isOver(from: Address, told: Standing): boolean {
     const { agreed } = this.#kept.value;
@@ -306,7 +307,7 @@ export class Collector {
     this.#snapshotTimer.arm(now.monoMs, snapshotEveryMs, out);
   }
 
-  /** Where members may lie, one alone is not believed. */
+  /** Asks other members to confirm: if members may lie, one claim is not enough. */
   #askOthers(now: Now, from: Address, out: Effect[]): void {
     if (this.#doubtSinceMs === Infinity) this.#doubtSinceMs = now.monoMs;
     // Usually another confirms it in a moment.

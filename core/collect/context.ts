@@ -32,13 +32,13 @@ export interface CollectorOptions {
   readonly witnesses: number;
   /** The database was empty when this node began. */
   readonly beganEmpty: boolean;
-  /** Data of this member is taken from now on, so it is time to compare with it. */
+  /** Called when a member's data is accepted from now on, so it is time to sync with it. */
   readonly admitted: (now: Now, peer: Address, out: Effect[]) => void;
 }
 
 type Then = (now: Now, ok: boolean, out: Effect[]) => void;
 
-/** What the store keeps of rounds. A new value counts at once, and is taken back if the store cannot keep it. */
+/** The stored state of collection rounds. A new value takes effect at once, and is rolled back if storing it fails. */
 export class KeptCollection {
   readonly #ids: IdSource;
   readonly #changed: () => void;
@@ -61,7 +61,7 @@ export class KeptCollection {
     return this.#value.agreed?.round ?? 0;
   }
 
-  /** Takes a new value, and has the store keep it. */
+  /** Sets a new value and asks the store to persist it. */
   keep(next: Collection, out: Effect[], then: Then = () => {}): void {
     const before = this.#value;
     this.#value = next;
@@ -77,7 +77,7 @@ export class KeptCollection {
     out.push({ type: "store", id, request: { type: "keepCollection", collection: next } });
   }
 
-  /** The store's answer to request `id`; false when that is not one of these. */
+  /** Handles the store's answer to request `id`. False if the request did not come from `keep`. */
   stored(now: Now, id: number, response: StoreResponse, out: Effect[]): boolean {
     const then = this.#keeping.get(id);
     if (then === undefined) return false;

@@ -1,6 +1,6 @@
 /**
- * A member's part in a round of collection (`round.ts`). Until the member agrees it is kept in memory only: a restart
- * makes the round fail, which harms nobody. What the member has agreed to is on its disk.
+ * A member's part in a round of collection (`round.ts`). Until the member agrees, its state is in memory only: a
+ * restart makes the round fail, which is harmless. What the member has agreed to is on disk.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -12,7 +12,7 @@ import type { CollectAnswer, CollectOrder, HeldOfActor } from "../wire/collect-m
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
 import type { CollectorOptions, KeptCollection } from "./context.ts";
 
-/** A member leaves a round of which it hears no more for this long. */
+/** A member leaves a round that has not ended after this long. */
 const partMs = 30_000;
 
 type Order<T extends CollectOrder["type"]> = Extract<CollectOrder, { type: T }>;
@@ -21,9 +21,9 @@ interface Part {
   readonly round: number;
   readonly leader: Address;
   readonly members: readonly Participant[];
-  /** Of those members, when the round began. */
+  /** The members' epochs when the round began. */
   readonly epochs: ReadonlyMap<Address, number | undefined>;
-  /** The order to agree, until this node holds all that it names; null: not received yet, or answered. */
+  /** The `agree` order, while this node waits for the versions that it names. Null if not received yet, or answered. */
   agree: Order<"agree"> | null;
 }
 
@@ -60,7 +60,7 @@ export class Follower {
     return this.#part?.round ?? 0;
   }
 
-  /** `settle` is to be called: the round waits for versions that this node does not hold yet. */
+  /** Whether `settle` must be called: the round waits for versions that this node does not hold yet. */
   get waits(): boolean {
     return this.#part?.agree != null;
   }
@@ -76,7 +76,10 @@ export class Follower {
     if (this.#timer.take(token)) this.end();
   }
 
-  /** Leaves a round of which a member is gone or has restarted. Until then this node would refuse that member's data. */
+  /**
+   * Leaves the round if one of its members is gone or has restarted. Otherwise this node would keep refusing that
+   * member's data.
+   */
   memberChanged(now: Now, { about, state, epoch }: MemberNotice, out: Effect[]): void {
     const part = this.#part;
     if (part === null || !part.epochs.has(about)) return;
@@ -123,7 +126,7 @@ export class Follower {
     }
   }
 
-  /** Agrees once all versions are held that the leader has named. */
+  /** Agrees once this node holds all versions that the leader has named. */
   settle(now: Now, out: Effect[]): void {
     const part = this.#part;
     const agree = part?.agree ?? null;
@@ -146,7 +149,7 @@ export class Follower {
 
   /**
    * Begins the era of the round that was agreed to.
-   * @param leader who is told; null: this node has left the round since
+   * @param leader gets the answer; null if this node has left the round since
    */
   begin(leader: Address | null, out: Effect[]): void {
     const { agreed } = this.#kept.value;

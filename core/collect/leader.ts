@@ -1,4 +1,4 @@
-/** Leads rounds of collection (`round.ts`). Of the members that are alive, the one with the first address does so. */
+/** Leads rounds of collection (`round.ts`). The leader is the live member with the first address. */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
@@ -144,7 +144,10 @@ export class Leader {
     this.#give(now, { type: "cancel", round: round.id }, round.members, out);
   }
 
-  /** A number above all known ones. The random part keeps two leaders, on two sides of a cut, from using the same. */
+  /**
+   * A round number above all known ones. The random part keeps two leaders on either side of a partition from choosing
+   * the same.
+   */
   #nextRound({ wallMs }: Now): number {
     const byClock = Math.min(Math.max(0, Math.floor(wallMs)), 2 ** 42) * 1024;
     return Math.max(this.#latest, byClock) + 1 + this.#options.rng.below(1023);

@@ -1,12 +1,12 @@
 /**
- * Whether the others have forgotten tombstones without this node. If so, it gives up its data, except for what only it
- * has. That is a lot to do on one member's word: where members may lie, several have to say it.
+ * Decides whether the others have forgotten tombstones without this node. If so, the node discards its data, except for
+ * what only it has. That is too drastic to do on one member's word if members may lie: then several have to confirm it.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Cluster } from "./context.ts";
 
-/** Members counted that say so. Overflow policy: the one that said it longest ago is forgotten. */
+/** How many claims are remembered. Overflow policy: the oldest is forgotten. */
 const maxAhead = 16;
 /** Members remembered that cannot know. Overflow policy: further ones count as if they could. */
 const maxUnknowing = 1024;
@@ -20,18 +20,18 @@ export interface LeftBehindOptions {
 
 export class LeftBehind {
   readonly #options: LeftBehindOptions;
-  /** Members that say so, and their eras. */
+  /** Members that claim that this node was left behind, and their eras. */
   readonly #ahead = new Map<Address, number>();
   /** Members that cannot know: they began with an empty database a moment ago, or were left behind themselves. */
   readonly #unknowing = new Set<Address>();
-  /** Enough members have said it. That is final: the node has to be rebuilt. */
+  /** Whether enough members have confirmed it. This is final: the node has to be rebuilt. */
   sure = false;
 
   constructor(options: LeftBehindOptions) {
     this.#options = options;
   }
 
-  /** This member says so. */
+  /** Whether this member claims that this node was left behind. */
   isSaidBy(member: Address): boolean {
     return this.#ahead.has(member);
   }
@@ -44,7 +44,7 @@ export class LeftBehind {
     this.#judge();
   }
 
-  /** This member does not say so, or no longer. @param knows whether it could know */
+  /** Records that a member does not, or no longer, make the claim. @param knows whether it could know */
   denies(member: Address, knows: boolean): void {
     if (!this.sure) this.#ahead.delete(member);
     if (knows) this.#unknowing.delete(member);
@@ -57,7 +57,7 @@ export class LeftBehind {
     this.#unknowing.delete(member);
   }
 
-  /** Those that have a snapshot for this node, beginning with a random one. */
+  /** The members that have a snapshot for this node, starting with a random one. */
   givers(): Address[] {
     const all = [...this.#ahead.keys()];
     return [...all.splice(this.#options.rng.below(all.length)), ...all];
@@ -73,7 +73,7 @@ export class LeftBehind {
     if (this.#ahead.size > 0 && this.#ahead.size >= this.#needed) this.sure = true;
   }
 
-  /** How many have to say it: no more than there are members that could know. */
+  /** How many members have to confirm: at most as many as could know. */
   get #needed(): number {
     const { witnesses, members, self } = this.#options;
     if (witnesses === 1) return 1;

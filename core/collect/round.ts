@@ -38,7 +38,7 @@ export class Round {
     for (const { address } of this.members) this.waiting.add(address);
   }
 
-  /** A member tells what it holds. */
+  /** Records which versions a member holds. */
   held(from: Address, actors: readonly HeldOfActor[]): void {
     this.waiting.delete(from);
     const own = new VersionSet();
@@ -60,7 +60,7 @@ export class Round {
     return this.#all.ranges();
   }
 
-  /** Some member has part of a version that nobody holds whole: the rest may arrive at any time. */
+  /** Whether some member has part of a version that nobody holds whole. The rest may arrive at any time. */
   get isTorn(): boolean {
     return this.#coming.ranges().some((range) => !this.#all.hasAll(range));
   }

@@ -1,7 +1,6 @@
 /**
- * What a column makes of a value (sqlite.org/datatype3.html, sections 3 and 4.2), exactly as SQLite
- * stores it. A value is normalised before it is stamped, compared or sent, so that one value has
- * one form on every node.
+ * How a column's affinity converts a value (sqlite.org/datatype3.html, sections 3 and 4.2), exactly as SQLite does. A
+ * value is normalised before it is stamped, compared or sent, so that it has the same form on every node.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Affinity } from "./schema.ts";
@@ -26,7 +25,7 @@ export function affinityOf(declaredType: string): Affinity {
   return "numeric";
 }
 
-/** What a NOT NULL column without a default begins a life with. */
+/** The initial value of a NOT NULL column that has no default. */
 export function zeroOf(affinity: Affinity): Value {
   switch (affinity) {
     case "text":
@@ -65,7 +64,7 @@ export function normalise(value: Value, affinity: Affinity): Value {
   }
 }
 
-/** The one form of a value that no affinity changes. */
+/** The canonical form of a value, without any conversion by affinity. */
 function canonical(value: Value): Value {
   switch (typeof value) {
     case "string":

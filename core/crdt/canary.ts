@@ -9,21 +9,22 @@ import { schemaTable } from "./schema-rows.ts";
 import { realValue } from "./value.ts";
 
 export interface Canary {
-  /** What versions call the table. */
+  /** The table's id in versions. */
   readonly table: string;
   /** Names of the nodes that apply its versions at once. */
   readonly first: readonly string[];
   /** Versions up to this stamp (`formatHlc`) are released: all nodes apply them. */
   readonly upTo: string;
-  /** They apply each version so long after it was written, in s; null: when they are told to. */
+  /** Seconds from the commit until the other nodes apply a version. Null: they wait for an operator to release it. */
   readonly after: number | null;
 }
 
-/** The kind of their rows. */
+/** The `kind` of canary rows in the schema table. */
 export const canaryKind = "canary";
 
 /**
- * Has `table` applied first by some nodes from now on; null: by all again. @param running what there is already
+ * The operation that makes `table` a canary table, or an ordinary table again if `order` is null.
+ * @param running the existing canaries
  * @param upTo the last stamp that this node knows
  */
 export function orderFor(
@@ -37,7 +38,7 @@ export function orderFor(
   return opOfCanary({ ...canary, ...order }, order === null);
 }
 
-/** The columns of such a row that say something. A peer may have written any text into them. */
+/** The columns that a canary row uses. A peer may have written any text into them. */
 export interface CanaryRow {
   readonly id: string;
   readonly name: string;
@@ -49,7 +50,7 @@ export function canaryOf({ id, name, sql, place }: CanaryRow): Canary {
   return { table: id, first: name.split("\n"), upTo: sql, after: (place ?? 0) > 0 ? place : null };
 }
 
-/** @param isOver it is an ordinary table again */
+/** @param isOver whether the table becomes an ordinary table again */
 export function opOfCanary({ table, first, upTo, after }: Canary, isOver = false): Op {
   const key = { kind: canaryKind, owner: "", id: table };
   const place = realValue(after ?? 0);
@@ -57,7 +58,7 @@ export function opOfCanary({ table, first, upTo, after }: Canary, isOver = false
   return ["upsert", schemaTable, { ...key, ...told }];
 }
 
-/** Those of which a node holds versions back, by what versions call the table. */
+/** The canary tables whose versions this node holds back, by table id. */
 export type HeldTables = ReadonlyMap<string, Canary>;
 
 export function heldBy(node: string, canaries: readonly Canary[]): HeldTables {
@@ -65,10 +66,12 @@ export function heldBy(node: string, canaries: readonly Canary[]): HeldTables {
   return new Map(held.map((canary) => [canary.table, canary]));
 }
 
-/** Who writes so far ahead of time has a wrong clock: such a version would be held back until then. */
+/**
+ * A stamp further ahead than this comes from a wrong clock. Its version is not held back, or it would wait until then.
+ */
 const farAheadMs = 30_000;
 
-/** @param nowMs the wall clock; 0: nobody has told it yet */
+/** @param nowMs the wall clock; 0 if it is not known yet */
 export function isHeld(held: HeldTables, table: string, stamp: Hlc, nowMs: number): boolean {
   const canary = held.get(table);
   if (canary === undefined || formatHlc(stamp) <= canary.upTo) return false;

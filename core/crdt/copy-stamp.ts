@@ -9,12 +9,14 @@ import type { Hlc } from "../clock/hlc.ts";
 /** About 35 years. */
 const copyAgeMs = 2 ** 40;
 
-/** @param now a stamp that is used for nothing else. A clock that stands before 2005 has no room below it. */
+/**
+ * @param now a stamp that is used for nothing else. One from before 2005 cannot be moved back and is returned as is.
+ */
 export function copyStamp(now: Hlc): Hlc {
   return now.ms < copyAgeMs ? now : { ms: now.ms - copyAgeMs, counter: now.counter };
 }
 
-/** Such a stamp says nothing about its author's clock, or about how long the version was on its way. */
+/** Whether the stamp came from `copyStamp`. If so, it says nothing about its author's clock or the version's lag. */
 export function isCopyStamp({ ms }: Hlc, wallMs: number): boolean {
   return Math.abs(wallMs - copyAgeMs - ms) < copyAgeMs / 4;
 }

@@ -22,8 +22,8 @@ const blobTag = 0x30;
 const scratch = new DataView(new ArrayBuffer(8));
 
 /**
- * A key value as its column stores it; where the affinity lets a REAL stand beside an equal INTEGER
- * (BLOB any, the numeric ones −2^63), the INTEGER is taken, since SQL holds the two for one key.
+ * A key value as its column stores it. If the affinity allows both a REAL and an equal INTEGER (BLOB: any number;
+ * numeric affinities: −2^63), the INTEGER is used, since SQL treats the two as one key.
  */
 export function normaliseKey(value: Value, affinity: Affinity): Value {
   const stored = normalise(value, affinity);
@@ -41,8 +41,8 @@ export function encodeKeyText(values: readonly Value[]): string {
 }
 
 /**
- * Short texts encoded lately, in a direct-mapped cache: a pure memo. It spares building the key and,
- * more, hashing it: the same string is looked up again, not an equal one.
+ * A direct-mapped cache of recently encoded short texts. It saves building the key and, more importantly, hashing it:
+ * later lookups get the same string, not just an equal one.
  */
 const slots = 1024;
 const maxKnownUnits = 24;
@@ -133,7 +133,7 @@ function escape(text: string): string {
   return text.includes("\0") ? text.replaceAll("\0", "\0\xff") : text;
 }
 
-/** @param above what the key has above the double `floor`, below 2^16. */
+/** @param above how far the key exceeds the double `floor`; less than 2^16. */
 function encodeNumber(floor: number, above: number): string {
   scratch.setFloat64(0, floor === 0 ? 0 : floor);
   let high = scratch.getInt32(0);
@@ -195,7 +195,7 @@ function decodeNumber(bytes: Uint8Array, at: number, affinity: Affinity): Value 
   return isInt64(integer) ? integerValue(integer) : realValue(floor);
 }
 
-/** Where the 00 is that is not followed by FF; −1 when there is none. */
+/** The offset of the terminator, a 00 that is not followed by FF; −1 if there is none. */
 function endOfEscaped(bytes: Uint8Array, from: number): number {
   for (let i = from; i < bytes.length; i++) {
     if (bytes[i] !== 0) continue;

@@ -1,7 +1,7 @@
 /**
- * The merge of one row change into one row: causal length first (after the causal length sets of
- * Yu and Rostad, PaPoC 2020), then cell by cell within a life. Commutative, associative and
- * idempotent in values and in metadata: the state of a row is the join of the changes merged.
+ * Merges one row change into one row: causal length first (after the causal length sets of Yu and Rostad, PaPoC 2020),
+ * then cell by cell within a life. A life lasts from an insert to the next delete. The merge is commutative,
+ * associative and idempotent in values and in metadata: the state of a row is the join of the changes merged.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
@@ -11,15 +11,15 @@ import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** What an incoming causal length means for a row that has another or the same. */
+/** How an incoming causal length relates to the row's. */
 export type LifeDecision =
-  /** Of a life that is over: nothing of it is kept. */
+  /** Lower than the row's: the change is discarded. */
   | "stale"
-  /** Of the life, or the death, that the row has: cell by cell. */
+  /** Equal to the row's: the change is merged cell by cell. */
   | "same"
   /** A later life: the columns take their defaults, then the incoming cells are set. */
   | "begins"
-  /** A later death. */
+  /** A later delete. */
   | "ends";
 
 export function decideLife(held: number, incoming: number): LifeDecision {
@@ -37,7 +37,7 @@ export interface PreparedChange {
   /** Data columns written, by position, ascending or not; empty for deletes and tables of key columns alone. */
   readonly columns: readonly number[];
   readonly values: readonly Value[];
-  /** True where the value is an actor's running total of a counter. Null: nowhere. */
+  /** By cell, whether the value is an actor's running total of a counter. Null if none is. */
   readonly totals: readonly boolean[] | null;
 }
 
@@ -47,8 +47,7 @@ export function piecesOf(change: PreparedChange): number {
 }
 
 /**
- * Merges `change`, written by `origin`, into `row` and keeps `sum` and the origins' counts of
- * living pieces up to date.
+ * Merges `change`, written by `origin`, into `row`. Updates `sum` and the origins' reference counts.
  * @returns how many of its pieces changed the row.
  */
 export function mergeChange(
@@ -95,7 +94,7 @@ function mergeIntoLife(row: Row, change: PreparedChange, origin: Origin, sum: St
   return won;
 }
 
-/** Some cell of its present life is. */
+/** Whether any cell was written in the row's current life. */
 export function isWritten({ origins, counters }: Row): boolean {
   return (
     origins.some((origin) => origin !== null) ||
@@ -104,15 +103,15 @@ export function isWritten({ origins, counters }: Row): boolean {
 }
 
 /**
- * Where columns were dropped, a living row remembers a change without cells only as long as none of its cells is
- * written: whoever merged that change before the column went knows nothing of it any more.
+ * In a table with dropped columns, a live row keeps its sentinel only while none of its cells is written. A node that
+ * merged the sentinel's change before the drop has no record of it any more.
  */
 export function forgetSentinel(row: Row): void {
   row.sentinel?.release();
   row.sentinel = null;
 }
 
-/** A change without cells: of several for one life the larger (stamp, actor) is remembered. */
+/** Merges a change without cells. Within one life, the larger (stamp, actor) wins. */
 export function mergeSentinel(row: Row, origin: Origin, sum: StateSum): boolean {
   if (row.sentinel !== null && compareOrigins(origin, row.sentinel) <= 0) return false;
   setSentinel(row, origin, sum);

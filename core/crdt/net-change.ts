@@ -1,7 +1,6 @@
 /**
- * The net effect of a local transaction on one row: what goes into its version. Writing what is
- * there already, or a row that comes and goes within the transaction, leaves nothing; a living row
- * that was deleted and inserted again begins a new life.
+ * The net effect of a local transaction on one row: what goes into its version. Writing an unchanged value has no
+ * effect, nor has inserting a row and deleting it again. Deleting a live row and inserting it again begins a new life.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -17,12 +16,12 @@ import { idOf } from "./schema.ts";
 import type { TableRules } from "./table-rules.ts";
 import { integerValue, isInt64, type Value, valuesEqual } from "./value.ts";
 
-/** How a transaction leaves a row. */
+/** The state of a row at the end of a transaction. */
 export interface RowOutcome {
   readonly keyText: string;
   readonly key: readonly Value[];
   readonly alive: boolean;
-  /** Its life began in the transaction. */
+  /** Whether the transaction inserted the row. */
   readonly born: boolean;
   /** By data column; unused when not alive. */
   readonly values: readonly Value[];
@@ -30,7 +29,7 @@ export interface RowOutcome {
 
 export interface NetChange {
   readonly change: PreparedChange;
-  /** The same for the wire. */
+  /** The same change in its wire form. */
   readonly sent: RowChange;
   /** The latest stamp of what it overwrites; the transaction's own must be later. */
   readonly overwrites: Hlc | null;
@@ -90,7 +89,10 @@ function allCells(rules: TableRules, after: RowOutcome): Cells {
   return { columns: rules.allColumns, values, totals: null, sent };
 }
 
-/** Cells as they are found: mostly one alone, which as a literal takes a third of the room that `push` would make. */
+/**
+ * Collects changed cells. Usually there is just one, and an array literal takes a third of the memory that `push`
+ * allocates.
+ */
 class FoundCells implements Cells {
   columns: number[] = [];
   values: Value[] = [];
@@ -124,7 +126,7 @@ function changedCells(rules: TableRules, before: Row, after: RowOutcome, actor: 
       addIncrement(rules, before, i, value, actor, cells);
       continue;
     }
-    // What does not exceed a maximum that somebody wrote changes nothing.
+    // A write that does not exceed an already written maximum (or minimum) changes nothing.
     const written = before.origins[i] !== null;
     if (
       (policy === "max" || policy === "min") &&
@@ -150,7 +152,8 @@ function addIncrement(
   assert(isCount(value) && isCount(held), "a counter holds integers");
   const own = tallyOf(before, i, actor)?.total ?? 0;
   assert(isCount(own), "a tally is an integer");
-  // A counter that shows the last integer may stand past it: what is written is to be shown.
+  // The exact sum may lie beyond the 64-bit limit that the counter shows. Subtract the exact sum, so that the counter
+  // ends up at the written value.
   const counter = typeof held === "bigint" ? (before.counters?.[i] ?? null) : null;
   const increment = BigInt(value) - (counter === null ? BigInt(held) : exactCount(counter));
   const total = BigInt(own) + increment;
@@ -166,8 +169,8 @@ function addIncrement(
 }
 
 /**
- * The latest stamp of the given columns, or of the whole row when they are null: a new life or a
- * death overwrites everything.
+ * The latest stamp of the given columns, or of the whole row if `columns` is null: an insert or a delete overwrites
+ * everything.
  */
 function latestStamp(row: Row, columns: readonly number[] | null): Hlc | null {
   if (columns === null) {

@@ -16,7 +16,7 @@ import { isInt64, type Value } from "./value.ts";
 /** A local operation that cannot be carried out: the transaction fails and changes nothing. */
 export class OpError extends Error {
   override name = "OpError";
-  /** SQLite's name for it (sqlite.org/rescode.html). */
+  /** SQLite's result code (sqlite.org/rescode.html). */
   readonly code: string;
   /** What to write instead. */
   readonly hint: string | null;
@@ -98,7 +98,7 @@ export function dataValue(rules: TableRules, i: number, given: Value): Value {
   return value;
 }
 
-/** Refuses what a counter column cannot count. @throws OpError */
+/** Rejects a non-integer value for a counter column. @throws OpError */
 export function checkCount(rules: TableRules, column: ColumnSchema, value: Value): void {
   if (column.policy !== "counter" || isCount(value)) return;
   throw new OpError(
@@ -115,7 +115,10 @@ function described(value: Value): string {
   return `the number ${typeof value === "object" ? value.real : value}`;
 }
 
-/** What an inserted row has in each data column: what is given, else the default, unless it is to be worked out. @throws OpError */
+/**
+ * The data columns of an inserted row: the given value, else the default. Default expressions are not evaluated here.
+ * @throws OpError
+ */
 export function insertedValues(rules: TableRules, row: Columns): Value[] {
   const values = rules.defaults.slice();
   for (let i = 0; i < values.length; i++) {

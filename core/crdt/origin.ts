@@ -1,7 +1,6 @@
 /**
- * Where a piece of state comes from: one version of one actor. All cells that a version wrote
- * share one origin object, so that equality by reference is a fast path and the version's living
- * pieces can be counted in it.
+ * The version that wrote a piece of state. All cells that a version wrote share one origin object. That makes equality
+ * by reference a fast path, and lets the origin count how many of its pieces are not overwritten yet.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -10,10 +9,7 @@ import { Hasher } from "./state-hash.ts";
 
 const hasher = new Hasher();
 
-/**
- * Hashes of the actors met lately, in a direct-mapped cache: a pure memo, which spares hashing 32
- * digits for every version.
- */
+/** A direct-mapped cache of the hashes of recent actors. It saves hashing 32 digits for every version. */
 const slots = 1024;
 const knownActors: string[] = Array.from({ length: slots }, () => "");
 const knownA = new Int32Array(slots);
@@ -35,14 +31,14 @@ function beginWithActor(actor: ActorId): void {
 export class Origin {
   readonly actor: ActorId;
   readonly hlc: Hlc;
-  /** 0: unknown, the state came by repair and its version is not kept here. */
+  /** 0 if unknown: the state came by repair, and its version is not stored here. */
   readonly version: number;
-  /** What stands for (stamp, actor) in the state hash. */
+  /** The hash of (stamp, actor), for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
-  /** Cells, tombstones and rows of key columns alone whose state stems from this version. */
+  /** Reference count: the cells, tombstones and key-only rows whose current state this version wrote. */
   #live = 0;
-  /** Where the origin puts itself when the last of them is overwritten. */
+  /** The origin adds itself to this list when its count drops to 0. */
   readonly #dead: Origin[] | null;
 
   constructor(actor: ActorId, hlc: Hlc, version: number, dead: Origin[] | null = null) {
@@ -62,12 +58,12 @@ export class Origin {
     return this.#live;
   }
 
-  /** One more piece of state stems from here, or several. */
+  /** Counts pieces of state that this version has written. */
   retain(pieces = 1): void {
     this.#live += pieces;
   }
 
-  /** One of the pieces was overwritten, or several. */
+  /** Subtracts pieces that were overwritten. */
   release(pieces = 1): void {
     this.#live -= pieces;
     assert(this.#live >= 0, "no more pieces are overwritten than were written");

@@ -1,8 +1,7 @@
 /**
- * Replicated tables from the text of their CREATE TABLE statements. What cannot be replicated is
- * refused with one line that names the table, the column and the mend; what only SQLite can
- * enforce (UNIQUE, CHECK, foreign keys, generated columns) is recorded. `docs/merging.md` says how
- * merge policies are declared.
+ * Parses CREATE TABLE statements into replicated tables. What cannot be replicated is refused with one line that names
+ * the table, the column and the fix. What only SQLite can enforce (UNIQUE, CHECK, foreign keys, generated columns) is
+ * recorded. `docs/merging.md` says how merge policies are declared.
  */
 import { utf8Length } from "../base/utf8.ts";
 import { maxKeyColumns, maxNameBytes } from "../wire/limits.ts";
@@ -51,7 +50,7 @@ export function parseSchema(sql: readonly string[]): ParsedSchema {
   return { ok: true, tables };
 }
 
-/** SQLite's names differ by more than the case of ASCII letters. */
+/** SQLite ignores case in names, but only for ASCII letters. */
 export function foldCase(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 }
@@ -108,7 +107,7 @@ function formerly({ name, was }: Pick<ColumnSyntax, "name" | "was">): { readonly
   return was === null || was === name ? {} : { id: was };
 }
 
-/** One column is refused by itself. */
+/** Reports several nullable key columns in one error. `checkKeyColumn` reports a single one. */
 function checkFilled(table: string, key: readonly ColumnSyntax[]): void {
   const open = key.filter(({ notNull, defaultValue, defaultExpression }) => {
     return !notNull && (defaultValue ?? defaultExpression ?? null) === null;
@@ -129,7 +128,10 @@ function checkName(what: string, name: string, at: number): void {
   throw new SchemaError(`${what}: a name has at most ${maxNameBytes} bytes`, at);
 }
 
-/** What names the rows already: with it, what two nodes insert alike is one row, and not two in conflict. */
+/**
+ * Suggests an existing UNIQUE constraint as the primary key. Equal inserts on two nodes then merge into one row instead
+ * of conflicting.
+ */
 function likelyKey({ columns, constraints }: TableSyntax): string {
   const filled = columns.filter(({ notNull }) => notNull);
   const own = filled.find((column) => column.constraints.some(({ kind }) => kind === "unique"));
@@ -187,7 +189,7 @@ function keyOf(syntax: TableSyntax, stored: readonly ColumnSyntax[]): number[] {
   });
 }
 
-/** An INTEGER PRIMARY KEY is the rowid, but for the quirk that DESC behind the column undoes it. */
+/** An INTEGER PRIMARY KEY is the rowid, except when the column is declared PRIMARY KEY DESC: a quirk of SQLite. */
 function isRowid(
   syntax: TableSyntax,
   stored: readonly ColumnSyntax[],
@@ -263,7 +265,7 @@ function checkKeyColumn(
     throw fail(`a primary key does not merge; leave out ${policy.toUpperCase()}`);
 }
 
-/** The types of STRICT tables; a merge policy may follow in a comment only, since SQLite knows no other words. */
+/** The types of STRICT tables. SQLite accepts no other words there, so a merge policy has to go in a comment. */
 const strictTypes = new Set(["INT", "INTEGER", "REAL", "TEXT", "BLOB", "ANY"]);
 
 function columnAffinity(
@@ -299,7 +301,7 @@ function policyOf(column: ColumnSyntax, fail: (why: string) => SchemaError): Mer
   return (said ?? inType ?? "lww") as MergePolicy;
 }
 
-/** Why no row could have `value`, normalised, by default; null: rows can. */
+/** Why `value` (normalised) cannot be the column's default; null if it can. */
 export function whyNoDefault(
   table: TableSchema,
   column: ColumnSchema,

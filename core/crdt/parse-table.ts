@@ -1,6 +1,6 @@
 /**
- * The grammar of CREATE TABLE (sqlite.org/lang_createtable.html), read into what it says, with no
- * judgement of whether that can be replicated; `parse-schema.ts` judges.
+ * Parses the grammar of CREATE TABLE (sqlite.org/lang_createtable.html). Whether a table can be replicated is checked
+ * in `parse-schema.ts`.
  */
 import { SchemaError, type Token } from "./sql-tokens.ts";
 import { textToNumber } from "./sqlite-number.ts";
@@ -8,7 +8,7 @@ import { integerValue, realValue, type Value } from "./value.ts";
 
 export interface ColumnSyntax {
   readonly name: string;
-  /** Its first name, as a comment behind its present one says; null: it has none but that. */
+  /** The original name, from a `patina: was` comment after the current name; null if there is none. */
   readonly was: string | null;
   readonly at: number;
   type: string;
@@ -19,9 +19,9 @@ export interface ColumnSyntax {
   notNull: boolean;
   collation: string | null;
   generated: string | null;
-  /** Undefined: no literal. */
+  /** Undefined unless the default is a literal. */
   defaultValue: Value | undefined;
-  /** What stands behind DEFAULT where that is no literal. */
+  /** The SQL after DEFAULT, if it is not a literal. */
   defaultExpression: string | undefined;
   readonly constraints: ConstraintSyntax[];
 }
@@ -40,7 +40,7 @@ export interface KeyPart {
 export interface TableSyntax {
   readonly name: string;
   was: string | null;
-  /** As a comment behind its name says. */
+  /** Whether a `patina: regional` comment follows the name. */
   regional: boolean;
   readonly at: number;
   readonly columns: ColumnSyntax[];
@@ -51,7 +51,7 @@ export interface TableSyntax {
   withoutRowid: boolean;
 }
 
-/** What a `patina:` comment says of a table of which each region has its own rows. */
+/** The word in a `patina:` comment that marks a regional table. */
 export const regionalWord = "regional";
 
 /** Words that end a column's type. */
@@ -71,7 +71,7 @@ export class TableParser {
     this.#tokens = tokens;
   }
 
-  /** Past the semicolons between statements; true when nothing follows. */
+  /** Skips semicolons between statements. True if nothing follows. */
   atEnd(): boolean {
     while (this.#takePunctuation(";"));
     return this.#next >= this.#tokens.length;
@@ -118,7 +118,7 @@ export class TableParser {
     return table;
   }
 
-  /** What comments behind the table's name say. */
+  /** Reads the `patina:` comments after the table's name. */
   #directives(table: TableSyntax): void {
     for (;;) {
       const token = this.#peek();
@@ -202,7 +202,7 @@ export class TableParser {
       this.#next++;
     }
     if (to > from && this.#isPunctuation("(")) to = this.#skipParentheses();
-    // Of a type that begins with a quote SQLite takes what is in the quotes and no more.
+    // If a type begins with a quote, SQLite uses only the quoted part.
     const quoted = first?.kind === "string" || (first?.kind === "name" && first.quote !== "");
     column.type = to > from && quoted ? first.name : this.#sql.slice(from, to);
   }
@@ -353,7 +353,7 @@ export class TableParser {
     column.defaultExpression = this.#sql.slice(from, this.#tokens[this.#next - 1]?.end);
   }
 
-  /** Undefined when what follows is not a literal. @param isBare a word stands for its own text. */
+  /** Undefined if no literal follows. @param isBare not in parentheses, so a bare word counts as a string. */
   #literal(isBare: boolean): Value | undefined {
     let sign = "";
     while (this.#isPunctuation("-") || this.#isPunctuation("+")) {
@@ -457,7 +457,7 @@ export class TableParser {
   }
 }
 
-/** What a comment `patina: was NAME` says; null: it says something else. */
+/** The NAME of a `patina: was NAME` comment; null for any other directive. */
 export function formerName(directive: string): string | null {
   const [, quoted, plain] = /^was\s+(?:"((?:[^"]|"")+)"|(\S+))$/.exec(directive) ?? [];
   return quoted?.replaceAll('""', '"') ?? plain ?? null;

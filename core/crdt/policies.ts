@@ -6,12 +6,11 @@ import { integerValue, type Value } from "./value.ts";
 import { compareValues } from "./value-order.ts";
 
 /**
- * True when the incoming write replaces the held one. Equal writes do not win, so that a
- * duplicate changes nothing.
+ * True when the incoming write replaces the held one. Equal writes do not win, so that a duplicate changes nothing.
  * - `lww`: the larger (stamp, actor).
- * - `max`, `min`: the larger or smaller value; NULL, which is no value yet, loses to any; among
- *   equal values the larger (stamp, actor), so that metadata agree as well.
- * - `counter`: what a life begins with is as `lww`; what is added stands beside it, see `Counter`.
+ * - `max`, `min`: the larger or smaller value; NULL, which is no value yet, loses to any; among equal values the larger
+ *   (stamp, actor), so that metadata agree as well.
+ * - `counter`: the base value merges like `lww`; increments are kept separately, see `Counter`.
  */
 export function wins(
   policy: MergePolicy,
@@ -34,7 +33,7 @@ export function wins(
   }
 }
 
-/** Above 0 when `value` lies further out than `held`. NULL lies further out than nothing. */
+/** Above 0 if `value` is larger (`max`) or smaller (`min`) than `held`. NULL loses to every other value. */
 export function extremeOrder(policy: "max" | "min", value: Value, held: Value): number {
   if (value === null || held === null) return Number(value !== null) - Number(held !== null);
   const order = compareValues(value, held);
@@ -48,7 +47,7 @@ export interface Tally {
   total: Value;
 }
 
-/** A counter cell: what the life began with (or the default) and what each actor has added. */
+/** A counter cell: its base (the inserted value or the default) and what each actor has added. */
 export interface Counter {
   base: Value;
   /** Sorted by actor. */
@@ -64,8 +63,8 @@ export function isCount(value: Value): value is number | bigint {
 }
 
 /**
- * The INTEGER that a counter takes for `value`, as `CAST(… AS INTEGER)` makes it: no node writes
- * anything else today, but released ones did.
+ * Converts `value` to an INTEGER like `CAST(… AS INTEGER)`. Current nodes write only integers to counters, but earlier
+ * releases wrote other values too.
  */
 export function countOf(value: Value): number | bigint {
   if (isCount(value)) return value;
@@ -104,7 +103,7 @@ export function counterValue(counter: Counter): Value {
   return integerValue(clamp(BigInt(sum as number | bigint)));
 }
 
-/** The same without bounds: concurrent additions may come to more than 64 bits hold. */
+/** Like `counterValue`, but not clamped: concurrent increments may add up to more than 64 bits hold. */
 export function exactCount({ base, tallies }: Counter): bigint {
   return tallies.reduce(
     (sum, { total }) => sum + BigInt(total as number | bigint),

@@ -1,7 +1,7 @@
 /**
- * Resolves row changes from the wire against the tables known here. What the author's schema
- * allowed and this one does not know is told by a reason: the version waits in quarantine. What no
- * schema allows is hostile or damaged and throws `WireError`.
+ * Resolves row changes from the wire against the local tables. If the author's schema allowed a change and the local
+ * one does not, the result is a reason, and the version waits in quarantine. A change that no schema allows is hostile
+ * or damaged and throws `WireError`.
  */
 import { roomFor } from "../base/room.ts";
 import type { RowChange } from "../wire/changes.ts";
@@ -14,15 +14,17 @@ import { whyNotStored } from "./store-class.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** Far above what a row lives through, far below where adding 1 stops being exact. */
+/** Far more than any real row reaches, and far below the point where adding 1 stops being exact. */
 export const maxCausalLength = 2 ** 48;
 
-/** Of all changes that write no cell. */
+/** Shared by all changes that write no cell. */
 const none: never[] = [];
 
 /**
- * @param tables by what versions call them. @param gone those that were dropped.
- * @returns the resolved change, or why it cannot be applied here yet; null: its table was dropped. @throws WireError
+ * @param tables by table id.
+ * @param gone ids of dropped tables.
+ * @returns the resolved change, or why it cannot be applied here yet; null if its table was dropped.
+ * @throws WireError
  */
 export function prepareChange(
   tables: ReadonlyMap<string, TableRules>,
@@ -71,7 +73,7 @@ export function prepareChange(
   };
 }
 
-/** A change that wrote dropped columns alone is then one without cells. */
+/** Filters out dropped columns. A change that wrote only those becomes a change without cells. */
 function cellsThatCount(rules: TableRules, cells: RowChange["cells"]): RowChange["cells"] {
   return cells.filter(({ column }) => {
     return rules.position(column) !== undefined || !rules.gone.has(column);
@@ -92,7 +94,7 @@ function prepareKey(rules: TableRules, sent: readonly Value[]): readonly Value[]
     if (value === null) throw new WireError("NULL in a primary key");
     const why = whyNotStored(rules.schema, keyColumns[i] as (typeof keyColumns)[number], value);
     if (why !== null) return why;
-    // Mostly it is sent as it is stored.
+    // Usually the key arrives normalised and needs no copy.
     if (value !== sent[i]) key = key.with(i, value);
   }
   return key;

@@ -1,6 +1,6 @@
 /**
- * Rows with all that decides merges, out to a peer and back in: what repair by key range and
- * snapshots carry. Merging a row's state is the join of all changes that made it.
+ * Exports and imports rows with their merge metadata, for repair by key range and for snapshots. Merging a row's state
+ * equals merging all the changes that produced it.
  */
 import type { RowState } from "../node/store.ts";
 import { type CellState, decodeRowCells, encodeRowCells, type Stamp } from "../wire/row-state.ts";
@@ -61,9 +61,9 @@ interface KnownCell {
 
 /**
  * Merges a row's state into the row of its key.
- * @param find gives that row, made if need be.
- * @returns whether the row changed; a row with columns unknown here is passed over.
- * @throws WireError when the state is none that a row can have.
+ * @param find returns that row, creating it if needed.
+ * @returns whether the row changed; a row with unknown columns is skipped.
+ * @throws WireError if the state is invalid.
  */
 export function mergeRowState(
   rules: TableRules,
@@ -125,7 +125,7 @@ function mergeCellState(
   return changed;
 }
 
-/** As `settleContradiction`, for two totals of one addition. */
+/** Like `settleContradiction`, for two different totals with the same origin. */
 function settleTotals(
   rules: TableRules,
   row: Row,
@@ -142,8 +142,8 @@ function settleTotals(
 }
 
 /**
- * One write with two values: a store is damaged, and nobody can tell which. The larger value is
- * taken, so that all agree again. Max and min columns settle this by their policy.
+ * Two values with the same origin mean that a store is damaged, and nobody can tell which one. The larger value wins,
+ * so that all nodes agree again. Max and min columns settle this by their policy.
  */
 function settleContradiction(
   rules: TableRules,

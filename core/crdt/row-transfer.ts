@@ -1,4 +1,4 @@
-/** Rows of a table that is made anew: what they are in the new one, with all that decides their merges. */
+/** Converts the rows of a rebuilt table to its new definition, with their merge metadata. */
 import { normalise } from "./affinity.ts";
 import { forgetSentinel, isWritten, mergeSentinel } from "./merge.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
@@ -8,10 +8,10 @@ import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** What the author of a version wrote into a column of the row; undefined: nobody knows any more. */
+/** The value that a version's author originally wrote to a cell; undefined if it is no longer known. */
 export type SentValue = (origin: Origin, keyText: string, column: string) => Value | undefined;
 
-/** `from`, of which nothing changes, comes into `to` as far as that has its columns. */
+/** Copies `from` into `to`, for the columns that the new table has. `from` is not modified. */
 export function transferRow(
   before: TableRules,
   from: Row,
@@ -35,11 +35,11 @@ export function transferRow(
       return;
     }
     const { affinity, policy } = rules.dataColumns[at] as ColumnSchema;
-    // What the one sums up and the other overwrites does not go over.
+    // Cells are not copied if the merge policy changed: the old one may sum what the new one overwrites.
     if (policy !== column.policy) return;
     if (origin !== null) {
       const held = counterBase(from, i);
-      // Another type may have made something else of it.
+      // The old type may have converted the value, so prefer the original.
       const value = mayDiffer(held, column.affinity, affinity)
         ? (sent(origin, from.keyText, idOf(column)) ?? held)
         : held;
@@ -52,15 +52,15 @@ export function transferRow(
   else if (latest !== null) mergeSentinel(to, latest, sum);
 }
 
-/** Whether what was written, and is `held` by a column of one type, may be something else in one of another type. */
+/** Whether the original write, stored as `held` under affinity `from`, might convert differently under `to`. */
 function mayDiffer(held: Value, from: Affinity, to: Affinity): boolean {
   if (from === to || from === "blob" || held === null) return false;
-  // Text that is no number was text.
+  // Text that does not look like a number was written as text.
   if (typeof held === "string") return from === "text" && /^[-+.\d]/.test(held);
   return !(held instanceof Uint8Array);
 }
 
-/** Nothing stems from what it was any more. */
+/** Releases all of the row's references to origins. */
 export function releaseRow(row: Row): void {
   row.sentinel?.release();
   for (const origin of row.origins) origin?.release();

@@ -1,6 +1,6 @@
 /**
- * A replicated row with all that decides merges, and its share of the state hash. Both stores
- * merge into this shape: the one in memory keeps rows so, the SQLite store unpacks a row into it.
+ * A replicated row with its merge metadata, and its share of the state hash. Both stores merge into this shape: the
+ * in-memory store keeps its rows in it, the SQLite store unpacks a row into it.
  */
 import type { TableRules } from "./table-rules.ts";
 import type { Origin } from "./origin.ts";
@@ -16,12 +16,12 @@ export class Row {
   readonly keyText: string;
   /** In the order of the PRIMARY KEY clause. */
   readonly key: readonly Value[];
-  /** Table and key in the state hash. */
+  /** The hash of table and key, for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
   /** 0: never inserted; odd: alive; even: deleted. */
   causalLength = 0;
-  /** The version of the latest change without cells: of a tombstone, or of a row of key columns alone. */
+  /** The origin of the latest change without cells: a delete, or the insert of a key-only row. */
   sentinel: Origin | null = null;
   readonly hashesSentinel: boolean;
   /** By data column; empty unless the row is alive. */
@@ -47,7 +47,7 @@ export class Row {
 
 const hasher = new Hasher();
 
-/** Stands for table and key in the hashes of a row; good until the next hash is taken. */
+/** The hash of table and key, which seeds all hashes of a row. Valid until the next hash is computed. */
 export function rowSeed(rules: TableRules, key: readonly Value[]): Hasher {
   hasher.begin(rules.seedA, rules.seedB);
   for (let i = 0; i < key.length; i++) hasher.value(key[i] as Value);
@@ -57,7 +57,7 @@ export function rowSeed(rules: TableRules, key: readonly Value[]): Hasher {
 const rowMark = 0x726f7773;
 const tallyMark = 0x74616c79;
 
-/** What a living row itself adds to a digest; good until the next hash is taken. */
+/** What a live row adds to a digest, without its cells. Valid until the next hash is computed. */
 export function hashRowOf(
   seedA: number,
   seedB: number,
@@ -76,7 +76,7 @@ export function hashRowOf(
   return hasher;
 }
 
-/** What one of its cells adds; good until the next hash is taken. */
+/** What one cell adds to a digest. Valid until the next hash is computed. */
 export function hashCellOf(
   seedA: number,
   seedB: number,
@@ -117,7 +117,7 @@ function hashTally(row: Row, columnSeed: number, tally: Tally): Hasher {
   return hasher;
 }
 
-/** Ends the life that the row has, if any, and begins life or death `causalLength` with nothing written. */
+/** Discards the row's state and restarts it at `causalLength`, alive or deleted, with nothing written. */
 export function beginLife(rules: TableRules, row: Row, causalLength: number, sum: StateSum): void {
   if (row.sentinel !== null) row.sentinel.release();
   if (row.causalLength % 2 === 1) {
@@ -166,7 +166,7 @@ export function setSentinel(row: Row, origin: Origin, sum: StateSum): void {
   if (alive) sum.add(hashRow(row));
 }
 
-/** Writes cell `i`; of a counter, what its life began with. */
+/** Writes cell `i`; for a counter, its base. */
 export function setCell(
   rules: TableRules,
   row: Row,

@@ -1,10 +1,10 @@
-/** Which changes of a schema lose nothing: new tables, and new columns behind or between the old ones. */
+/** Checks that a schema change loses nothing: it may add tables, and columns after or between the old ones. */
 import { oneLine } from "./sql-tokens.ts";
 import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "./schema.ts";
 
 const otherwise = "put it back, or add a column of another name and copy the values with an UPDATE";
 
-/** As people know them. */
+/** The names used in messages. */
 const policies: Readonly<Record<MergePolicy, string>> = {
   lww: "the last write",
   max: "MAX",

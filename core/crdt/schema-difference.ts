@@ -1,4 +1,7 @@
-/** In what two schemas differ: nodes that have one each hold the same writes and show other rows. */
+/**
+ * Finds the differences between two schemas. Nodes whose schemas differ can hold the same writes and show different
+ * rows.
+ */
 import type { ColumnSchema, ConstraintSchema, TableSchema } from "./schema.ts";
 import { oneLine } from "./sql-tokens.ts";
 import { isReal, type Value, valuesEqual } from "./value.ts";
@@ -9,10 +12,10 @@ export interface SchemaDifference {
   readonly column: string | null;
   /** What it is about: "type", "default", "NOT NULL", "merge policy", "primary key", "constraint", … */
   readonly what: string;
-  /** As the one and the other have it; null: not at all. */
+  /** The setting on each side; null if that side lacks it. */
   readonly here: string | null;
   readonly there: string | null;
-  /** No reload brings the one to the other, as tables only grow: the files were never the same. */
+  /** Whether no reload can turn one schema into the other. Tables only grow, so the files were never the same. */
   readonly lasting: boolean;
 }
 
@@ -69,7 +72,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
     const isStored = column.affinity !== other.affinity || one.strict || isKey(one, column);
     compare(name, "type", typeOf(column), typeOf(other), isStored);
     compare(name, "merge policy", column.policy, other.policy);
-    // What no merge depends on, a reload may change.
+    // A reload may change these as long as merges are not affected.
     const matters = !valuesEqual(column.defaultValue, other.defaultValue);
     compare(name, "NOT NULL", yes(column.notNull), yes(other.notNull), matters);
     compare(name, "default", defaultOf(column), defaultOf(other), matters);
@@ -80,7 +83,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
   }
   compare(null, "STRICT", yes(one.strict), yes(two.strict));
   compare(null, "WITHOUT ROWID", yes(one.withoutRowid), yes(two.withoutRowid));
-  // A column that one side has more may bring constraints with it.
+  // An extra column on one side may bring constraints with it.
   const grown = found.some(({ what }) => what === "column");
   const [here, there] = [constraintsOf(one), constraintsOf(two)];
   for (const [key, { text, kind }] of here) {
@@ -92,7 +95,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
   return found;
 }
 
-/** Others come and go by a reload. */
+/** Whether a reload cannot add or remove constraints of this kind. */
 function isFixed(kind: ConstraintSchema["kind"]): boolean {
   return kind !== "generated" && kind !== "check";
 }
@@ -101,7 +104,7 @@ function isKey({ columns, keyColumns }: TableSchema, column: ColumnSchema): bool
   return keyColumns.includes(columns.indexOf(column));
 }
 
-/** By what is equal for constraints that differ in layout alone. */
+/** Keyed by their text with the layout normalised. */
 function constraintsOf({ constraints }: TableSchema): Map<string, ConstraintSchema> {
   return new Map(constraints.map((constraint) => [oneLine(constraint.text), constraint]));
 }

@@ -1,6 +1,6 @@
 /**
- * The changes that operators have made to the cluster's schema. Each has a row in the table of the schema, so that all
- * nodes know which was the last, and which were taken back.
+ * The history of the changes that operators have made to the cluster's schema. Each has a row in the schema table, so
+ * that all nodes know which was the last and which were undone.
  */
 import { hashText } from "../base/hash.ts";
 import type { Op } from "../node/store.ts";
@@ -18,20 +18,20 @@ import { rowsOf } from "./schema-to-rows.ts";
 import { oneLine } from "./sql-tokens.ts";
 import { realValue } from "./value.ts";
 
-/** The kind of their rows. */
+/** The `kind` of these rows in the schema table. */
 const stepKind = "change";
 
 export interface SchemaStep {
   /** The version that made it. */
   readonly id: string;
   readonly atMs: number;
-  /** The change that it took back; null: it took none back. */
+  /** The change that this one undid, or null. */
   readonly undoes: string | null;
-  /** The region whose rows of regional tables it brought back; null: none. */
+  /** The region whose regional rows this change restored, or null. */
   readonly region: string | null;
-  /** Tables and columns that began anew with it. */
+  /** Tables and columns that this change recreated under new ids. */
   readonly anew: readonly Successor[];
-  /** Then: up to which version of each author their rows have all that was written. */
+  /** For those: by author, the version up to which the copied rows include all writes. */
   readonly held: Readonly<Record<string, number>>;
   /** Its author has copied rows for it, or recorded what its files said, in the versions before. Nobody applies it without them. */
   readonly copies: boolean;
@@ -39,10 +39,10 @@ export interface SchemaStep {
   readonly from: string | null;
 }
 
-/** What versions call a table, and its columns, that has begun anew. */
+/** The old and new ids of a recreated table and its columns. */
 export interface Successor {
   readonly from: string;
-  /** The same: only these columns have begun anew. */
+  /** Equal to `from` if only columns were recreated. */
   readonly to: string;
   readonly columns: readonly (readonly [from: string, to: string])[];
 }
@@ -60,7 +60,7 @@ function textOf({ region, anew, held, copies, from }: Rest): string {
   return region === null ? "" : regionWord + region;
 }
 
-/** No text that a peer may have put there is an error. */
+/** Malformed text is not an error, since a peer may have written anything. */
 function restOf(text: string): Rest {
   if (text.startsWith(regionWord)) return { ...plainStep, region: text.slice(regionWord.length) };
   if (!text.startsWith("{")) return plainStep;
@@ -79,7 +79,7 @@ function restOf(text: string): Rest {
   }
 }
 
-/** Why a version waits in which `needsCopies` is true of a row. */
+/** Why a version waits if `needsCopies` is true for one of its rows. */
 export const whyCopiesLack =
   "the rows that were copied for a change of the schema have not all arrived";
 
@@ -87,7 +87,7 @@ export function needsCopies(change: RowChange): boolean {
   return restIn(change).copies;
 }
 
-/** Whether it tells of a change of the schema with which tables or columns begin anew. */
+/** Whether the row records a schema change that recreates tables or columns. */
 export function beginsAnew(change: RowChange): boolean {
   return restIn(change).anew.length > 0;
 }
@@ -139,15 +139,15 @@ export function tablesDigest(tables: readonly TableSchema[]): string {
   return `${(hi >>> 0).toString(16)}-${(lo >>> 0).toString(16)}`;
 }
 
-/** What people call a change. */
+/** The short name of a change, for people. */
 export function nameOfStep(id: string): string {
   const [author = "", version = ""] = id.split("/");
   return `${author.slice(0, 8)}/${version}`;
 }
 
 /**
- * The change that was taken back last, in whichever regions, if rows of regional tables come back with it: who asks
- * for one more may mean this one. Null: there is none, or the schema was changed since.
+ * The steps that undid the most recently undone change, in any region, if they restored regional rows. An operator who
+ * asks for another undo may mean that same change. Null if there are none, or the schema was changed since.
  */
 export function takenBackByRegion(steps: readonly SchemaStep[]): readonly SchemaStep[] | null {
   const last = steps.at(-1)?.undoes ?? null;
@@ -155,7 +155,7 @@ export function takenBackByRegion(steps: readonly SchemaStep[]): readonly Schema
   return last !== null && back.some(({ region }) => region !== null) ? back : null;
 }
 
-/** The changes that were not taken back, the last one first. */
+/** The changes that were not undone, newest first. */
 export function standing(steps: readonly SchemaStep[]): readonly SchemaStep[] {
   const undone = new Set(steps.map(({ undoes }) => undoes));
   return steps.filter(({ id, undoes }) => undoes === null && !undone.has(id)).toReversed();

@@ -1,6 +1,7 @@
 /**
- * What is what when a schema changes. Versions name tables and columns, so the name under which each was made is
- * its identity for good; SQL's name for it may change. Schema files say it by a comment: `people /* patina: was users *\/`.
+ * Tracks the identity of tables and columns across schema changes. Versions refer to them by name, so the name under
+ * which each was created is its permanent id, even if it is renamed in SQL. Schema files declare a rename with a
+ * comment: `people /* patina: was users *\/`.
  */
 import { foldCase } from "./parse-schema.ts";
 import type { Declared, SchemaRow } from "./schema-rows.ts";
@@ -11,22 +12,24 @@ interface Named {
   readonly was: string | null;
 }
 
-/** What there is, and what there was. */
+/** The ids that exist now or existed before. */
 interface Known {
   /** By folded name. */
   readonly ids: Map<string, string>;
   readonly used: Set<string>;
-  /** These are nobody's any more. */
+  /** Retired ids, which nothing may take again. */
   readonly gone: ReadonlySet<string>;
-  /** Of what begins anew: what its new identity says beside the name. */
+  /** For a table or column that is recreated: the tag that its new id adds to the name. */
   readonly tagOf: (id: string) => string | undefined;
 }
 
 /**
- * `next` with each table and column under its identity. @param now what the node has.
- * @param anew by `anewKey`, what begins anew though it is called as before, with a tag for how its rows merge from now on.
- * The tag is in the new identity: two nodes that ask for the same at once make one thing, else they make two.
- * @param isOld `next` is a schema of before: what has the same identity still is the same, whatever it is called by now.
+ * `next` with an id assigned to each table and column.
+ * @param now the node's current schema.
+ * @param anew by `anewKey`, the tables and columns that are recreated under the same name, each with a tag for its new
+ *   merge rules. The tag is part of the new id, so two nodes that concurrently ask for the same change get the same id,
+ *   and different ids otherwise.
+ * @param isOld `next` is an earlier schema: an id that still exists is matched, whatever its name is now.
  */
 export function withIdentities(
   rows: readonly SchemaRow[],
@@ -154,12 +157,13 @@ function identities(
     if (living.has(id)) take(one, id);
   }
   const names = new Set(wanted.map(({ name }) => foldCase(name)));
-  // The comment may stay for ever: where there is one of the name already, it counts only as long as it says of whom.
+  // A `was` comment may stay for ever. If the name exists already, the comment counts only while the former name exists
+  // too and the new schema no longer uses it.
   const isRenamed = ({ name, was }: Named): boolean => {
     if (was === null || !ids.has(foldCase(name))) return was !== null;
     return ids.has(foldCase(was)) && !names.has(foldCase(was));
   };
-  // Who says what it was goes before whoever only has the name by now.
+  // An explicit rename takes precedence over a match by name.
   for (const one of wanted) {
     if (found.has(one) || one.was === null || !isRenamed(one)) continue;
     const id = ids.get(foldCase(one.was)) ?? one.was;

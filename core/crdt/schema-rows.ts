@@ -28,13 +28,13 @@ export interface SchemaRow {
   readonly kind: string;
   /** The id of the table that a column or constraint belongs to; else "". */
   readonly owner: string;
-  /** What versions call it. */
+  /** The id that versions use. It survives renames. */
   readonly id: string;
   /** What SQL calls it. */
   readonly name: string;
   /**
-   * For a table, what follows its columns, after the mark of a regional one. For a column, what follows its name. For
-   * all else, the whole statement or constraint.
+   * For a table, the options after its columns, preceded by `regionalMark` if it is regional. For a column, what
+   * follows its name. For all else, the whole statement or constraint.
    */
   readonly sql: string;
   /** Sorts it among those of its kind. */
@@ -42,7 +42,7 @@ export interface SchemaRow {
   readonly gone: boolean;
 }
 
-/** A statement of a schema, with what it makes. */
+/** A statement of a schema, and the object that it creates. */
 export interface Declared {
   readonly kind: DeclaredKind;
   readonly name: string;
@@ -55,11 +55,11 @@ export interface ClusterSchema {
   readonly objects: readonly Declared[];
   /** `knownKey` of everything that has a row, also of what is gone. */
   readonly known: ReadonlySet<string>;
-  /** What was left out or renamed, because it cannot exist beside something else: a line each. */
+  /** One line for each object that was left out or renamed because it clashes with another. */
   readonly left: readonly string[];
 }
 
-/** In the order in which they are made, as the later ones name the earlier ones. */
+/** In order of creation, since later kinds refer to earlier ones. */
 export const objectKinds: readonly ObjectKind[] = [
   "table",
   "local",
@@ -69,10 +69,10 @@ export const objectKinds: readonly ObjectKind[] = [
   "trigger",
 ];
 
-/** The kind of rows that wait for the node that began their table anew (`runtime/store/migration/late-rows.ts`). */
+/** The `kind` of rows that wait for the node that recreated their table (`runtime/store/migration/late-rows.ts`). */
 export const lateKind = "late";
 
-/** @param id what versions call a table; the name of anything else, in lower case */
+/** @param id a table's id; for anything else, its name in lower case */
 export function knownKey(kind: string, id: string): string {
   return `${kind === "local" ? "table" : kind} ${id}`;
 }
@@ -121,7 +121,7 @@ export function schemaFromRows(rows: readonly SchemaRow[]): ClusterSchema {
   return { objects, known, left };
 }
 
-/** What was dropped, by what versions call it. */
+/** The ids of dropped tables and columns. */
 export interface GoneNames {
   readonly tables: ReadonlySet<string>;
   /** By table. */
@@ -147,7 +147,9 @@ function byPlace(a: SchemaRow, b: SchemaRow): number {
   return a.place - b.place || compare(a.kind, b.kind) || compare(a.id, b.id);
 }
 
-/** Of several with one name the first keeps it: what holds rows is never left out. */
+/**
+ * If names clash, the first keeps the name and the others get a suffix: a table or column is never left out for that.
+ */
 function freeName(taken: ReadonlySet<string>, name: string): string {
   let free = name;
   for (let n = 2; taken.has(foldCase(free)); n++) free = `${name}_${n}`;

@@ -1,4 +1,4 @@
-/** A CREATE TABLE statement taken apart into what can change by itself, and put together again. */
+/** Splits a CREATE TABLE statement into the parts that can change independently, and joins them again. */
 import { foldCase } from "./parse-schema.ts";
 import { formerName, regionalWord } from "./parse-table.ts";
 import type { Declared } from "./schema-rows.ts";
@@ -7,9 +7,9 @@ import { SchemaError, type Token, tokenize } from "./sql-tokens.ts";
 export interface TablePart {
   /** Null: a constraint of the table. */
   readonly column: string | null;
-  /** What versions call the column, where it was renamed. */
+  /** The column's id in versions, if it was renamed. */
   readonly was: string | null;
-  /** Of a column what stands behind its name; of a constraint all of it. */
+  /** For a column, the text after its name; for a constraint, all of it. */
   readonly sql: string;
 }
 
@@ -18,20 +18,20 @@ export interface TableText {
   readonly was: string | null;
   /** Its rows stay on their node. */
   readonly local: boolean;
-  /** They stay in their region. */
+  /** Its rows stay in their region. */
   readonly regional: boolean;
   /** Columns and constraints as they are declared. */
   readonly parts: readonly TablePart[];
-  /** What stands behind the columns: STRICT, WITHOUT ROWID. */
+  /** The text after the columns: STRICT, WITHOUT ROWID. */
   readonly options: string;
 }
 
-/** Behind the name of a table. */
+/** Follows the name of a regional table. */
 export const regionalMark = `/* patina: ${regionalWord} */`;
 
 const constraintWords = /^(CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/i;
 
-/** @param sql one CREATE TABLE that was found right before. */
+/** @param sql one CREATE TABLE that has already been validated. */
 export function takeApart(sql: string): TableText {
   const tokens = tokenize(sql);
   const { head, parts, rest } = cut(tokens);
@@ -50,7 +50,7 @@ function says(head: readonly Token[], word: string): boolean {
   return head.some((token) => token.kind === "directive" && token.text === word);
 }
 
-/** The tokens of a CREATE TABLE: from the name of the table on, of each column and constraint, and behind them. */
+/** Splits the tokens of a CREATE TABLE: the name with its comments, each column and constraint, and the rest. */
 function cut(tokens: readonly Token[]): {
   readonly head: readonly Token[];
   readonly parts: readonly (readonly Token[])[];
@@ -63,7 +63,7 @@ function cut(tokens: readonly Token[]): {
   const first = named === undefined ? 0 : tokens.indexOf(named);
   const before = tokens.slice(0, first).filter(({ kind }) => kind === "directive");
   const head = [...tokens.slice(first, open), ...before];
-  // A local table may be made by a query.
+  // A local table may be created by AS SELECT.
   if (!isSign(begin, "(")) return { head, parts: [], rest: tokens.slice(open) };
   const parts: Token[][] = [];
   let depth = 0;
@@ -87,7 +87,7 @@ function isName(token: Token | undefined): token is Name {
   return token?.kind === "name" || token?.kind === "string";
 }
 
-/** Of a column: its name. Null: a constraint. */
+/** The column's name; null for a constraint. */
 function nameOf(part: readonly Token[]): Name | null {
   const first = part.find(({ kind }) => kind !== "directive");
   if (!isName(first)) return null;
@@ -116,8 +116,9 @@ function formerIn(tokens: readonly Token[]): string | null {
 }
 
 /**
- * The statement with a comment that says what versions call the table and its columns, where that is another than
- * the name. All else stands where it stood. @param ids by name as declared; null: that of the table
+ * Adds a `patina: was` comment to the table and to each column whose id differs from its name. The rest of the text is
+ * unchanged.
+ * @param ids by declared column name; the key null stands for the table
  */
 export function withIds(sql: string, ids: ReadonlyMap<string | null, string>): string {
   const { head, parts } = cut(tokenize(sql));
@@ -145,7 +146,9 @@ function formerComment(id: string): string {
   return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoted(id)} */`;
 }
 
-/** Two people may have made one table at once, each with another primary key: the first that is declared stays. */
+/**
+ * Two people may have created the same table concurrently with different primary keys. Keeps the first one declared.
+ */
 export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
   let hasKey = false;
   return parts.flatMap((part) => {
@@ -185,7 +188,7 @@ function isSign(token: Token | undefined, text: string): boolean {
   return token?.kind === "punctuation" && token.text === text;
 }
 
-/** The other names of a table and its columns. */
+/** The names to translate a table and its columns to. */
 export interface TableNames {
   readonly name: string;
   /** By their present names. */
@@ -193,9 +196,9 @@ export interface TableNames {
 }
 
 /**
- * Finds the other names of a table. Rows of the cluster's schema have indexes with the names that versions use, since
- * whoever writes such a row may know older names than others do.
- * @param to `name`: from what versions call them to what SQL calls them; `id`: the reverse
+ * Translates between the ids and the SQL names of tables and columns. The cluster's schema stores indexes with ids,
+ * because the node that writes such a row may know older names than the others.
+ * @param to `name`: from ids to SQL names; `id`: the reverse
  */
 export function tableNames(
   objects: readonly Declared[],
@@ -224,7 +227,7 @@ function add<T>(map: Map<string, T>, name: string, value: T): void {
   if (!map.has(foldCase(name))) map.set(foldCase(name), value);
 }
 
-/** A CREATE INDEX with other names for its table and columns. @param find null: there is no such table */
+/** Renames the table and columns in a CREATE INDEX. @param find returns null for an unknown table */
 export function renameInIndex(sql: string, find: (table: string) => TableNames | null): string {
   const tokens = tokenize(sql);
   const on = tokens.findIndex((token) => isWord(token, "ON"));
@@ -252,7 +255,7 @@ export function putTogether(table: TableText): string {
       part.column === null
         ? part.sql
         : `${nameInSql(part.column)}${mark(part.column, part.was)} ${part.sql}`.trimEnd();
-    // A comment of one line would hide the comma.
+    // A line comment would swallow the comma.
     return /--[^\n]*$/.test(line) ? `  ${line}\n` : `  ${line}`;
   });
   const rows = local ? " /* patina: local */" : regional ? ` ${regionalMark}` : "";

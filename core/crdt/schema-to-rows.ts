@@ -30,9 +30,9 @@ type Part = Pick<SchemaRow, "id" | "name" | "sql">;
 const schemaKinds: ReadonlySet<string> = new Set<RowKind>([...objectKinds, "column", "constraint"]);
 
 /**
- * The operations after which the rows describe the schema `next`.
- * @param now the schema of this node, which may have objects without rows; all that is not in `next` is dropped
- * @param isOld `next` is a schema of before: columns that come back stand where they stood
+ * The operations that make the rows describe the schema `next`.
+ * @param now this node's schema, which may have objects without rows; everything not in `next` is dropped
+ * @param isOld `next` is an earlier schema: restored columns get their old positions back
  */
 export function rowsToWrite(
   rows: readonly SchemaRow[],
@@ -179,7 +179,7 @@ function holdsData(kind: string): boolean {
   return kind === "table" || kind === "local" || kind === "column";
 }
 
-/** Where each of these stands among those of its kind. Those that have a row keep their place, if possible. */
+/** The sort position of each part among those of its kind. Parts that have a row keep their position if possible. */
 function placesOf(
   kind: RowKind,
   owner: string,

@@ -8,26 +8,28 @@ export type MergePolicy = "lww" | "max" | "min" | "counter";
 
 export interface ColumnSchema {
   readonly name: string;
-  /** What versions call it, where that is another than its name: it was renamed. */
+  /** The id that versions use. Present only if it differs from the name, as after a rename. */
   readonly id?: string;
   readonly declaredType: string;
   readonly affinity: Affinity;
   readonly notNull: boolean;
-  /** What a new life begins with: the constant default, normalised; else NULL; else, for NOT NULL without one, the affinity's zero. */
+  /**
+   * The value before any write: the constant default, normalised. Without one NULL, or the affinity's zero if NOT NULL.
+   */
   readonly defaultValue: Value;
   /** A constant DEFAULT is declared. */
   readonly hasDefault: boolean;
-  /** A DEFAULT that is no literal, as SQL: worked out once, by the node that inserts a row without the column. */
+  /** A DEFAULT that is not a literal, as SQL. Evaluated once, by the node that inserts a row without the column. */
   readonly defaultExpression?: string;
   readonly policy: MergePolicy;
 }
 
-/** What versions call a table or a column: it stays for ever, whatever SQL calls it by now. */
+/** The id by which versions refer to a table or column. It never changes, even if the SQL name does. */
 export function idOf({ name, id = name }: Pick<ColumnSchema, "name" | "id">): string {
   return id;
 }
 
-/** What a merge cannot be held to; only the SQLite store enforces it. */
+/** A constraint that a merge may violate. Only the SQLite store enforces it. */
 export interface ConstraintSchema {
   readonly kind: "unique" | "check" | "foreignKey" | "generated";
   /** As it stands in the statement, for messages. */
@@ -36,9 +38,9 @@ export interface ConstraintSchema {
 
 export interface TableSchema {
   readonly name: string;
-  /** As of `ColumnSchema`. */
+  /** As in `ColumnSchema`. */
   readonly id?: string;
-  /** Each region has rows of its own in it, which no others hold. */
+  /** Each region has its own rows in this table, which other regions do not hold. */
   readonly regional?: true;
   /** All stored columns, in declared order; generated ones are left out. */
   readonly columns: readonly ColumnSchema[];

@@ -18,7 +18,7 @@ export type Token =
       readonly at: number;
       readonly end: number;
     }
-  /** A comment that speaks to us: `patina: counter` gives "counter". */
+  /** A `patina:` comment: `patina: counter` gives "counter". */
   | {
       readonly kind: "directive";
       readonly text: string;
@@ -82,7 +82,7 @@ export function oneLine(sql: string): string {
     .join(" ");
 }
 
-/** It stands in one line. Null: the comment says nothing to us. */
+/** The text after `patina:`, which must be a single line. Null for an ordinary comment. */
 function directiveOf(comment: string): string | null {
   const said = comment.trim();
   if (!said.startsWith(directive)) return null;

@@ -1,9 +1,8 @@
 /**
- * The 64-bit digest of replicated state: the sum (two lanes, each modulo 2^32) of one hash for
- * each living row and one for each of its stamped cells, so that it can be kept up to date change
- * by change and does not depend on order. It covers table, key, causal length, and column name,
- * value, stamp and actor of each cell: equal digests hold equal data and would merge alike. Not
- * proof against somebody who looks for collisions.
+ * The 64-bit digest of replicated state: the sum (two lanes, each modulo 2^32) of one hash for each live row and one
+ * for each of its stamped cells. A sum can be updated incrementally and does not depend on order. It covers table, key
+ * and causal length, and each cell's column name, value, stamp and actor: stores with equal digests hold equal data and
+ * would merge alike. It does not resist deliberate collisions.
  */
 import { assert } from "../base/assert.ts";
 import { mix32 } from "../base/hash.ts";

@@ -1,7 +1,6 @@
 /**
- * The summary of a state as the numbers that stores keep, its digits spelled out only for those
- * who ask: a simulated node changes its state with every second message, and nobody reads most of
- * these hashes.
+ * A store's summary, kept as numbers and formatted as hex only on demand: a simulated node changes its state with every
+ * second message, and most of these hashes are never read.
  */
 import type { StoreSummary } from "../node/store.ts";
 import { hashOfHex, type WireHash } from "../wire/wire-hash.ts";
@@ -24,7 +23,7 @@ export class StateSummary implements StoreSummary, WireHash {
   }
 }
 
-/** Of a store that has regional tables, or had. */
+/** The summary of a store that has or had regional tables. */
 export class RegionalSummary extends StateSummary {
   readonly regional: StateSummary;
 

@@ -15,14 +15,14 @@ const none: ReadonlySet<string> = new Set();
 export class TableRules {
   readonly schema: TableSchema;
   readonly name: string;
-  /** What versions call it. */
+  /** The id that versions use. */
   readonly id: string;
   readonly keyColumns: readonly ColumnSchema[];
   readonly keyAffinities: readonly Affinity[];
   /** The columns that are not of the key, in declared order; "column i" below is an index into this. */
   readonly dataColumns: readonly ColumnSchema[];
   readonly policies: readonly MergePolicy[];
-  /** What a new life begins with. */
+  /** The values of a row before any write. */
   readonly defaults: Value[];
   readonly noOrigins: (Origin | null)[];
   /** 0 up to the last data column. */
@@ -31,15 +31,18 @@ export class TableRules {
   readonly seedA: number;
   readonly seedB: number;
   readonly columnSeeds: Int32Array;
-  /** Columns that were dropped, by what versions call them: what is written there counts no longer. */
+  /** The ids of dropped columns. Writes to them are ignored. */
   gone: ReadonlySet<string> = none;
-  /** The whole cluster has it alike: no value waits for another schema, and a row that does not fit stands aside. */
+  /**
+   * Whether the cluster's schema defines this table. Then no value waits in quarantine for another schema, and a row
+   * that does not fit stands aside.
+   */
   isCommon = false;
   readonly #positions = new Map<string, number>();
 
   /**
-   * Whether the state hash covers the sentinels of living rows. Not once a column was dropped: which write to it a row
-   * remembers then depends on the order in which the drops came, and changes nothing that anybody reads.
+   * Whether the state hash covers the sentinels of live rows. Not once a column was dropped: a row's sentinel then
+   * depends on the order in which the drops arrived, and does not affect anything that clients read.
    */
   get hashesSentinels(): boolean {
     return this.gone.size === 0;
@@ -72,7 +75,7 @@ export class TableRules {
     });
   }
 
-  /** Index of a data column by what versions call it; undefined when it is of the key or unknown. */
+  /** The index of a data column by its id; undefined for a key column or an unknown one. */
   position(id: string): number | undefined {
     return this.#positions.get(id);
   }

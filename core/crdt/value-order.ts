@@ -51,8 +51,8 @@ function compareNumbers(a: NumericValue, b: NumericValue): number {
 }
 
 /**
- * The order of UTF-8 bytes, which is that of code points, told from UTF-16: a surrogate stands for
- * a code point above every other unit, so units from U+E000 on must come before it.
+ * Compares UTF-16 strings in the order of their UTF-8 bytes, which is code point order. A surrogate stands for a code
+ * point above every other unit, so units from U+E000 on must sort before it.
  */
 export function compareText(a: string, b: string): number {
   if (a === b) return 0;

@@ -52,7 +52,7 @@ export function realValue(n: number): Value {
   return { real: n === 0 ? 0 : n };
 }
 
-/** Same storage class and same value: what a write must differ by to count as a change. */
+/** Whether storage class and value are the same. Writing an equal value does not count as a change. */
 export function valuesEqual(a: Value, b: Value): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
@@ -66,7 +66,7 @@ export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** Unsigned, byte by byte; a prefix comes before what it begins. */
+/** Unsigned, byte by byte; a prefix sorts first. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shorter = Math.min(a.length, b.length);
   for (let i = 0; i < shorter; i++) {

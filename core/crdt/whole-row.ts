@@ -1,7 +1,7 @@
 /**
- * Shortcuts of the merge for the plainest rows, which are most rows: most are in their first life,
- * every column written by one version, and merged by last-writer-wins. They keep digests and counts of
- * living pieces exactly as `mergeChange` would, without a `Row` in between.
+ * Fast paths of the merge for the most common rows: in their first life, with every column written by one version, and
+ * merged by last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would,
+ * without building a `Row`.
  */
 import type { Origin } from "./origin.ts";
 import { hashCellOf, hashRowOf, rowSeed } from "./row.ts";
@@ -9,7 +9,7 @@ import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** A row is inserted that never was. @param values of all data columns. */
+/** Inserts a row that never existed before. @param values of all data columns. */
 export function addWholeRow(
   rules: TableRules,
   key: readonly Value[],
@@ -27,7 +27,7 @@ export function addWholeRow(
   origin.retain(columns === 0 ? 1 : columns);
 }
 
-/** Such a row is deleted: its tombstone stems from `by`. */
+/** Deletes a row that is unchanged since `addWholeRow`. `by` is the origin of the tombstone. */
 export function removeWholeRow(
   rules: TableRules,
   key: readonly Value[],
@@ -47,7 +47,7 @@ export function removeWholeRow(
   by.retain();
 }
 
-/** A living row of any life is deleted. @param origins of its cells; null: nobody has written it. */
+/** Deletes a live row of any causal length. @param origins by cell; null for a cell that was never written. */
 export function removeRow(
   rules: TableRules,
   key: readonly Value[],
@@ -69,7 +69,7 @@ export function removeRow(
   by.retain();
 }
 
-/** Cell `i` of a living row, of any life, is overwritten by a later version. */
+/** Overwrites cell `i` of a live row of any causal length with the value of a later version. */
 export function replaceCell(
   rules: TableRules,
   key: readonly Value[],

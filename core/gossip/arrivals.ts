@@ -1,9 +1,8 @@
 /**
- * Messages in the order in which they came, and by the chunk that they carry. Every push and every
- * announcement looks one up at a node that has long left the cache, so a look-up that finds nothing
- * reads one number. The oldest is given up without a look at it, and stays in the table until that
- * is full: then a table is made of those that are left. Versions from 2^33 on are not kept; nobody
- * has as many.
+ * Messages in arrival order, also indexed by the chunk they carry. Every push and announcement does a lookup, usually
+ * in memory that has left the CPU cache, so a miss reads only one number. Dropping the oldest message does not touch
+ * the hash table: stale slots stay until the table is full and is rebuilt. Versions from 2^33 on are not kept; no
+ * author has that many.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -12,20 +11,20 @@ import { type ChunkKey, versionBound } from "./chunk-map.ts";
 const firstPlaces = 16;
 
 export class Arrivals<T extends ChunkKey> {
-  // A ring. The place of the nth that came is n in its lower bits; numbers count modulo 2^32.
+  // A ring buffer. The nth arrival is at the index given by the low bits of n. Numbers count modulo 2^32.
   #items: (T | null)[] = emptyPlaces(firstPlaces);
   #atMs = new Float64Array(firstPlaces);
   #bytes = new Int32Array(firstPlaces);
   #hashesInRing = new Int32Array(firstPlaces);
   #mask = firstPlaces - 1;
-  /** How many came, and how many of these are gone. */
+  /** How many messages arrived, and how many of those were dropped. */
   #came = 0;
   #gone = 0;
 
-  // A table with open addressing, at most half full: of what lies in each slot the hash (0: the slot is free) and its number.
+  // An open-addressing table, at most half full. Each slot holds a message's hash (0 if free) and arrival number.
   #hashes = new Int32Array(firstPlaces * 4);
   #numbers = new Int32Array(firstPlaces * 4);
-  /** Slots taken, those of messages that are gone included. */
+  /** Slots in use, including those of dropped messages. */
   #taken = 0;
 
   get size(): number {
@@ -56,7 +55,7 @@ export class Arrivals<T extends ChunkKey> {
     }
   }
 
-  /** False when its chunk is there already, or cannot be kept. */
+  /** Returns false if the chunk is already present or its version is too large. */
   add(item: T, atMs: number, bytes: number): boolean {
     const { actor, version, index } = item;
     if (version >= versionBound) return false;
@@ -83,7 +82,7 @@ export class Arrivals<T extends ChunkKey> {
     return this.#bytes[place] as number;
   }
 
-  /** The nth of those that are left, the oldest being 0. */
+  /** The nth remaining message; the oldest is 0. */
   at(nth: number): T {
     assert(nth >= 0 && nth < this.size, "it is one of those that are left");
     return this.#items[(this.#gone + nth) & this.#mask] as T;
@@ -119,7 +118,7 @@ export class Arrivals<T extends ChunkKey> {
     }
   }
 
-  /** Of those that are left alone, with room for as many again. */
+  /** Rebuilds the table from the remaining messages, with space for as many again. */
   #renewTable(): void {
     const { size } = this;
     let slots = firstPlaces * 4;

@@ -1,7 +1,7 @@
 /**
- * Broadcast of versions as they are committed: best effort, at once; what it misses sync finds.
- * This machine does what both ways of spreading share: it tells duplicates by their header alone,
- * passes a chunk on at its first receipt, before it is applied, and hands it to the inbox.
+ * Best-effort broadcast of versions as soon as they are committed; sync repairs what it misses. This machine does the
+ * work common to flood and tree: it detects duplicates by their header alone, forwards a chunk on first receipt, before
+ * it is applied, and hands it to the inbox.
  */
 import { unreachable } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -32,7 +32,7 @@ import { type Recent, RecentMessages } from "./recent.ts";
 import type { Spreading } from "./spreading.ts";
 import { Tree } from "./tree.ts";
 
-/** Where chunks go, and who knows which are here already. */
+/** Takes received chunks, and knows which ones this node already has. */
 export interface Intake {
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict;
   /** A chunk whose verdict is `new`. */
@@ -49,7 +49,7 @@ export interface BroadcastOptions {
   readonly intake: Intake;
 }
 
-/** Sizes of what is bounded, and counts since the start. */
+/** Sizes of the bounded queues, and counts since the start. */
 export interface BroadcastStats {
   readonly recent: number;
   readonly recentMax: number;
@@ -58,9 +58,9 @@ export interface BroadcastStats {
   readonly missing: number;
   readonly neighbours: number;
   readonly eager: number;
-  /** Pushes of what was new here. */
+  /** Received pushes that were new. */
   readonly fresh: number;
-  /** Pushes of what was here already. */
+  /** Received pushes that were already known. */
   readonly duplicates: number;
 }
 
@@ -96,7 +96,7 @@ export class Broadcast {
     this.#spreading = config.mode === "flood" ? new Flood(parts) : new Tree(parts);
   }
 
-  /** A local transaction is durable: its chunks leave now. */
+  /** Sends the chunks of a local transaction that has become durable. */
   committed(now: Now, chunks: readonly Chunk[], out: Effect[]): void {
     for (const chunk of chunks) {
       if (this.#recent.find(chunk.actor, chunk.version, chunk.index) !== undefined) continue;
@@ -147,7 +147,7 @@ export class Broadcast {
     }
     const { message, unknownField } = decoded;
     if (message.type === "push") {
-      // What could not be judged by its header cannot be a push of ours; take no risk with it.
+      // A push that failed the header check cannot come from a correct node, so it is rejected.
       if (checked) this.#push(now, from, keepPush(bytes, message.chunk, unknownField), bytes, out);
       else this.#reject(from, "a push whose header cannot be read", out);
       return;
@@ -207,7 +207,7 @@ export class Broadcast {
     const { chunk, unknownField } = push;
     if (unknownField) notify({ type: "unknown", from, what: "field" }, out);
     const hops = bytes[hopsAt] as number;
-    // One that came ahead of the tree has come one hop all the same.
+    // A copy sent ahead of the tree still counts as one hop.
     const next = hops === expressHops ? 2 : hops + 1;
     this.#spread(now, chunk, push.relayed(next), hops, from, out);
     this.#intake.take(now, chunk, from, out);

@@ -1,12 +1,12 @@
 /**
- * A map keyed by chunk: per author by version and index in one number, so that looking up builds
- * no string. Versions from 2^33 on do not fit beside an index and are not kept; nobody has as many.
+ * A map keyed by chunk: by author, then by version and index packed into one number, so that a lookup builds no string.
+ * Versions from 2^33 on do not fit beside an index and are not kept; no author has that many.
  */
 import type { ActorId } from "../base/ids.ts";
 
 export const versionBound = 2 ** 33;
 
-/** What names a chunk. */
+/** Identifies a chunk. */
 export interface ChunkKey {
   readonly actor: ActorId;
   readonly version: number;
@@ -26,7 +26,7 @@ export class ChunkMap<T> {
     return inner === undefined ? undefined : inner.get(index * versionBound + version);
   }
 
-  /** False when the key is there already, or cannot be kept. */
+  /** Returns false if the key is already present or its version is too large. */
   add(key: ChunkKey, value: T): boolean {
     const { actor, version, index } = key;
     if (version >= versionBound) return false;

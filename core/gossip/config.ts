@@ -1,9 +1,9 @@
-/** Every number that tunes the broadcast, and its profiles. */
+/** The settings of broadcast and its profiles. */
 
 export interface GossipConfig {
-  /** `flood`: push to some and again to some more. `tree`: Plumtree. Nodes of both kinds understand one another. */
+  /** `flood`: two rounds of pushes to a few members. `tree`: Plumtree. Nodes in different modes work together. */
   readonly mode: "flood" | "tree";
-  /** Bytes of pushes and announcements that leave per second; a second's worth may leave at once. */
+  /** Rate limit for pushes and announcements. A burst may be one second's worth. */
   readonly bytesPerSec: number;
   /** Flood: the second round of pushes comes after this long. */
   readonly repeatDelayMs: number;
@@ -13,23 +13,25 @@ export interface GossipConfig {
   readonly rings: number;
   /** Tree: rings over the members of one's own region, when there are several regions. */
   readonly regionRings: number;
-  /** Tree: neighbours with the shortest round trips beyond those. */
+  /** Tree: additional neighbours, chosen for the shortest round trips. */
   readonly nearLinks: number;
-  /** Tree: announcements to lazy neighbours wait this long for company, half more or less, so that only one end of a link announces. */
+  /**
+   * Tree: announcements to lazy neighbours are batched for this long, ±50 %, so that only one end of a link announces.
+   */
   readonly ihaveDelayMs: number;
-  /** Tree: what was announced has at least this long to come; more where messages usually take more. */
+  /** Tree: minimum wait for an announced message before asking for it; longer if messages usually take longer. */
   readonly graftDelayMs: number;
-  /** Tree: then from the next who announced it, after this long each. */
+  /** Tree: the wait before asking the next node that announced it. */
   readonly graftRetryMs: number;
   /** Tree: a lazy link that would bring messages this much earlier takes the place of the eager one. */
   readonly shortcutMs: number;
   /** Tree: at least this long between two such changes. */
   readonly shortcutIntervalMs: number;
-  /** Tree: members of every other region, at the most, to whom an author sends a copy ahead of the tree. */
+  /** Tree: maximum members of each other region to which an author sends a copy ahead of the tree. */
   readonly expressPerRegion: number;
-  /** Tree: it does so when some region is this far, as a measured round trip; 0: in any case. */
+  /** Tree: such copies are sent if the measured round trip to some region is at least this long; 0: always. */
   readonly expressRttMs: number;
-  /** Messages kept for those who ask again: this many, this many bytes, this long. */
+  /** Limits on the messages kept to answer grafts: count, bytes and age. */
   readonly recentMessages: number;
   readonly recentBytes: number;
   readonly recentMs: number;
@@ -48,9 +50,9 @@ export const lanGossip: GossipConfig = {
   graftRetryMs: 100,
   shortcutMs: 5,
   shortcutIntervalMs: 500,
-  // One alone is lost now and then, and a commit goes to many regions.
+  // A single copy is lost now and then, and a commit goes to many regions.
   expressPerRegion: 2,
-  // Nearer regions the tree reaches soon enough.
+  // The tree reaches nearer regions soon enough.
   expressRttMs: 20,
   recentMessages: 4096,
   recentBytes: 8 * 1024 * 1024,
@@ -62,14 +64,14 @@ const wanGossip: GossipConfig = {
   ...lanGossip,
   bytesPerSec: 16 * 1024 * 1024,
   repeatDelayMs: 300,
-  // Rings over one's own region give short links enough, and these do not move as round trips are learnt.
+  // The regional rings give enough short links, and those do not change as round trips are measured.
   nearLinks: 0,
   ihaveDelayMs: 200,
-  // At 1 % loss most links look slow for a moment now and then: a tree that chases the fastest is
-  // cut somewhere all the time, which costs more than its detours.
+  // At 1 % loss most links look slow for a moment now and then. A tree that chases the fastest links is always broken
+  // somewhere, which costs more than its detours.
   shortcutMs: 1000,
   expressRttMs: 0,
-  // A retransmission over the longest paths takes some 300 ms, and what waits behind it as long.
+  // A retransmission over the longest paths takes about 300 ms, and delays the messages behind it as long.
   graftDelayMs: 400,
   graftRetryMs: 300,
   recentMs: 30_000,

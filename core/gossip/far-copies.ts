@@ -1,9 +1,8 @@
 /**
- * Copies that go ahead of the tree. Around the world a tree is slow where it crosses oceans: it
- * takes detours, and a link that waits for a retransmission holds back what comes behind. So an
- * author also sends each message that fits a datagram straight to one or two members of every
- * other region. Datagrams wait for nothing, and two are seldom lost both; from there the message
- * spreads along the tree of the region. What is lost the tree brings.
+ * Copies sent ahead of the tree. A tree is slow across oceans: it takes detours, and a link that waits for a
+ * retransmission blocks the messages behind it. So an author also sends each message that fits a datagram straight to
+ * one or two members of every other region. Datagrams are never blocked, and both are seldom lost. From there the
+ * message spreads along the region's tree. If the copies are lost, the tree still delivers it.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -14,15 +13,15 @@ import { leastBy, regionsOf } from "./regions.ts";
 import type { SpreadingParts } from "./spreading.ts";
 import type { Trunk } from "./trunk.ts";
 
-/** One copy for each so many members of a region, the last ones counted in full. */
+/** One copy per this many members of a region, rounded up. */
 const membersPerCopy = 8;
 /** Copies of one message. Overflow policy: further regions get theirs along the tree alone. */
 export const maxFarCopies = 128;
-/** Round trips are looked at again after this long. */
+/** The targets are recomputed from the round trips after this long. */
 const lookEveryMs = 10_000;
 /**
- * The reference's messages shape the tree, and for that they must come along it alone: the first
- * few, and then so few that those who are slow are fewer than one in a hundred.
+ * The messages of the reference source (`trunk.ts`) shape the tree, so some must travel along the tree alone: the first
+ * few, and after that fewer than one in a hundred, since those are slower.
  */
 const firstShaping = 16;
 const shapingEvery = 256;
@@ -30,11 +29,11 @@ const shapingEvery = 256;
 export class FarCopies {
   readonly #parts: SpreadingParts;
   readonly #trunk: Trunk;
-  /** Of which list of members, and until when, `#targets` holds. */
+  /** The member list for which `#targets` was computed, and until when it is valid. */
   #alive: readonly Address[] | null = null;
   #lookMs = 0;
   #targets: readonly Address[] = [];
-  /** This node's messages while it was the reference. */
+  /** How many messages this node sent while it was the reference source. */
   #asReference = 0;
 
   constructor(parts: SpreadingParts, trunk: Trunk) {
@@ -42,7 +41,7 @@ export class FarCopies {
     this.#trunk = trunk;
   }
 
-  /** Does this node's own message of `bytes` go ahead? Asked once for each, before it is spread. */
+  /** Whether to send this node's own message of size `bytes` ahead. Call once per message, before spreading it. */
   takes(now: Now, actor: ActorId, bytes: number): boolean {
     if (bytes > maxDatagramBytes || this.#parts.outbox.size > 0) return false;
     if (this.#targetsAt(now.monoMs).length === 0) return false;
@@ -58,7 +57,7 @@ export class FarCopies {
     }
   }
 
-  /** The same members for a long time, so that connections to them stand; each author has its own. */
+  /** The targets are stable, so that connections to them stay open. Each author picks different ones. */
   #targetsAt(monoMs: number): readonly Address[] {
     const { self, config, peers, overlay } = this.#parts;
     const alive = peers.aliveAddresses();

@@ -1,7 +1,7 @@
 /**
- * Epidemic push (Demers and others, PODC 1987), bounded: at its first receipt a message goes to
- * the neighbours in two rings, which alone reaches everybody in the end, and to some random
- * members, which makes it fast; a little later to a few more. Never to one known to have it.
+ * Bounded epidemic push (Demers and others, PODC 1987). On first receipt a message goes to the neighbours in two rings,
+ * which guarantees that it reaches everybody, and to some random members, which makes it fast. A little later it goes
+ * to a few more. It is never sent to a member known to have it.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -12,7 +12,7 @@ import type { Announcement, ChunkRef } from "../wire/gossip-messages.ts";
 import type { Recent } from "./recent.ts";
 import type { Spreading, SpreadingParts } from "./spreading.ts";
 
-/** Messages that wait for their second round. Overflow policy: the oldest has none. */
+/** Messages that wait for their second round. Overflow policy: the oldest loses its second round. */
 const maxRepeats = 4096;
 /** Members known to have a message, per message. */
 const maxHolders = 16;
@@ -22,7 +22,7 @@ const ringTargets = 4;
 interface Repeat {
   readonly message: Recent;
   readonly dueMs: number;
-  /** Pushed to, or heard it from. */
+  /** Members that the message was pushed to or received from. */
   readonly holders: Address[];
 }
 
@@ -90,7 +90,7 @@ export class Flood implements Spreading {
     if (next !== undefined) this.#timer.arm(now.monoMs, next.dueMs - now.monoMs, out);
   }
 
-  /** A neighbour that builds a tree announces what it does not push: here everything is pushed, so ask for the rest. */
+  /** A neighbour in tree mode announces instead of pushing. Flooding has no grafts, so sync fetches what is unknown. */
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void {
     const { intake, recent } = this.#parts;
     const unknown = have.some(
@@ -108,7 +108,7 @@ export class Flood implements Spreading {
     }
   }
 
-  /** Flooding is as fast as the network. */
+  /** Never: flooding is already as fast as the network. */
   goesAhead(): boolean {
     return false;
   }

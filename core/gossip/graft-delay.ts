@@ -1,21 +1,20 @@
 /**
- * How long to wait for a message that was announced before asking for it: half as long again as
- * the latest of late ones took that came by themselves. A mean, as of a retransmission timeout
- * (RFC 6298), does not do: how late a message is depends on where in the tree its source is, so
- * most are never late, and a few always are.
+ * How long to wait for an announced message before asking for it: 1.5 times the longest recent delay of a message that
+ * arrived unasked. A mean, as in a retransmission timeout (RFC 6298), does not work. The delay depends on where the
+ * source is in the tree, so most messages are never late and a few always are.
  */
 import { assert } from "../base/assert.ts";
 
 /** However slow the tree, sync is faster than waiting longer than this. */
 const maxDelayMs = 2000;
-/** The memory of the latest one fades to a third over a thousand messages. */
+/** The longest delay decays to about a third over a thousand messages. */
 const fading = 1 / 1024;
 
 export class GraftDelay {
   readonly #minMs: number;
   #latestMs = 0;
 
-  /** @param minMs to begin with, and the least. */
+  /** @param minMs the initial and minimum delay. */
   constructor(minMs: number) {
     assert(minMs > 0, "an announced message has some time to come");
     this.#minMs = minMs;
@@ -25,7 +24,7 @@ export class GraftDelay {
     return Math.min(maxDelayMs, Math.max(this.#minMs, this.#latestMs * 1.5));
   }
 
-  /** A message came by itself `ms` after it was announced; 0 when it came before. */
+  /** Records that a message arrived unasked `ms` after its announcement; 0 if it arrived before. */
   observe(ms: number): void {
     assert(ms >= 0, "time does not run backwards");
     if (ms > this.#latestMs) this.#latestMs = ms;

@@ -1,25 +1,25 @@
 /**
- * Messages that were announced but have not come: each is asked for (Graft) when it is late, from
- * one who announced it after the other, and given up to sync when none of them gave it.
+ * Messages that were announced but have not arrived. A late message is requested (Graft) from each announcer in turn,
+ * and left to sync if none delivers it.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import { ChunkMap } from "./chunk-map.ts";
 import type { ChunkRef } from "../wire/gossip-messages.ts";
 
-/** Overflow policy: announcements beyond it are passed over; sync finds what they were about. */
+/** Overflow policy: further announcements are ignored, and sync finds their messages. */
 export const maxMissing = 4096;
-/** Who announced one message. */
+/** Maximum announcers remembered per message. */
 const maxSources = 4;
 
 export interface Missing {
   readonly ref: ChunkRef;
-  /** Not asked yet, in order of announcement. */
+  /** Announcers not asked yet, in order of announcement. */
   readonly sources: Address[];
   /** Monotonic time of the first announcement. */
   readonly announcedMs: number;
   dueMs: number;
-  /** Who was asked last; null while nobody was. */
+  /** The announcer asked last, or null. */
   asked: Address | null;
 }
 
@@ -30,7 +30,7 @@ export class MissingMessages {
     return this.#byChunk.size;
   }
 
-  /** Notes that `from` has it. False: no room for one more message. */
+  /** Records that `from` has the message. Returns false if no more messages can be tracked. */
   announced(monoMs: number, ref: ChunkRef, from: Address, dueMs: number): boolean {
     const known = this.#byChunk.get(ref.actor, ref.version, ref.index);
     if (known !== undefined) {
@@ -49,7 +49,7 @@ export class MissingMessages {
     });
   }
 
-  /** It came: what was waited for; undefined when it had not been announced. */
+  /** Removes and returns the entry of a message that arrived. Undefined if it had not been announced. */
   arrived(ref: ChunkRef): Missing | undefined {
     if (this.#byChunk.size === 0) return undefined;
     const missing = this.#byChunk.get(ref.actor, ref.version, ref.index);

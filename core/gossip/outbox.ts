@@ -1,7 +1,7 @@
 /**
- * What leaves for the broadcast plane, within a rate. Below the rate everything leaves at once;
- * above it messages wait in order. Overflow policy: past the bound the oldest waiting push that is
- * not this node's own goes, then the oldest of all; sync repairs it.
+ * The rate-limited send queue of the broadcast plane. Below the rate messages are sent at once; above it they wait in
+ * order. Overflow policy: drop the oldest waiting push that is not this node's own, then the oldest of all. Sync
+ * repairs the loss.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -15,7 +15,7 @@ export type GossipKind = "push" | "ihave" | "graft" | "prune";
 
 export const maxOutboxMessages = 8192;
 const maxOutboxBytes = 16 * 1024 * 1024;
-/** When the rate is used up, it is looked at again after this long. */
+/** When the budget is used up, the queue is checked again after this long. */
 const drainMs = 10;
 
 interface Waiting {
@@ -49,7 +49,7 @@ export class Outbox {
     return this.#bytes;
   }
 
-  /** @param own a version of this node's own: it is dropped last. */
+  /** @param own whether this node wrote the version; such messages are dropped last. */
   send(
     now: Now,
     to: Address,
@@ -68,7 +68,7 @@ export class Outbox {
     if (!this.#timer.armed) this.#timer.arm(now.monoMs, drainMs, out);
   }
 
-  /** A copy that may be lost: it leaves at once, or, above the rate, not at all. */
+  /** Sends a copy that may be lost: at once, or not at all if the rate is exceeded. */
   sendDatagram(now: Now, to: Address, kind: GossipKind, bytes: Uint8Array, out: Effect[]): void {
     assert(bytes.length <= maxDatagramBytes, "a datagram fits the path");
     if (this.size > 0 || !this.#spend(now, bytes.length)) return;
@@ -90,7 +90,7 @@ export class Outbox {
     return true;
   }
 
-  /** A message may take the budget below zero, so that one longer than a second's worth leaves too. */
+  /** The budget may go negative, so that a message larger than one second's worth can still be sent. */
   #spend(now: Now, bytes: number): boolean {
     const elapsedMs = now.monoMs - this.#filledMs;
     if (elapsedMs > 0) {

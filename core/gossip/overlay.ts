@@ -1,10 +1,10 @@
 /**
- * With whom a node exchanges broadcasts. Every node draws the same rings over the members (one
- * order per ring, by a hash of the address) and takes its two neighbours in each: the union of a
- * few random rings is an expander (Law and Siu, INFOCOM 2003), it is connected as long as one ring
- * is, both ends of a link agree about it without a word, and a change of membership touches only
- * the nodes beside it. Where there are several regions some rings go over the own region alone, so
- * that most links are short and a few are long; the shortest round trips that are known add some.
+ * Chooses the neighbours with which a node exchanges broadcasts. Every node computes the same rings over the members
+ * (each ordered by a hash of the address) and takes its two neighbours in each. The union of a few random rings is an
+ * expander (Law and Siu, INFOCOM 2003) and is connected as long as one ring is. Both ends agree on a link without
+ * messages, and a membership change affects only the adjacent nodes. With several regions, some rings cover only the
+ * node's own region, so most links are short and a few are long. The peers with the shortest known round trips are
+ * added.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -14,7 +14,7 @@ import { placeOf, type Region, regionsOf, takesOver } from "./regions.ts";
 
 /** The members, as the overlay needs them. */
 export interface Peers {
-  /** Alive; may include this node itself. The same array until that changes. */
+  /** The alive members; may include this node. The same array until they change. */
   aliveAddresses(): readonly Address[];
   regionOf(address: Address): string;
 }
@@ -23,21 +23,21 @@ export interface Neighbour {
   readonly address: Address;
   /** A bit of its own in `Recent.told`. */
   readonly bit: number;
-  /** Pushed to; else it is only told what there is. */
+  /** Whether it gets pushes. Otherwise it gets only announcements. */
   eager: boolean;
-  /** Chosen by this node, not only by the other. */
+  /** Whether this node chose the link, rather than only the other end. */
   chosen: boolean;
-  /** One of the links that reach everybody by themselves. */
+  /** Whether the link is in the set that is enough to reach every member. */
   backbone: boolean;
-  /** By how much the reference's messages would have come earlier over this link, smoothed. */
+  /** How much earlier the reference source's messages would have come over this link, smoothed. */
   gainMs: number;
 }
 
-/** One bit each. Overflow policy: whoever wants to be one more neighbour is told to prune. */
+/** One bit each. Overflow policy: a further would-be neighbour is sent a prune. */
 export const maxNeighbours = 30;
-/** Peers that could not be reached. Overflow policy: one more is not passed over. */
+/** Peers that could not be reached. Overflow policy: further peers are not suspended. */
 const maxSuspended = 1024;
-/** They are left out of the rings for this long, or until they are heard. */
+/** Suspended peers are left out of the rings for this long, or until they are heard from. */
 const suspendedMs = 10_000;
 /** Peers whose round trips are remembered. Overflow policy: the longest goes. */
 const maxRtts = 256;
@@ -48,16 +48,16 @@ export class Overlay {
   readonly #peers: Peers;
   readonly #recent: RecentMessages;
   readonly #byAddress = new Map<Address, Neighbour>();
-  /** Replaced, never changed, so that it may be walked meanwhile. */
+  /** Replaced, never mutated, so that it can be iterated during changes. */
   #list: readonly Neighbour[] = [];
   #freeBits = (1 << maxNeighbours) - 1;
   readonly #rtts = new Map<Address, number>();
-  /** Until which monotonic time. */
+  /** The monotonic time at which each suspension ends. */
   readonly #suspended = new Map<Address, number>();
   #dirty = true;
   /** The rings as they were chosen last; empty while all members are neighbours. */
   #spans: Span[] = [];
-  /** The longest round trip of the links that were chosen for being short; Infinity while there is room for more. */
+  /** The longest round trip among the near links. Infinity while there are fewer than `nearLinks`. */
   #nearWorstMs = Infinity;
   /** The members by region, when there are several regions; else empty. */
   #regions: ReadonlyMap<string, Region> = new Map();
@@ -90,7 +90,7 @@ export class Overlay {
     return this.#byAddress.get(address);
   }
 
-  /** The neighbour `address`, made one when there is room; undefined when there is none. */
+  /** Returns the neighbour at `address`, adding it if needed. Undefined if there are too many neighbours. */
   accept(address: Address): Neighbour | undefined {
     const known = this.find(address);
     if (known !== undefined || address === this.#self) return known;
@@ -102,7 +102,7 @@ export class Overlay {
     if (!neighbour.chosen && !neighbour.eager) this.#remove(neighbour);
   }
 
-  /** @param there alive or suspect. */
+  /** @param there whether the member is alive or suspect. */
   memberChanged(about: Address, there: boolean): void {
     const known = this.#byAddress.get(about);
     if (there) {
@@ -111,7 +111,7 @@ export class Overlay {
     }
     this.#rtts.delete(about);
     this.#suspended.delete(about);
-    // Another one of its region takes the place of a gateway.
+    // If a gateway is gone, another member of its region takes over.
     for (const { gateway } of this.#regions.values()) if (gateway === about) this.#dirty = true;
     if (known === undefined) return;
     this.#remove(known);
@@ -127,12 +127,12 @@ export class Overlay {
     this.#dirty = true;
   }
 
-  /** `peer` is heard again. */
+  /** Ends the suspension of `peer`. */
   resume(peer: Address): void {
     if (this.#suspended.size > 0 && this.#suspended.delete(peer)) this.#dirty = true;
   }
 
-  /** Looks whether the time of suspended peers is over. */
+  /** Resumes the peers whose suspension is over. */
   expire(monoMs: number): void {
     if (this.#suspended.size === 0) return;
     for (const [peer, untilMs] of this.#suspended) if (monoMs >= untilMs) this.resume(peer);
@@ -143,7 +143,7 @@ export class Overlay {
     // Smoothed as TCP does (RFC 6298, section 2): one slow answer does not move a link.
     const smoothed = before === undefined ? rttMs : before + (rttMs - before) / 8;
     this.#rtts.set(peer, smoothed);
-    // A link moves only for a round trip that is shorter by a good part.
+    // A link is replaced only for a clearly shorter round trip.
     const nearer = smoothed * 1.25 < this.#nearWorstMs;
     if (nearer && this.#byAddress.get(peer)?.chosen !== true) this.#dirty = true;
     if (this.#rtts.size <= maxRtts) return;
@@ -154,12 +154,12 @@ export class Overlay {
     this.#rtts.delete(longest);
   }
 
-  /** Of this node's region? */
+  /** Whether `address` is in this node's region. */
   isNear(address: Address): boolean {
     return this.#peers.regionOf(address) === this.#peers.regionOf(this.#self);
   }
 
-  /** Is there a region of which no member that was measured is nearer than `rttMs`? */
+  /** Whether the nearest measured member of some other region is at least `rttMs` away. */
   reachesFar(rttMs: number): boolean {
     if (rttMs === 0) return true;
     const own = this.#peers.regionOf(this.#self);
@@ -172,13 +172,13 @@ export class Overlay {
     return false;
   }
 
-  /** Would `about` be a neighbour? In a large cluster few newcomers are, and the others cost nothing. */
+  /** Whether `about` might become a neighbour. In a large cluster few newcomers do, and the rest cost nothing. */
   #isBeside(about: Address): boolean {
     const spans = this.#spans;
     if (this.#dirty || spans.length === 0) return true;
     const region = this.#peers.regionOf(about);
     const foreign = region !== this.#peers.regionOf(this.#self);
-    // The first of its region is its gateway, and so is one that comes before the gateway.
+    // The first member of a region becomes its gateway, as does one that sorts before the current gateway.
     const known = this.#regions.get(region);
     if (known === undefined ? foreign : takesOver(known, about)) return true;
     for (const { over, salt, place, afterBy, beforeBy } of spans) {
@@ -208,15 +208,14 @@ export class Overlay {
       const onBackbone = place++ < backbone;
       const known = this.#byAddress.get(address) ?? this.#add(address, false, true);
       if (known === undefined || known.backbone === onBackbone) continue;
-      // A new link that helps to reach everybody is eager until a duplicate proves that it is not
-      // needed. The others are beside those, and near ones come and go as round trips are measured:
-      // each has to show its gain first.
+      // A new backbone link is eager until a duplicate proves it redundant. Other links are extras, and near ones
+      // change as round trips are measured, so each must show its gain first.
       known.backbone = onBackbone;
       known.eager = onBackbone;
     }
   }
 
-  /** The neighbours in each ring, in ring order. Returns how many, from the first on, reach everybody. */
+  /** Adds the neighbours in each ring, in ring order. Returns how many of them, from the first, are backbone. */
   #addRings(chosen: Set<Address>): number {
     const known = this.#peers.aliveAddresses();
     const others = known.filter((a) => a !== this.#self && !this.#suspended.has(a));
@@ -235,9 +234,8 @@ export class Overlay {
   }
 
   /**
-   * Rings over this node's region, and, if it is its region's gateway, over the gateways: so each
-   * region is a tree of its own, which a message enters at one place. The rings over all members
-   * are there to announce.
+   * Adds rings over this node's region and, if it is the gateway, over all gateways. So each region is its own tree,
+   * which a message enters at one point. The rings over all members carry announcements.
    */
   #addRegionalRings(others: readonly Address[], chosen: Set<Address>): number {
     const { rings, regionRings } = this.#config;
@@ -292,7 +290,7 @@ export class Overlay {
   }
 }
 
-/** A ring, and how far on it the neighbours are: whoever comes nearer takes their place. */
+/** A ring and the distances to this node's two neighbours on it. A closer member replaces a neighbour. */
 interface Span {
   readonly over: "all" | "region" | "gateways";
   readonly salt: number;

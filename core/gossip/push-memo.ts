@@ -1,8 +1,7 @@
 /**
- * Pushes met lately in this process, decoded. A push keeps its bytes on its whole way but for the
- * hop count, so where many replicas share a process, as in a simulation, they read the same bytes
- * over and over and pass on the same copies. A pure memo: it changes no result, and bytes that
- * differ anywhere else are read anew. It relies on what the codec relies on too: nobody writes to
+ * A process-wide cache of decoded pushes. Only the hop count of a push changes as it is forwarded. So many replicas in
+ * one process, as in a simulation, would decode the same bytes and make the same copies over and over. The cache
+ * changes no result: bytes that differ anywhere else are decoded again. Like the codec, it relies on nobody modifying
  * bytes that were sent or received.
  */
 import type { Chunk } from "../node/store.ts";
@@ -10,14 +9,14 @@ import { copyPush, hopsAt } from "../wire/gossip-messages.ts";
 
 /** Direct-mapped; the newer push takes the place. */
 const slots = 512;
-/** Longer ones are rare, and reading them again costs little beside the rest. */
+/** Longer pushes are rare, and decoding them again is a small part of their cost. */
 const maxBytes = 1024;
 /** Copies are kept for so many hop counts; a tree is seldom deeper. */
 const maxKeptHops = 24;
 
 export class KnownPush {
   readonly chunk: Chunk;
-  /** A newer program wrote more than is known here. */
+  /** Whether the push has a field that only a newer release knows. */
   readonly unknownField: boolean;
   readonly #bytes: Uint8Array;
   /** The same push by hop count, as it was received or passed on. */
@@ -30,13 +29,13 @@ export class KnownPush {
     this.#keep(bytes[hopsAt] as number, bytes);
   }
 
-  /** Is it the push that was decoded? */
+  /** Whether `push` equals this one, ignoring the hop count. */
   is(push: Uint8Array): boolean {
     const hops = push[hopsAt] as number;
     if (this.#byHops[hops] === push) return true;
     const bytes = this.#bytes;
     if (bytes.length !== push.length) return false;
-    // From the end: pushes differ in their payloads if in anything.
+    // Compares from the end, since pushes are most likely to differ in their payloads.
     for (let i = bytes.length - 1; i >= 0; i--)
       if (bytes[i] !== push[i] && i !== hopsAt) return false;
     return true;
@@ -60,13 +59,13 @@ export class KnownPush {
 
 const known: (KnownPush | null)[] = Array.from({ length: slots }, () => null);
 
-/** Lets go of all of them: what was met in a run that is over does not come again. */
+/** Clears the cache: the pushes of a finished run will not come again. */
 export function forgetPushes(): void {
   known.fill(null);
 }
 
 function slotOf(push: Uint8Array, version: number): number {
-  // The author's first bytes and the version tell pushes apart but for the chunks of one version.
+  // The author's first bytes and the version distinguish pushes, except the chunks of one version.
   const author = (push[hopsAt + 2] as number) | ((push[hopsAt + 3] as number) << 8);
   return (Math.imul(version, 0x9e3779b1) ^ Math.imul(author, 0x85ebca6b)) >>> 23;
 }

@@ -1,7 +1,6 @@
 /**
- * The messages seen lately, with their bytes for those who ask again and who is known to have
- * them. Bounded by number, bytes and age; the oldest goes first, and who asks for it then is
- * served by sync.
+ * Recently seen messages: their bytes, to answer grafts, and which neighbours have them. Bounded by count, bytes and
+ * age. The oldest is evicted first; after that a peer gets it through sync.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import { Arrivals } from "./arrivals.ts";
@@ -15,16 +14,16 @@ export interface Recent {
   readonly count: number;
   /** The push, with the hop count for the next receiver. */
   readonly bytes: Uint8Array;
-  /** Hops that it came; 0 for one's own and for what came ahead of the tree. */
+  /** Hops travelled so far; 0 for this node's own messages and for copies sent ahead of the tree. */
   readonly hops: number;
-  /** From whom it came first; null for one's own. */
+  /** The peer it first came from; null for this node's own messages. */
   readonly parent: Address | null;
-  /** Copies of it went ahead of the tree. */
+  /** Whether copies of it were sent ahead of the tree. */
   readonly ahead: boolean;
   /** Neighbours (one bit each) that have it or were told of it. */
   told: number;
   readonly atMs: number;
-  /** It had been announced before, at this monotonic time, and was asked for from `grafted`. */
+  /** If it was announced before it arrived: the monotonic time of that. `grafted` is the peer that was asked for it. */
   announcedMs: number;
   grafted: Address | null;
 }
@@ -58,7 +57,7 @@ export class RecentMessages {
     this.#evict(message.atMs);
   }
 
-  /** The bit stands for another neighbour from now on, who was told of nothing. */
+  /** Clears a neighbour's bit in all messages, because the bit now stands for a new neighbour. */
   forgetTold(bit: number): void {
     const { size } = this.#arrivals;
     for (let i = 0; i < size; i++) this.#arrivals.at(i).told &= ~bit;

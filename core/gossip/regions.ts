@@ -1,6 +1,6 @@
 /**
- * The members by region, and each region's gateway: the member with the smallest hash, which all
- * nodes that know the same members agree on without a word.
+ * Groups members by region. A region's gateway is its member with the smallest hash, so all nodes that know the same
+ * members agree on it without messages.
  */
 import { assert } from "../base/assert.ts";
 import { mix32 } from "../base/hash.ts";
@@ -13,7 +13,7 @@ export interface Region {
   readonly gatewayHash: number;
 }
 
-/** The order whose first member is the gateway. */
+/** The salt of the hash order whose first member is the gateway. */
 export const gatewaySalt = "gateway";
 
 export function regionsOf(

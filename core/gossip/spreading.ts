@@ -1,4 +1,4 @@
-/** The two ways of spreading a message have one interface; configuration chooses. */
+/** The interface shared by flood and tree. The configuration chooses between them. */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -13,9 +13,9 @@ import type { Recent, RecentMessages } from "./recent.ts";
 export interface Spreading {
   /** A message is new here: pass it on. */
   spread(now: Now, message: Recent, out: Effect[]): void;
-  /** Do copies of this node's own push of `bytes` go ahead to other regions? Asked once, before it is spread. */
+  /** Whether to send this node's own push of size `bytes` ahead to other regions. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
-  /** `from` pushed what was here already. `known`: unless it is long ago or came by sync. */
+  /** `from` pushed a message this node already has. `known` is undefined if it came long ago or by sync. */
   duplicate(now: Now, known: Recent | undefined, from: Address, out: Effect[]): void;
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void;
   graft(now: Now, from: Address, refs: readonly ChunkRef[], out: Effect[]): void;
@@ -25,11 +25,11 @@ export interface Spreading {
   gone(now: Now, peer: Address, out: Effect[]): void;
   /** A message to `peer` was lost on its way. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
-  /** Announced messages that are waited for. */
+  /** The number of announced messages still awaited. */
   readonly missing: number;
 }
 
-/** What both ways of spreading work with. */
+/** The dependencies of both flood and tree. */
 export interface SpreadingParts {
   readonly self: Address;
   readonly config: GossipConfig;

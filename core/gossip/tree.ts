@@ -1,8 +1,7 @@
 /**
- * Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are pushed along eager links and
- * announced along lazy ones. A duplicate makes its link lazy on both sides, so that the eager
- * links become a spanning tree made of the links that were fastest; a message that was announced
- * and did not come makes a link eager again, which mends the tree.
+ * Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are pushed along eager links and announced along lazy
+ * ones. A duplicate makes its link lazy on both sides, so the eager links become a spanning tree of the fastest links.
+ * A message that was announced but does not arrive makes a link eager again, which repairs the tree.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -29,7 +28,7 @@ import { Trunk } from "./trunk.ts";
 /** Messages to be announced. Overflow policy: they are announced at once. */
 const maxAnnounced = maxRefs;
 
-/** The list that the last neighbour was told while several are: filled and emptied within one call. */
+/** Scratch space of `#flush`: the messages announced to the previous neighbour. Emptied before it returns. */
 const toldLast: Recent[] = [];
 
 export class Tree implements Spreading {
@@ -90,7 +89,7 @@ export class Tree implements Spreading {
     if (known === undefined) return;
     const hasty = known.grafted;
     if (hasty !== null && from !== known.parent) {
-      // It was asked for too early and came both ways: the tree is what it was before.
+      // The graft was premature and the message came both ways: undo the change to the tree.
       known.grafted = null;
       this.#graftDelay.observe(now.monoMs - known.announcedMs);
       if (!this.#trunk.isParent(hasty)) this.#cut(now, hasty, out);
@@ -133,7 +132,7 @@ export class Tree implements Spreading {
     const neighbour = overlay.accept(from);
     if (neighbour !== undefined) neighbour.eager = true;
     for (const { actor, version, index } of refs) {
-      // What is here no more is found by sync.
+      // The peer gets evicted messages through sync.
       const message = recent.find(actor, version, index);
       if (message === undefined) continue;
       if (neighbour !== undefined) message.told |= neighbour.bit;
@@ -168,7 +167,7 @@ export class Tree implements Spreading {
     this.#trunk.drop(peer);
   }
 
-  /** `parent` has it, and, unless it sent it ahead of the tree, is a link of the tree. */
+  /** Records that `parent` has the message. Its link becomes eager, unless this copy came ahead of the tree. */
   #from(message: Recent, parent: Address): void {
     const { overlay } = this.#parts;
     const ahead = message.hops === expressHops;
@@ -178,7 +177,7 @@ export class Tree implements Spreading {
     if (!ahead) neighbour.eager = true;
   }
 
-  /** Both sides stop pushing to one another. */
+  /** Makes the link lazy on both sides. */
   #cut(now: Now, peer: Address, out: Effect[]): void {
     const neighbour = this.#parts.overlay.find(peer);
     if (neighbour !== undefined) this.#makeLazy(neighbour);
@@ -190,7 +189,7 @@ export class Tree implements Spreading {
     this.#parts.overlay.dropIfIdle(neighbour);
   }
 
-  /** Tells the lazy neighbours what they have not been pushed or told. */
+  /** Announces to each lazy neighbour the messages it has not been pushed or told of. */
   #flush(now: Now, out: Effect[]): void {
     const { overlay, outbox } = this.#parts;
     const messages = this.#announce;
@@ -209,7 +208,7 @@ export class Tree implements Spreading {
         toldLast[count++] = message;
       }
       if (count === 0) continue;
-      // Most neighbours are told the same.
+      // Most neighbours get the same list, so the encoding is reused.
       if (lastBytes === null || !same || count !== last) {
         toldLast.length = count;
         lastBytes = encodeIhave(now.monoMs, toldLast);
@@ -218,7 +217,7 @@ export class Tree implements Spreading {
       outbox.send(now, neighbour.address, "ihave", lastBytes, false, out);
     }
     toldLast.length = 0;
-    // One by one: a length of 0 would give back the room that the next ones need.
+    // Pops one by one: setting the length to 0 would free memory that the next batch needs.
     while (messages.length > 0) messages.pop();
   }
 
@@ -252,7 +251,7 @@ export class Tree implements Spreading {
     this.#armGraft(now, out);
   }
 
-  /** How long announced messages take to come by themselves. */
+  /** Measures how long announced messages take to arrive unasked. */
   #learn(now: Now, message: Recent): void {
     if (message.parent === null) return;
     const missing = this.#missing.arrived(message);
@@ -262,17 +261,16 @@ export class Tree implements Spreading {
     }
     message.announcedMs = missing.announcedMs;
     message.grafted = missing.asked;
-    // One that was asked for and came from there says nothing (Karn's rule).
+    // A message that came in answer to a graft is no valid sample (Karn's rule).
     if (missing.asked !== message.parent) {
       this.#graftDelay.observe(now.monoMs - missing.announcedMs);
     }
   }
 
   /**
-   * A push over the lazy link `neighbour` would have come `ageMs` before this announcement. When
-   * that is earlier than what came, again and again, it takes the place of the parent. Only
-   * messages of the reference count, and whoever has one earlier does not have it from here, so
-   * the tree stays one.
+   * A push over the lazy link `neighbour` would have arrived `ageMs` before this announcement. If that is consistently
+   * earlier than the actual push, the neighbour becomes the parent. Only messages of the reference source count. A node
+   * that has one earlier did not get it from here, so the tree stays connected.
    */
   #shorten(
     now: Now,
@@ -302,7 +300,7 @@ export class Tree implements Spreading {
   }
 }
 
-/** Of this node's region the first, so that the tree of the region stays one; else the first. */
+/** Takes the first source in this node's region, to keep the region's tree connected, or else the first source. */
 function takeNearest(sources: Address[], overlay: Overlay): Address | undefined {
   const near = sources.findIndex((source) => overlay.isNear(source));
   return near > 0 ? sources.splice(near, 1)[0] : sources.shift();

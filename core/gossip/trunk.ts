@@ -1,18 +1,17 @@
 /**
- * Which links may be cut. All sources share one tree, and a duplicate proves a cycle; but two
- * messages of two sources that are on their way at the same time prove the same cycle at two
- * places, and both would be cut there. So only the messages of one source cut links: the one with
- * the smallest hash among those heard lately, which is the same for all nodes before long. Towards
- * it each node keeps one parent, the neighbour that brought its first message, and does not let it
- * go because another one was faster once. Parents come from one message's way through the cluster,
- * so they make no cycle, and nobody is cut off.
+ * Decides which links may be pruned. All sources share one tree, and a duplicate proves a cycle. But concurrent
+ * messages from two sources reveal the same cycle at two places, and it would be cut at both. So only the messages of
+ * one source prune links. This reference source has the smallest hash among those heard recently, so all nodes soon
+ * agree on it. Each node keeps one parent towards it: the neighbour that delivered its first message. The parent is not
+ * dropped just because another neighbour was faster once. Parents follow one message's path through the cluster, so
+ * they form no cycle and no node is cut off.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import { seedOfId } from "../sync/set-hash.ts";
 
 /** A source that is silent for this long is not the reference any more. */
 const silentMs = 30_000;
-/** Messages of the reference that came from others and not from the parent: it is none any more. */
+/** The parent is replaced after more than this many reference messages in a row came only from other neighbours. */
 const missesAllowed = 3;
 
 export class Trunk {
@@ -37,7 +36,7 @@ export class Trunk {
     }
   }
 
-  /** A message of `source` came that says nothing about the tree. */
+  /** Notes that `source` is active, from a message that says nothing about the tree. */
   heard(monoMs: number, source: ActorId): void {
     if (source === this.#source || this.#adopt(monoMs, source)) this.#heardMs = monoMs;
   }
@@ -54,7 +53,7 @@ export class Trunk {
     return first;
   }
 
-  /** Is this the link that brings the reference's messages? It is not to be cut by the other side. */
+  /** Whether this link delivers the reference source's messages. The other side must not prune it. */
   isParent(address: Address): boolean {
     return address === this.#parent;
   }
@@ -63,7 +62,7 @@ export class Trunk {
     return source === this.#source;
   }
 
-  /** `address` brings the reference's messages sooner. */
+  /** Makes `address` the parent, because it delivers the reference source's messages sooner. */
   follow(address: Address): void {
     this.#parent = address;
     this.#misses = 0;

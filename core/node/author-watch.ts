@@ -28,16 +28,16 @@ export type AuthorDoubt = "none" | "restarted" | "moved";
 /** A node that has no answer by then decides without one. */
 export const askForMs = 2000;
 const lookEveryMs = 100;
-/** A copy may have been cut off from the others for this long before they heard of it. */
+/** How long a copy may have been partitioned from the others before they heard of it. */
 const cutBeforeMs = 600_000;
-/** Another node with the same author has this long to hear of this one, before this node shows its fresh author. */
+/** How long this node keeps announcing its old author, so that another node with that author can notice the clash. */
 export const knownForMs = 5000;
 
 /** What the watch needs of membership. */
 export interface Others {
   readonly identity: Identity;
   members(): readonly Member[];
-  /** Goes on as another identity, with this author. */
+  /** Continues under a new identity with this author. */
   rename(now: Now, actor: ActorId, out: Effect[]): void;
 }
 
@@ -53,15 +53,15 @@ export class AuthorWatch {
   #beganWallMs = 0;
   #askedMs = 0;
   #asking = false;
-  /** A peer has told all that it holds, so this node knows of all later versions of its author. */
+  /** Whether a peer has listed all its holdings, so that this node knows of any later versions of its author. */
   #compared = false;
   /** Why another author is needed; null: it is not. */
   #fresh: FreshAuthor | null = null;
-  /** Another node may have written as this author, without having heard of this one. */
+  /** Whether another node may have written as this author without having heard of this one. */
   #isUnheard = false;
-  /** The author that membership still tells the others. */
+  /** The author that membership still announces. */
   #shown: ActorId;
-  /** The host was told, and has not taken one yet. */
+  /** Whether the host was asked to take a fresh author and has not done so yet. */
   #replacing = false;
 
   constructor(
@@ -103,10 +103,10 @@ export class AuthorWatch {
     const { identity } = this.#others;
     if (address === identity.address) return;
     if (this.#renaming.armed) {
-      // A node that began later learns by the new author that this one has given way.
+      // The node that started later learns from the new author that this one has given way.
       if (actor === this.#shown && epoch > identity.epoch) this.#show(now, out);
     } else if (actor !== this.#actor) {
-      // It has just taken another author, so until now both have written as this one.
+      // The other node has just taken a fresh author, so until now both have written as this one.
       if (this.#sharers.delete(address)) {
         this.#need(`the node at ${address} wrote as the same author until now`, this.#beganWallMs);
       }
@@ -115,7 +115,7 @@ export class AuthorWatch {
     } else this.#sharers.add(address);
   }
 
-  /** A peer tells a page of what it holds. */
+  /** Handles one page of a peer's holdings. */
   told(peer: Address, entries: readonly HoldingsEntry[], last: boolean): void {
     if (last) this.agreed();
     this.compare(peer, entries, this.#actor, this.#ledger);
@@ -132,7 +132,7 @@ export class AuthorWatch {
     }
   }
 
-  /** A peer holds nothing that is not known here. */
+  /** Records that a peer holds nothing unknown to this node. */
   agreed(): void {
     this.#compared = true;
   }
@@ -183,9 +183,9 @@ export class AuthorWatch {
     return "its machine and its address are new, so it may be a copy: no other node knows that the original has left";
   }
 
-  /** @param fresh null: the author is the node's alone */
+  /** @param fresh null if no other node uses this author */
   #answer(fresh: FreshAuthor | null, out: Effect[]): void {
-    // It has written nothing while it asked, so there is nothing to write again.
+    // The node wrote nothing while it was asking, so there is nothing to write again.
     const told = fresh !== null && this.#asking ? { ...fresh, sinceMs: Infinity } : fresh;
     this.#asking = false;
     this.#timer.disarm();

@@ -1,15 +1,18 @@
-/** All that tunes a replica. A profile fits a kind of network; single numbers may be changed on top. */
+/** All tuning parameters of a replica. A profile fits a kind of network; single values may be overridden. */
 import { type GossipConfig, gossipProfiles } from "../gossip/config.ts";
 import { type SwimConfig, swimProfiles } from "../swim/config.ts";
 import { type SyncConfig, syncProfiles } from "../sync/config.ts";
 
 export interface CollectConfig {
   /**
-   * A member that is down for longer holds up no collection, and is rebuilt when it comes back. 0: this
-   * node takes part in none.
+   * A member that is down for longer than this no longer blocks tombstone collection, and is rebuilt when it comes
+   * back. 0: this node takes no part in collection.
    */
   readonly forgetAfterMs: number;
-  /** So many members have to say that this node was left behind, if there are as many; more than 1 where one may lie. */
+  /**
+   * How many members must confirm that this node was left behind, if there are that many. More than 1 if members may
+   * lie.
+   */
   readonly witnesses: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The one door of a replica: `handle(now, event, out)`. Events are facts from outside, effects are
- * orders to the host, pushed to `out` in the order in which they are to be carried out.
+ * A replica has one entry point: `handle(now, event, out)`. Events are facts from outside. Effects are orders to the
+ * host, pushed to `out` in the order in which they must be carried out.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { MessageKind } from "../wire/kinds.ts";
@@ -22,27 +22,30 @@ export interface Now {
   readonly wallMs: number;
 }
 
-/** What a message is about, and what its losses cost: swim over datagrams, gossip and sync over streams but for copies of which one may be lost. */
+/**
+ * The protocol of a message, which decides what a loss costs. Swim uses datagrams. Gossip and sync use streams, except
+ * for redundant copies, which may be lost.
+ */
 export type Plane = "swim" | "gossip" | "sync";
 
 export type Event =
   /**
-   * First event of a replica's life: begin timers, contact `seeds`, and `known`: members that this node
-   * knew before it was stopped.
+   * A replica's first event: it starts its timers and contacts `seeds` and `known`, the members that this node knew
+   * before it was stopped.
    */
   | {
       readonly type: "start";
       readonly seeds: readonly Address[];
       readonly known?: readonly Address[];
     }
-  /** The seeds are at other addresses than before: all of them, in place of the earlier ones. */
+  /** The seeds' addresses have changed. This list replaces the earlier one. */
   | { readonly type: "seeds"; readonly seeds: readonly Address[] }
   | {
       readonly type: "message";
       readonly from: Address;
       readonly plane: Plane;
       readonly bytes: Uint8Array;
-      /** Others that arrived with it follow at once: what they bring goes to the store together. */
+      /** More messages of the same batch follow at once. Their contents go to the store together. */
       readonly more?: boolean;
     }
   | { readonly type: "timer"; readonly token: number }
@@ -56,17 +59,17 @@ export type Event =
   /** A reliable message could not be delivered (connection refused, broken or timed out). */
   | { readonly type: "unreachable"; readonly to: Address; readonly plane: Plane }
   | { readonly type: "rtt"; readonly peer: Address; readonly rttMs: number }
-  /** The host has taken a fresh author, as it was told; it writes as that one from now on. */
+  /** The host has taken the fresh author that it was asked for, and writes as that author from now on. */
   | {
       readonly type: "author";
       readonly actor: ActorId;
-      /** As it was told by `handedOver`: the region of which the node is from now on, and of which it holds nothing yet. */
+      /** In answer to `handedOver`: the node's new region, of which it holds nothing yet. */
       readonly region?: string;
       readonly summary?: StoreSummary;
     }
-  /** There are tombstones worth a round of collection: it is begun if this is the member to do so. */
+  /** There are enough tombstones for a round of collection. This member starts one if it is the leader. */
   | { readonly type: "collect" }
-  /** The operator asks for a graceful leave; `{notice: left}` follows when it has been told. */
+  /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
   | { readonly type: "leave" };
 
 export type Effect =
@@ -74,35 +77,38 @@ export type Effect =
       readonly type: "send";
       readonly to: Address;
       readonly plane: Plane;
-      /** False: one datagram, may be lost. True: a stream; arrives whole and in order, or `unreachable` is told. */
+      /**
+       * False: one datagram, which may be lost. True: a stream; it arrives whole and in order, or `unreachable` is
+       * reported.
+       */
       readonly reliable: boolean;
       readonly kind: MessageKind;
       readonly bytes: Uint8Array;
     }
-  /** Hand back `{type: "timer", token}` after `delayMs`. There is no cancelling: a stale token falls through. */
+  /** Hand back `{type: "timer", token}` after `delayMs`. Timers cannot be cancelled: a stale token is ignored. */
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "store"; readonly id: number; readonly request: StoreRequest }
   /**
-   * Whether the node may write as its author; where there was a doubt nothing is acknowledged before. `fresh`:
-   * it is to take another author first, and hand that back (`author`); null: it may.
+   * Whether the node may write as its author. If that was in doubt, the host acknowledges nothing before this effect.
+   * `fresh` null: it may. Otherwise the host first takes another author and reports it with an `author` event.
    */
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
-   * The others have forgotten tombstones without this node, so its data may hold rows that are dead. It takes no
-   * part any more. The host stops acknowledging writes, takes a snapshot of one peer's database, is rebuilt from
-   * it, and writes again what nobody else had (`write-unseen.ts`). Told again, with the peers in another order, until then.
-   * `era`: where enough members say that they are; a snapshot of a later one is not to be trusted yet.
+   * The others have forgotten tombstones without this node, so it may hold deleted rows, and it stops taking part. The
+   * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what
+   * nobody else had (`write-unseen.ts`). Repeated until then, with the peers in another order. `era`: the era that
+   * enough members confirm; a snapshot of a later one must not be trusted yet.
    */
   | { readonly type: "outdated"; readonly peers: readonly Address[]; readonly era: number }
   /**
-   * This node's rows are not what its versions make: others agree with each other and not with it (`Outlier`). The host
-   * is rebuilt in the same way. Told again until then.
+   * This node's rows do not match its versions: the others agree with each other and not with it (`Outlier`). The host
+   * rebuilds the node as for `outdated`. Repeated until then.
    */
   | { readonly type: "outlier"; readonly peer: Address }
   /**
-   * The node is to be in another region, and another member of its present one holds all that it holds of that, its own
-   * versions up to this one included. If it has written none since, the host lets go of it, takes a fresh author
-   * and hands that back (`author`); else this is told again.
+   * The node is moving to another region, and another member of its current region holds all its regional data,
+   * including its own versions up to `upTo`. If the node has written none since, the host drops that data, takes a
+   * fresh author and reports it with an `author` event. Otherwise this effect is repeated.
    */
   | { readonly type: "handedOver"; readonly upTo: number }
   | { readonly type: "notify"; readonly notice: Notice };
@@ -115,7 +121,7 @@ export interface FreshAuthor {
 }
 
 export type StoreRequest = StoreOrder & {
-  /** Of what the members of this region alone share; absent: of all else. */
+  /** Set if the request is about this region's tables; absent for all other tables. */
   readonly region?: string;
 };
 
@@ -165,7 +171,7 @@ export type StoreResponse =
     }
   | { readonly type: "mergeRows"; readonly changed: number; readonly summary: StoreSummary }
   | { readonly type: "keepCollection" }
-  /** The store could not (disk full, I/O error): nothing changed, the protocol may ask again later. */
+  /** The request failed (disk full, I/O error). Nothing changed, and the protocol may retry later. */
   | { readonly type: "failed"; readonly why: string };
 
 export type MemberState = "alive" | "suspect" | "down" | "left";
@@ -195,13 +201,13 @@ export type Notice =
       readonly plane: Plane;
       readonly why: string;
     }
-  /** Something from a newer program was passed over. */
+  /** Something from a newer release was skipped. */
   | { readonly type: "unknown"; readonly from: Address; readonly what: "kind" | "field" }
-  /** Queue or buffer at its bound; what went was `count` items; sync repairs it. */
+  /** A queue or buffer was full and dropped `count` items; sync repairs the loss. */
   | { readonly type: "overflow"; readonly queue: string; readonly count: number }
   /** Equal holdings, unequal digests: a bug or corruption. */
   | { readonly type: "divergence"; readonly peer: Address; readonly table: string | null }
-  /** A peer's tables are declared otherwise than here, by the hash of its schema; null: no longer. */
+  /** A peer's schema hash differs from this node's; `hash` is null once they match again. */
   | { readonly type: "schema"; readonly peer: Address; readonly hash: string | null }
   | {
       readonly type: "repaired";
@@ -209,7 +215,7 @@ export type Notice =
       readonly table: string;
       readonly rows: number;
     }
-  /** All members have agreed on the tombstones that may be forgotten; or have not, and why. */
+  /** A round of tombstone collection succeeded (`why` is null), or failed and why. */
   | { readonly type: "collected"; readonly members: number; readonly why: string | null }
   | { readonly type: "synced"; readonly peer: Address; readonly versions: number }
   | { readonly type: "left" };

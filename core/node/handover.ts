@@ -15,7 +15,7 @@ import type { IdSource } from "./ids.ts";
 import { TimerSlot } from "./timer-slot.ts";
 
 const askEveryMs = 250;
-/** Numbers of these questions begin here, above all that anti-entropy uses for its own. */
+/** Handover tokens start here, above all tokens of anti-entropy. */
 const firstToken = 2 ** 40;
 /** The hash of an empty ledger. It differs from the peer's, so the peer tells all that it holds. */
 const emptyBuckets = new Int32Array(2);

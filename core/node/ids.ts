@@ -18,7 +18,7 @@ export class IdSource {
     this.#machine = machine;
   }
 
-  /** Never given before by this source. */
+  /** An id that this source has not returned before. */
   next(): number {
     return ++this.#n * 4 + this.#machine;
   }

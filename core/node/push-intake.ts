@@ -12,12 +12,12 @@ import type { Effect, Now } from "./event.ts";
 import type { Chunk } from "./store.ts";
 
 export class PushIntake implements Intake {
-  /** From whom the latest push came: whom to ask about a gap. */
+  /** The sender of the latest push, and so the peer to ask about a gap. */
   lastPusher: Address | null = null;
   readonly #ledger: Ledger;
   readonly #inbox: Inbox;
   readonly #sync: Sync;
-  /** A push has put something into the inbox since the last flush. */
+  /** Whether a push has put something into the inbox since the last flush. */
   #taken = false;
 
   constructor(ledger: Ledger, inbox: Inbox, sync: Sync) {

@@ -47,8 +47,8 @@ export const leavingRegion = {
 };
 
 /**
- * A node that leaves its region can do so once another member holds all that it has written. If new writes kept it from
- * that, regional tables take none for this long.
+ * A node can leave its region once another member holds all that it has written. If new writes prevent that, regional
+ * tables refuse writes for this long.
  */
 export const leavingMs = 2000;
 

@@ -1,7 +1,7 @@
 /**
- * What only the members of this node's region share: versions that write regional tables. The same state machines do it
- * as for all members, with a ledger of their own. This class translates between them and the replica: their messages get
- * the region's mark, and their timers and store requests get numbers below zero.
+ * Replicates the versions that write regional tables among the members of this node's region. It runs the same state
+ * machines as the whole cluster, with a separate ledger. This class translates between them and the replica: their
+ * messages get the region's mark, and their timers and store requests get negative ids.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -35,13 +35,13 @@ export interface RegionOptions {
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
   readonly authorWatch: AuthorWatch;
-  /** The node is to be in another region. */
+  /** Whether the node is moving to another region. */
   readonly moves: boolean;
   /** How many regional groups the replica had before this one. */
   readonly generation: number;
 }
 
-/** Each regional group of a replica has so many numbers for timers and store requests. */
+/** How many ids each regional group of a replica has for timers and store requests. */
 const idsOfEach = 2 ** 40;
 
 export class RegionalGroup {
@@ -84,7 +84,7 @@ export class RegionalGroup {
       : null;
   }
 
-  /** The node writes as another author. */
+  /** Switches to the node's fresh author. */
   renew(author: ActorId): void {
     this.author = regionalAuthor(author, this.mark);
   }
@@ -198,7 +198,7 @@ export class RegionalGroup {
     return this.#members.aliveCount;
   }
 
-  /** What the others held when this node came to them. */
+  /** What the other members held when this node joined them. */
   get catchUp(): ReplicationGroup["sync"]["catchUp"] {
     return this.#group.sync.catchUp;
   }
@@ -207,14 +207,14 @@ export class RegionalGroup {
     return this.#group.queues().map((queue) => ({ ...queue, name: `regional_${queue.name}` }));
   }
 
-  // As the author watch of its anti-entropy.
+  // `told` and `agreed` make this group the author watch of its own anti-entropy.
 
   told(peer: Address, entries: readonly HoldingsEntry[]): void {
     this.#authorWatch.compare(peer, entries, this.author, this.ledger);
   }
 
   agreed(): void {
-    // Whether this node may write is for all members to say, not for those of its region.
+    // Whether this node may write is decided by the whole cluster, not by its region.
   }
 
   // Numbers inside this group are above zero, those that the host sees are below.

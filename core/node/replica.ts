@@ -40,25 +40,25 @@ export interface ReplicaOptions {
   readonly self: Identity;
   /** The author of this node's versions: its store's actor. */
   readonly actor: ActorId;
-  /** As the store tells them, at the same moment as `summary`. */
+  /** Read from the store at the same moment as `summary`. */
   readonly holdings: readonly ActorHoldings[];
   readonly summary: StoreSummary;
   readonly config: ReplicaConfig;
   readonly rng: Rng;
   /** Identities known to the process; shared between the replicas of one simulation. */
   readonly directory: Directory;
-  /** Given where replicas share a process, as in a simulation: equal chunks then are one object. */
+  /** Set if replicas share a process, as in a simulation, so that equal chunks are one object. */
   readonly chunks?: ChunkPool;
   /**
-   * 16 hex digits that stand for the store's schema. Rows are compared only between equal ones;
-   * left out, all nodes are taken to have the same.
+   * The hash of the store's schema, as 16 hex digits. Only nodes with equal hashes compare rows. If left out, all nodes
+   * are assumed to have the same schema.
    */
   readonly schema?: string;
   /** Whether the database may be a copy of another node's. Left out: it is not. */
   readonly doubt?: AuthorDoubt;
   /** As the store keeps it. Left out: no tombstone was ever forgotten. */
   readonly collection?: Collection;
-  /** The node is to be in another region than its identity says; see `handedOver`. */
+  /** Whether the node is moving away from the region in its identity; see `handedOver`. */
   readonly moves?: boolean;
 }
 
@@ -139,7 +139,7 @@ export class Replica {
     return this.#all.state.summary;
   }
 
-  /** What the others held when this node came to them. */
+  /** What the other members held when this node joined them. */
   get catchUp(): CatchUp {
     return this.#all.sync.catchUp;
   }
@@ -154,12 +154,12 @@ export class Replica {
     return this.#region;
   }
 
-  /** What is held of an author, whether it writes regional tables or the others. */
+  /** The ledger entry of an author, regional or not. */
   booksOf(actor: ActorId): ActorLedger | undefined {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
   }
 
-  /** The others have forgotten tombstones without this node: it takes no part until it is rebuilt. */
+  /** Whether the others have forgotten tombstones without this node. If so, it takes no part until it is rebuilt. */
   get outdated(): boolean {
     return this.#collector.outdated;
   }

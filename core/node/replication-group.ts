@@ -1,6 +1,6 @@
 /**
- * Members that hold the same versions: the ledger of these, broadcast and anti-entropy. All members of a cluster are one
- * such group. Those of a region are another if there are regional tables (`regional-group.ts`).
+ * A group of members that replicate the same versions, with its ledger, broadcast and anti-entropy. The whole cluster
+ * is one such group. If there are regional tables, each region is another (`regional-group.ts`).
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -75,7 +75,7 @@ export class ReplicationGroup {
     else this.sync.message(now, from, bytes, out);
   }
 
-  /** No further message has arrived together with the last one: what they brought goes to the store. */
+  /** Ends a batch of messages: hands their contents to the store. */
   flush(out: Effect[]): void {
     this.#intake.flush(out);
   }
@@ -93,7 +93,7 @@ export class ReplicationGroup {
     this.sync.committed(now, out);
   }
 
-  /** The store's answer to what came in. */
+  /** Handles the store's answer about received chunks. */
   stored(now: Now, id: number, response: StoreResponse, out: Effect[]): void {
     const received = this.#inbox.stored(now, id, response);
     if (received !== null) this.state.update(received.summary);
@@ -104,7 +104,9 @@ export class ReplicationGroup {
     this.sync.received(now, received, out);
   }
 
-  /** A version that overtook earlier ones of its author leaves a gap. If these were lost, only asking closes it. */
+  /**
+   * A version that overtook earlier ones of its author leaves a gap. If those were lost, the node has to ask for them.
+   */
   #noteGaps(now: Now, received: Received | null, out: Effect[]): void {
     const { lastPusher } = this.#intake;
     if (received === null || received.via !== "gossip" || lastPusher === null) return;
@@ -125,7 +127,7 @@ export class ReplicationGroup {
       { name: "actors", size: this.ledger.actorCount, max: maxActors },
       { name: "partials", size: this.ledger.partialCount, max: maxPartials },
       { name: "inbox", size: this.#inbox.size, max: maxInboxChunks },
-      // One chunk may be longer than the bound alone.
+      // A single chunk may exceed this bound.
       { name: "inboxBytes", size: this.#inbox.bytes, max: maxInboxBytes },
       ...queueSizes(this.broadcast.stats(), this.sync.stats()),
     ];

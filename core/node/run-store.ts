@@ -1,8 +1,8 @@
 /**
- * Carries out what the protocol asks of the store. The host calls it, on whatever thread the store
- * lives, and hands the answer back as a `stored` event. It owes the protocol one thing: answers
- * and `committed` events arrive in the order in which the store did the work, because the ledger
- * and the state hash that come from them are compared with those of other nodes as of one moment.
+ * Runs the protocol's store requests. The host calls this on the store's thread and hands the answer back as a `stored`
+ * event. The host must deliver answers and `committed` events in the order in which the store did the work: the ledger
+ * and the state hash are derived from them, and must describe the same moment when they are compared with another
+ * node's.
  */
 import { unreachable } from "../base/assert.ts";
 import { idOf } from "../crdt/schema.ts";

@@ -10,8 +10,8 @@ import type { TableSchema } from "../crdt/schema.ts";
 import type { Value } from "../crdt/value.ts";
 
 /**
- * One piece of a version, cut by its author and never re-cut: its bytes are the same on every
- * node for ever. A version is `count` chunks, indexes 0 to count−1; most have one.
+ * One piece of a version. Its author splits the version once, so a chunk's bytes are the same on every node for ever. A
+ * version is `count` chunks, indexes 0 to count−1; most have one.
  */
 export interface Chunk {
   readonly actor: ActorId;
@@ -58,16 +58,16 @@ export interface PartialHolding {
   readonly have: readonly (readonly [from: number, to: number])[];
 }
 
-/** What a store knows of itself after each call that may change it. */
+/** A store's state after each call that may change it. */
 export interface StoreSummary {
   /**
-   * 16 hex digits over all living rows with their merge metadata, but for those of regional tables: equal hashes hold
+   * 16 hex digits over all live rows and their merge metadata, except regional tables. Stores with equal hashes hold
    * equal data and would merge alike.
    */
   readonly hash: string;
   /** Of all tables. */
   readonly rows: number;
-  /** The same of regional tables alone; absent: there are none. */
+  /** The summary of the regional tables alone; absent if there are none. */
   readonly regional?: StoreSummary;
 }
 
@@ -134,7 +134,7 @@ export type VersionOutcome =
 
 export interface ReceiveOutcome {
   readonly versions: readonly VersionOutcome[];
-  /** Applied now: they had come before, and waited for what the schema has become. For traces. */
+  /** Quarantined versions that were applied now, because the schema has changed. For traces. */
   readonly late?: readonly VersionOutcome[];
   /** Stamps ahead of the local wall clock by more than the drift bound: merged, but they moved no clock. */
   readonly farFuture: number;
@@ -144,13 +144,16 @@ export interface ReceiveOutcome {
 export interface Served {
   /** Newest version first per actor, chunks of a version in order. */
   readonly chunks: readonly Chunk[];
-  /** Fully overwritten here: content no longer kept. Safe for the receiver only once it holds all that this store held. */
+  /**
+   * Versions that are fully overwritten here, so their content is gone. The receiver may count them as held only once
+   * it holds all that this store held.
+   */
   readonly overwritten: readonly VersionRange[];
   /** What did not fit in `maxBytes`: ask again with these. */
   readonly rest: readonly Want[];
 }
 
-/** A row with everything that decides merges; what repair by range and snapshots carry. */
+/** A row with its merge metadata, as repair by range and snapshots carry it. */
 export interface RowState {
   readonly table: string;
   /** Canonical key bytes (`core/crdt/key.ts`). */
@@ -167,7 +170,7 @@ export interface RangeDigest {
   readonly hash: string;
 }
 
-/** A member that took part in a round of collection. As long as it has this id its disk is the one that it had then. */
+/** A member that took part in a round of collection. As long as its node id is the same, so is its disk. */
 export interface Participant {
   readonly address: Address;
   readonly nodeId: NodeId;
@@ -183,15 +186,15 @@ export interface AgreedRound {
 
 /**
  * What a store remembers of the rounds in which a cluster agrees on the tombstones that may be forgotten
- * (`core/collect`). A row that is dead since a stable version is dead to everybody, for good: whatever comes of
- * its former lives is held already, so a change of a life that is not later begins it anew.
+ * (`core/collect`). A row that a stable version deleted is deleted on every node for good. All changes from its former
+ * lives are held already, so a change that arrives later begins a new life, even if its causal length is not higher.
  */
 export interface Collection {
-  /** The last round in which this node knows all to have agreed; 0: there was none. */
+  /** The last round that this node knows all members to have agreed to; 0 if there was none. */
   readonly era: number;
   readonly stable: readonly VersionRange[];
   readonly members: readonly Participant[];
-  /** All members are in this era, so that tombstones of stable versions may go. */
+  /** Whether all members are in this era, so that tombstones of stable versions may be dropped. */
   readonly free: boolean;
   /** A round that has not begun an era yet, as far as this node knows. */
   readonly agreed: AgreedRound | null;
@@ -208,9 +211,9 @@ export const nothingCollected: Collection = {
 
 export interface Store {
   readonly actor: ActorId;
-  /** As whom it writes to regional tables (`region.ts`). A transaction writes to such tables alone, or to none. */
+  /** The author of its writes to regional tables (`region.ts`). A transaction writes only regional tables, or none. */
   readonly regionalActor: ActorId;
-  /** Of whose regional tables it has the rows. */
+  /** The region whose regional rows it holds. */
   readonly region: string;
   /** Replicated tables, sorted by name (code unit order). */
   readonly tables: readonly TableSchema[];
@@ -221,9 +224,9 @@ export interface Store {
   commit(wallMs: number, ops: readonly Op[]): CommitOutcome;
 
   /**
-   * Keeps the chunks and applies, in one transaction, every version that they complete.
-   * `overwritten` ranges are marked as held with their content gone; the caller vouches that all
-   * that the serving peer held is held here too, or comes in this very call.
+   * Stores the chunks and applies, in one transaction, every version that they complete. `overwritten` ranges are
+   * marked as held without content. The caller guarantees that everything the serving peer held is held here too, or
+   * comes in this call.
    */
   receive(
     wallMs: number,
@@ -264,13 +267,13 @@ export interface Store {
   checkpoint(): void;
 
   readonly collection: Collection;
-  /** Keeps this from now on, safe against power loss with all that is held. */
+  /** Stores `collection`, and makes it and all held versions safe against power loss. */
   keepCollection(collection: Collection): void;
   /** Which rows this node itself has inserted in these versions, also where their content is gone. */
   ownInserts(versions: readonly VersionRange[]): OwnInserts;
   /**
-   * Forgets tombstones of stable versions, if they are free to go; looks at some `maxRows` rows.
-   * @returns whether there is more to look at.
+   * Drops tombstones of stable versions, if `collection.free` allows it. Scans about `maxRows` rows.
+   * @returns whether there is more to scan.
    */
   forgetDead(maxRows: number): boolean;
 
@@ -278,11 +281,14 @@ export interface Store {
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome;
 
   /**
-   * Whether it may let go of its region, of which its own versions up to `upTo` are held elsewhere. If it has written
-   * more, regional tables take no writes for a moment, so that it soon may.
+   * Whether the store may drop its region's data, given that its own versions up to `upTo` are held elsewhere. If it
+   * has written more, regional tables refuse writes for a moment, so that the handover can catch up.
    */
   mayLeaveRegion(wallMs: number, upTo: number): boolean;
-  /** Lets go of all that it holds of its region, and is of this one from now on. It has written nothing as its author yet. */
+  /**
+   * Drops all data of the current region and joins `region`. The store must not have written under its current author
+   * yet.
+   */
   enterRegion(region: string): void;
 
   /** The living rows of a table in primary-key order, values in column order; for people, tests and `--dump`. */
@@ -291,8 +297,8 @@ export interface Store {
 }
 
 export interface OwnInserts {
-  /** Whether one of the versions began this life of the row. @param table as versions call it */
+  /** Whether one of the versions began this life of the row. @param table the table's id */
   has(table: string, key: readonly Value[], causalLength: number): boolean;
-  /** Own versions of which that is not known: release 0.1.0 committed them, or they were written again. */
+  /** Own versions whose inserts were not recorded: release 0.1.0 committed them, or they were written again. */
   readonly unrecorded: readonly VersionRange[];
 }

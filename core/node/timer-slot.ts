@@ -1,6 +1,6 @@
 /**
- * One purpose's timer. There is no cancelling an effect: arming anew or disarming changes the
- * token, so that a stale one falls through.
+ * A timer for one purpose. Timer effects cannot be cancelled, so re-arming or disarming changes the token, and a stale
+ * token is ignored.
  */
 import { assert } from "../base/assert.ts";
 import type { Effect } from "./event.ts";
@@ -24,7 +24,7 @@ export class TimerSlot {
     return this.#dueMs;
   }
 
-  /** Fires once, `delayMs` from `monoMs`; what was armed before falls through. */
+  /** Fires once, `delayMs` after `monoMs`. Replaces the timer that was armed before. */
   arm(monoMs: number, delayMs: number, out: Effect[]): void {
     assert(delayMs >= 0, "a timer is not in the past");
     this.#token = this.#ids.next();

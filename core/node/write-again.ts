@@ -12,7 +12,7 @@ import type { Chunk, Store, StoreSummary } from "./store.ts";
 
 /** Versions read at a time. */
 const windowVersions = 256;
-/** Payload bytes at the most. What is older is left to the repair of rows. */
+/** The most payload bytes to write again. Older versions are left to row repair. */
 const maxBytes = 32 * 1024 * 1024;
 
 /**
@@ -27,7 +27,7 @@ export function writeAgain(
   wallMs: number,
   seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
 ): { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] {
-  // It wrote regional tables under a second author.
+  // The node wrote regional tables under a second author.
   const authors = [
     [former, store.actor],
     [inRegionOf(store.regionalActor, former), store.regionalActor],

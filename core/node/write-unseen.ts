@@ -40,7 +40,7 @@ export interface CarriedOver {
     readonly chunks: readonly Chunk[];
     readonly summary: StoreSummary;
   }[];
-  /** Changes of rows that are not in them, or not whole. */
+  /** How many row changes were left out, in whole or in part. */
   readonly leftOut: number;
 }
 
@@ -82,7 +82,7 @@ export function writeUnseen(
       const kept = keptOf(into, row, hlc, isOwnRow(row));
       const known = kept === null ? null : knownPart(into, kept);
       if (!isCopy && known?.cells.length !== row.cells.length) leftOut++;
-      // What is not known yet waits for its schema, unless that is left out.
+      // Unknown tables and columns wait in quarantine for their schema, unless that schema change is left out.
       return (isOfRebuild ? known : kept) ?? [];
     });
     if (rows.length === 0) continue;
@@ -106,7 +106,7 @@ export function writeUnseen(
   return { versions: again, leftOut };
 }
 
-/** Whether neither has forgotten a tombstone that the other may need, nor is about to. */
+/** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */
 function isSameEra({ collection: a }: Store, { collection: b }: Store): boolean {
   return a.era === b.era && a.agreed === null && b.agreed === null;
 }
@@ -151,7 +151,7 @@ function read(from: Store, ranges: readonly VersionRange[]): Version[] {
   );
 }
 
-/** What is to be written again of a change; null: nothing. @param isOwnRow only this node knows of the row's insert */
+/** The part of a change to write again, or null. @param isOwnRow only this node knows of the row's insert */
 function keptOf(into: Store, row: RowChange, hlc: Hlc, isOwnRow: boolean): RowChange | null {
   if (tableOf(into, row) === undefined) return row;
   const cells = row.cells.filter((cell) => !("add" in cell));
@@ -168,7 +168,7 @@ function changesIn(chunks: readonly Chunk[]): RowChange[] {
   return chunks.flatMap(({ payload }) => decodeChanges(payload));
 }
 
-/** Without the columns that the store does not have; null: it has not even the table. */
+/** The change without the columns that the store lacks. Null if it lacks the table or all written columns. */
 function knownPart(store: Store, row: RowChange): RowChange | null {
   const columns = tableOf(store, row)?.columns.map(idOf);
   if (columns === undefined) return null;

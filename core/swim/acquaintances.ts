@@ -1,10 +1,10 @@
-/** Whom a node keeps in mind for its next start (SW29). */
+/** The members that a node remembers for its next start (SW29). */
 import type { Address } from "../base/ids.ts";
 
-/** Any of them leads to the others. */
+/** A few are enough: any one of them leads to the others. */
 export const maxRemembered = 16;
 
-/** Up to `maxRemembered` of these, from all over the list. */
+/** Up to `maxRemembered` members, spread evenly over the list. */
 export function someOf(members: readonly Address[]): readonly Address[] {
   if (members.length <= maxRemembered) return members;
   const step = members.length / maxRemembered;

@@ -1,4 +1,4 @@
-/** Which addresses count as alive in one list: how many, a hash of them, and their order once somebody asks. */
+/** The alive addresses of one member list: their count, their hash and, on demand, their sorted order. */
 import type { Address } from "../base/ids.ts";
 import { type AliveView, placeAmong } from "./alive-views.ts";
 import type { Directory } from "./directory.ts";
@@ -6,7 +6,7 @@ import type { Directory } from "./directory.ts";
 export class AliveSet {
   readonly #directory: Directory;
   readonly #selfSlot: number;
-  /** This node itself is counted, so that all nodes that see the same share one view. */
+  /** Includes this node, so that all nodes that see the same members can share one view. */
   #count = 0;
   #hi = 0;
   #lo = 0;
@@ -20,12 +20,12 @@ export class AliveSet {
     this.toggle(selfSlot, 1);
   }
 
-  /** How many others. */
+  /** The number of alive members other than this node. */
   get count(): number {
     return this.#count - 1;
   }
 
-  /** An address joins, or leaves. */
+  /** Adds (1) or removes (−1) an address. */
   toggle(slot: number, by: 1 | -1): void {
     this.#count += by;
     this.#hi ^= this.#directory.addressHi(slot);
@@ -40,7 +40,7 @@ export class AliveSet {
     return copy;
   }
 
-  /** Takes what another list counts that has the same ones alive, itself among them. */
+  /** Copies the count and hash of another set with the same alive members, this node included. */
   copy(other: AliveSet): void {
     this.#count = other.#count;
     this.#hi = other.#hi;
@@ -49,13 +49,13 @@ export class AliveSet {
     this.#others = null;
   }
 
-  /** The others, in code unit order, by number. `isAlive` tells of slots whether they are in. */
+  /** The other member at `index`, in code unit order. `isAlive` says whether a slot is in the set. */
   at(index: number, isAlive: (slot: number) => boolean): Address {
     const { addresses } = this.#sorted(isAlive);
     return addresses[index < this.#selfPlace ? index : index + 1] as Address;
   }
 
-  /** The others as an array, which is the same until one joins or leaves. */
+  /** The other members. Returns the same array until the set changes. */
   others(isAlive: (slot: number) => boolean): readonly Address[] {
     const { addresses } = this.#sorted(isAlive);
     this.#others ??= addresses.filter((_, i) => i !== this.#selfPlace);

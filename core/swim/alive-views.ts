@@ -1,25 +1,24 @@
 /**
- * Sorted lists of living members, shared by all lists of a process that have the same ones alive.
- * In a simulation of ten thousand nodes nearly all of them see the same: one array serves them,
- * where each by itself would take eighty kilobytes, and as much again with every change. A list
- * asks by a 64-bit hash over its living addresses and their number.
+ * Sorted arrays of alive members, shared by all member lists of a process that agree on who is alive. In a simulation
+ * of ten thousand nodes nearly all agree, so one array serves them. Otherwise each would need eighty kilobytes, and as
+ * much again with every change. A view is looked up by a 64-bit hash of the alive addresses and their count.
  */
 import type { Address } from "../base/ids.ts";
 
 export interface AliveView {
   readonly hi: number;
   readonly lo: number;
-  /** In code unit order; the asking list's own is among them. */
+  /** In code unit order; includes the caller's own address. */
   readonly addresses: readonly Address[];
 }
 
-/** Overflow policy: the one that was made first goes; whoever has it keeps it. */
+/** Overflow policy: the oldest view is evicted; lists that hold it keep using it. */
 const maxViews = 64;
 
 export class AliveViews {
   readonly #views = new Map<number, AliveView>();
 
-  /** `make` is called when nobody had just these alive. */
+  /** Calls `make` if no cached view has exactly these members. */
   find(hi: number, lo: number, count: number, make: () => readonly Address[]): AliveView {
     const key = (hi >>> 0) * 0x20_0000 + (lo >>> 11);
     const known = this.#views.get(key);
@@ -37,7 +36,7 @@ export class AliveViews {
   }
 }
 
-/** Where `address` stands, or would stand, among `sorted`. */
+/** The index of `address` in `sorted`, or the index at which it would be inserted. */
 export function placeAmong(sorted: readonly Address[], address: Address): number {
   let low = 0;
   let high = sorted.length;

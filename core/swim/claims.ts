@@ -1,7 +1,7 @@
 /**
- * Judges what is said about members and changes the list accordingly. Three questions in turn:
- * which identity holds the address, which claim about it stands (`precedence.ts`), and, for a
- * death, whether it may be believed at once.
+ * Judges claims about members and updates the member list. It asks three questions in turn: which identity holds the
+ * address, which claim about that identity wins (`precedence.ts`), and whether a reported death may be believed at
+ * once.
  */
 import { assert } from "../base/assert.ts";
 import type { Effect, MemberState, Now } from "../node/event.ts";
@@ -17,12 +17,12 @@ import type { Retention } from "./retention.ts";
 import { minSuspicionMs, suspicionMs } from "./scale.ts";
 import { hearsay } from "./suspicions.ts";
 
-/** So many suspects at once are a side that was cut off rather than machines that stopped by themselves. */
+/** This many suspects at once suggest a partition rather than independent failures. */
 const smallestSide = 4;
-/** So often a verdict is put off because another suspect was heard. */
+/** How many times a verdict may be postponed because another suspect answered. */
 const maxSpared = 3;
 
-/** Suspicions that run out this close together are closed in one go. */
+/** Suspicions that expire within this time of each other are closed together. */
 const expireTogetherMs = 5;
 
 export class Claims {
@@ -39,9 +39,8 @@ export class Claims {
   }
 
   /**
-   * Judges one record. `exchanged`: it tells what the sender's list holds, not news; a death in it
-   * is hearsay. Returns the slot it is about, −1 for a short record of one not known, −2 for a
-   * record that is refused.
+   * Judges one record. `exchanged`: the record comes from the sender's member list, not from news, so a death in it is
+   * hearsay. Returns the member's slot, −1 for a short record of an unknown member, or −2 for a refused record.
    */
   judge(now: Now, batch: RecordBatch, index: number, exchanged: boolean, out: Effect[]): number {
     const { directory, roster, counters } = this.#context;
@@ -55,7 +54,7 @@ export class Claims {
       entry = this.#introduce(body);
       if (entry < 0) return -2;
     } else {
-      // A short record does not introduce: that others of the process know the tag counts for nothing.
+      // A short record cannot introduce a member, even if other nodes in this process know its tag.
       if (!batch.bodies[index] && roster.entryAt(directory.slotOfEntry(entry)) !== entry) {
         if (!this.#heldAbove(entry)) {
           counters.unknownTags++;
@@ -76,7 +75,7 @@ export class Claims {
     for (let i = 0; i < batch.length; i++) this.judge(now, batch, i, false, out);
   }
 
-  /** A probe of this node's own failed: it accuses, or confirms what others say. */
+  /** This node's own probe failed: raises a suspicion or confirms an existing one. */
   accuse(now: Now, slot: number, out: Effect[]): void {
     const { roster, counters, selfTag } = this.#context;
     assert(roster.isPeer(slot), "accuses one that is alive or suspect");
@@ -87,7 +86,7 @@ export class Claims {
     this.#addAccuser(now, slot, selfTag, out);
   }
 
-  /** Asks suspects whose time is up for a last word, and closes their suspicions when none came. */
+  /** Starts the final pings of suspects whose time is up, and declares them down if none answers. */
   expire(now: Now, out: Effect[]): void {
     const { questions } = this.#context;
     const words = this.#lastWords;
@@ -98,7 +97,7 @@ export class Claims {
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
   }
 
-  /** Those whose time is up, and with them all that have been suspects for a while. */
+  /** The suspects whose time is up, plus all that have been suspect for a while. */
   #onTrial(now: Now): number[] {
     const { suspicions, config } = this.#context;
     const slots: number[] = [];
@@ -110,7 +109,7 @@ export class Claims {
     return slots;
   }
 
-  /** None of them has answered: they are held for dead, at one moment. */
+  /** No pinged suspect answered: declares them all down at the same moment. */
   #passVerdict(now: Now, out: Effect[]): void {
     const { roster } = this.#context;
     for (const slot of this.#lastWords.asked()) {
@@ -119,13 +118,13 @@ export class Claims {
     }
   }
 
-  /** A message came from this address: if it is among those on trial, what cut them off is over. */
+  /** A message came from this slot. If it is a suspect in the final check, the partition is over: all get more time. */
   signOfLife(now: Now, slot: number, out: Effect[]): void {
     const { roster, suspicions, config } = this.#context;
     if (!this.#lastWords.has(slot)) return;
     for (const other of this.#lastWords.asked()) {
       const index = roster.noteAt(other);
-      // One that is heard but does not hear must not keep the others' verdict away for ever.
+      // A member that can send but not receive must not delay the verdict on the others for ever.
       if (other !== slot && suspicions.sparedAt(index) >= maxSpared) continue;
       suspicions.spare(index, now.monoMs + config.periodMs);
       this.#lastWords.release(other);
@@ -134,13 +133,13 @@ export class Claims {
     this.#armSuspicion(now, 0, out);
   }
 
-  /** This node was frozen: what it could not hear in that time counts for nobody's death. */
+  /** Extends all suspicions after this node was frozen, since it could not hear refutations in that time. */
   postpone(now: Now, byMs: number, out: Effect[]): void {
     this.#context.suspicions.postpone(byMs);
     this.#armSuspicion(now, 0, out);
   }
 
-  /** Interns a whole identity that was read; −1 when it is not one, or there is no room. */
+  /** Interns a received identity. Returns −1 if the bytes are not a valid identity. */
   #introduce(body: Uint8Array): number {
     try {
       return this.#context.directory.internRead(readIdentity(body), body);
@@ -151,7 +150,7 @@ export class Claims {
     }
   }
 
-  /** The address of `entry` is held here by a larger identity, so that a short record can be judged as stale. */
+  /** Whether this list holds a larger identity at the address of `entry`, so that a short record is stale. */
   #heldAbove(entry: number): boolean {
     const { directory, roster } = this.#context;
     const held = roster.entryAt(directory.slotOfEntry(entry));
@@ -187,7 +186,7 @@ export class Claims {
     }
     if (held !== entry) {
       const order = compareIdentity(directory.identityOf(entry), directory.identityOf(held));
-      // The same epoch and node with other labels: the larger tag, only so that all agree.
+      // Same epoch and node but different labels: the larger tag wins, only so that all nodes agree.
       if (order > 0 || (order === 0 && directory.tagLo(entry) > directory.tagLo(held))) {
         this.#replace(now, batch, index, entry, slot, out);
       } else if (state === "alive") this.#context.answer(slot);
@@ -205,7 +204,7 @@ export class Claims {
     this.#change(now, batch, index, entry, slot, exchanged, out);
   }
 
-  /** A claim that stands about an identity that is held. */
+  /** Applies a winning claim about a known identity. */
   #change(
     now: Now,
     batch: RecordBatch,
@@ -227,16 +226,16 @@ export class Claims {
       roster.isPeer(slot) &&
       !this.#credible(now, slot, incarnation, exchanged)
     ) {
-      // Seen alive here: let it speak for itself first.
+      // This node has not seen it fail: give it a chance to refute first.
       if (roster.stateAt(slot) === "alive" || incarnation > roster.incarnationAt(slot)) {
         this.#suspect(now, slot, entry, incarnation, out);
       }
       this.#addAccuser(now, slot, hearsay, out);
-      // A side that sees it dead is near: the sooner it refutes, the sooner the sides are one.
+      // A partition that considers it dead is in reach: the sooner it refutes, the sooner the sides merge.
       this.#context.fresh = true;
       this.#context.probeSoon(slot);
     } else if (state === "down" && roster.isPeer(slot) && config.lastWordMs > 0) {
-      // Whoever judged could not reach it; perhaps this node can by now.
+      // The node that declared it down could not reach it, but this node may by now.
       const note = roster.noteAt(slot);
       if (suspicions.sparedAt(note) === 0) {
         suspicions.setDeadline(note, now.monoMs);
@@ -249,8 +248,9 @@ export class Claims {
   }
 
   /**
-   * A death is believed at once when it comes as news, that life was suspected here at first hand,
-   * and long enough for its refutation to have come: whoever judged waited for the whole of min.
+   * Whether to believe a death at once. It must come as news, and this node must have suspected that incarnation on
+   * more than hearsay, long enough for a refutation to arrive. The node that declared it waited the full minimum
+   * timeout.
    */
   #credible(now: Now, slot: number, incarnation: number, exchanged: boolean): boolean {
     const { roster, suspicions, config } = this.#context;
@@ -267,21 +267,21 @@ export class Claims {
     return minSuspicionMs(config.suspicionFactor, roster.size, config.periodMs);
   }
 
-  /** The same claim once more: count it as spread, and join its accusers. */
+  /** Handles a repeated claim: counts it as spread and merges its accusers. */
   #hearAgain(now: Now, batch: RecordBatch, index: number, slot: number, out: Effect[]): void {
     const { roster, rumors, suspicions, config } = this.#context;
     if (roster.stateAt(slot) === "suspect") {
       this.#addAccusers(now, batch, index, slot, out);
-      // One that lacks an accuser known here has not heard the same.
+      // A record that lacks an accuser known here is not a repeat.
       const told = batch.accuserCounts[index] as number;
       if (told < suspicions.accusersAt(roster.noteAt(slot))) return;
     }
-    // The last round is not saved: it reaches those few whom the first, all at once, has missed.
+    // The last round is never skipped: it reaches the few members that the initial burst missed.
     const most = this.#context.retransmitLimit(now) - config.gossipFanout;
     if (rumors.has(slot) && rumors.sent(slot) < most) rumors.advance(slot, 1, most + 1);
   }
 
-  /** A newcomer. */
+  /** Adds a member that was not known. */
   #admit(
     now: Now,
     batch: RecordBatch,
@@ -304,7 +304,7 @@ export class Claims {
     } else {
       this.#become(now, slot, entry, state, incarnation, batch.agesSec[index] as number, out);
     }
-    // Whom another lists already others know too; who does not finds it by its digest.
+    // A member from a peer's list is not news. Nodes that lack it find it through digests.
     if (!exchanged) this.#tell(slot, true);
   }
 
@@ -398,21 +398,21 @@ export class Claims {
     if (count === 0) this.#addAccuser(now, slot, hearsay, out);
   }
 
-  /** Joins an accuser, sets the deadline anew and passes on what is new. */
+  /** Adds an accuser, recomputes the deadline and gossips the change. */
   #addAccuser(now: Now, slot: number, accuser: number, out: Effect[]): void {
     const { roster, suspicions, config } = this.#context;
     const index = roster.noteAt(slot);
     if (!suspicions.accuse(index, accuser)) return;
     const size = roster.size;
     const min = this.#minMs();
-    // Of a small cluster nobody else may be there to confirm.
+    // A small cluster may have too few other members to confirm.
     const wanted = Math.min(config.suspicionConfirmations, Math.max(0, size - 2));
     const confirmed = suspicions.confirmations(index, wanted);
     const timeout = suspicionMs(min, min * config.suspicionMaxFactor, confirmed, wanted);
     const deadlineMs = suspicions.startedAt(index) + timeout - config.lastWordMs;
     suspicions.setDeadline(index, Math.max(now.monoMs, deadlineMs));
     this.#armSuspicionBy(now, suspicions.deadlineAt(index), 0, out);
-    // Worth telling, but it has the suspicion's whole minimum to arrive: no haste.
+    // Worth gossiping, but not urgently: it has the whole minimum suspicion timeout to arrive.
     this.#context.rumors.add(slot, false);
   }
 

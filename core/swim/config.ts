@@ -1,11 +1,11 @@
 /**
- * Every number that tunes membership, and the three profiles. A cluster runs one profile: members
- * with different periods would judge one another by different clocks.
+ * The settings of membership and its three profiles. All members of a cluster must use the same profile: with different
+ * periods they would judge each other by different timeouts.
  */
 
 export interface SwimConfig {
   readonly profile: "lan" | "wan" | "fast";
-  /** One ping a member and period (SWIM, section 3). */
+  /** Each member sends one ping per period (SWIM, section 3). */
   readonly periodMs: number;
   /** No answer for this long: ask others to ping, and ping over the reliable path. */
   readonly probeTimeoutMs: number;
@@ -17,7 +17,7 @@ export interface SwimConfig {
   readonly gossipIntervalMs: number;
   /** …to this many members at a time… */
   readonly gossipFanout: number;
-  /** …but after a silence the first goes to so many at once: what was saved up meanwhile. */
+  /** …but after a quiet spell the unused allowance lets the first round go to this many at once. */
   readonly gossipBurst: number;
   /** λ: a rumor is sent at most λ·⌈log10(n+1)⌉ times by each member. */
   readonly retransmitFactor: number;
@@ -27,34 +27,36 @@ export interface SwimConfig {
   readonly suspicionMaxFactor: number;
   /** Independent confirmations that bring the timeout down to min: Lifeguard's k. */
   readonly suspicionConfirmations: number;
-  /** How long suspects are asked for a last word before they are held for dead. 0, as in SWIM, only to measure its worth. */
+  /**
+   * How long suspects get final pings before they are declared down. Set to 0, as in SWIM, only to measure the benefit.
+   */
   readonly lastWordMs: number;
   /** Highest local health score; timeouts are multiplied by score + 1. */
   readonly localHealthMax: number;
-  /** Lifeguard's buddy system: who is accused learns it with the next message to it. Off only to measure its worth. */
+  /** Lifeguard's buddy system: the next message to a suspect tells it so. Turned off only to measure the benefit. */
   readonly tellAccused: boolean;
-  /** A death that is heard of is weighed before it is believed. Off, as in SWIM, only to measure its worth. */
+  /** Whether a reported death is checked before it is believed. Off, as in SWIM, only to measure the benefit. */
   readonly weighDeaths: boolean;
-  /** Late timers show that this process was frozen. Off, as in SWIM, only to measure its worth. */
+  /** Whether a late timer means that this process was frozen. Off, as in SWIM, only to measure the benefit. */
   readonly noticeStalls: boolean;
-  /** Longest datagram that is known to pass. */
+  /** The largest datagram that is known to get through. */
   readonly datagramBytes: number;
-  /** At least this long between two exchanges of group digests that a member begins. */
+  /** Minimum time between two exchanges of group digests started by one member. */
   readonly exchangeIntervalMs: number;
-  /** A list that changed this recently is expected to differ: rumors are on their way. */
+  /** A list that changed this recently is expected to differ from others, as rumors are still spreading. */
   readonly settleMs: number;
   /** Down members are pinged this often by the whole cluster together. */
   readonly reconnectsPerSec: number;
   readonly downRetentionMs: number;
   readonly leftRetentionMs: number;
-  /** Past it the longest gone are forgotten first; then newcomers are refused. */
+  /** Beyond this, the members gone longest are forgotten first; then newcomers are refused. */
   readonly maxMembers: number;
   /** Seeds that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
   readonly joinRetryMs: number;
   readonly joinRetryMaxMs: number;
-  /** What one member answers to joiners per second: past it they get a sample and find the rest by digests. */
+  /** A member's budget for replies to joiners. Beyond it they get a sample and find the rest through digests. */
   readonly joinReplyBytesPerSec: number;
-  /** How long a leaver keeps telling so. */
+  /** How long a leaving node keeps announcing that it leaves. */
   readonly leaveLingerMs: number;
 }
 

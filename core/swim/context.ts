@@ -1,6 +1,6 @@
 /**
- * What the parts of one membership share: the list, what is suspected and rumored, the timers, and
- * the one way in which records and messages are written.
+ * State shared by the parts of one membership: the member list, suspicions, rumors and timers. Also the only place
+ * where records and messages are written.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -28,24 +28,24 @@ export const timerJoin = 6;
 export const timerLeave = 7;
 const timerCount = 8;
 
-/** Which of them a token stands for, whether it is still due or not. */
+/** The timer that a token belongs to, even if the token is stale. */
 export function timerOf(token: number): number {
   return (token / 4) % timerCount;
 }
 
-/** Ages on the wire are relative, so where this clock begins is free; it leaves room for ages above the uptime. */
+/** Ages on the wire are relative, so the origin is arbitrary. It is large to allow ages greater than the uptime. */
 const clockOriginSec = 2 ** 30;
 
-/** How long another's larger idea of the cluster's size counts. */
+/** How long a larger cluster size reported by a peer stays valid. */
 const heardSizeMs = 30_000;
 
 /** Rumors looked at per message: more than fit in a datagram. */
 const maxPicked = 160;
 
-/** Probes out of turn that wait; more take their turn. */
+/** Maximum queued out-of-turn probes. Further suspects wait for their normal turn. */
 const maxUrgent = 16;
 
-/** Answers owed to the sender of one message. */
+/** Maximum records owed to the sender of one message. */
 const maxAnswers = 64;
 
 /** Writers are emptied before each use and never held across a call out, so all memberships share them. */
@@ -57,7 +57,7 @@ export interface Counters {
   rejected: number;
   unknownKinds: number;
   unknownFields: number;
-  /** Short records about members not known here; digests bring those. */
+  /** Short records about unknown members. The digest exchange fetches those members. */
   unknownTags: number;
   /** Records of newcomers refused because the list was full. */
   refused: number;
@@ -95,25 +95,25 @@ export class Context {
     unreachable: 0,
   };
 
-  /** Lifeguard's local health: 0 is well. */
+  /** Lifeguard's local health score: 0 is healthy. */
   health = 0;
   /** This node has begun to leave. */
   leaving = false;
   /** There is news that has not been gossiped yet. */
   fresh = false;
-  /** When the list changed last, and when another's list was last seen to equal it. */
+  /** When the list last changed, and when a peer's list was last seen to equal it. */
   changedMs = 0;
   agreedMs = -Infinity;
-  /** Slots whose record is owed to the sender of the message at hand. */
+  /** Slots whose records are owed to the sender of the current message. */
   readonly answers: number[] = [];
-  /** Suspects to be probed before the others' turn. */
+  /** Suspects to probe ahead of the normal order. */
   readonly urgent: number[] = [];
-  /** Suspects to be pinged once the event at hand is dealt with. */
+  /** Suspects to ping once the current event is handled. */
   readonly questions: number[] = [];
-  /** Members answered with an accusation in this period: once each is enough. */
+  /** Members whose record was already sent as an answer in this period: once each is enough. */
   readonly told = new Set<number>();
 
-  /** The roster's count as of which the two below are right. */
+  /** The value of `roster.selfChanges` for which the two cached fields below are valid. */
   #selfChanges = -1;
   #self: Identity;
   #selfTag = 0;
@@ -121,7 +121,7 @@ export class Context {
   #heardMs = 0;
   readonly #forced: number[] = [];
   readonly #forcedFull: boolean[] = [];
-  /** By timer: how often it was set or ended, and after all of these when it is due. One array: every event asks for both. */
+  /** Each timer's generation, followed by each timer's due time. One array, because every event reads both. */
   readonly #timers: number[] = [];
 
   constructor(config: SwimConfig, directory: Directory, rng: Rng, self: Identity) {
@@ -165,7 +165,7 @@ export class Context {
     return clockOriginSec + Math.floor(now.monoMs / 1000);
   }
 
-  /** The largest size of the cluster that this node has reason to believe in. */
+  /** The size of this node's list, or a larger size that a peer reported recently. */
   clusterSize(now: Now): number {
     const fresh = now.monoMs - this.#heardMs <= heardSizeMs;
     return fresh ? Math.max(this.roster.size, this.#heardSize) : this.roster.size;
@@ -178,12 +178,12 @@ export class Context {
     }
   }
 
-  /** How often this member tells one piece of news. */
+  /** How many times this member sends one rumor. */
   retransmitLimit(now: Now): number {
     return retransmitLimit(this.config.retransmitFactor, this.clusterSize(now));
   }
 
-  /** Sets a timer anew; an earlier one of the same kind falls through. */
+  /** Sets a timer. A pending timer of the same kind is ignored when it fires. */
   arm(timer: number, now: Now, delayMs: number, out: Effect[]): void {
     assert(delayMs >= 0 && delayMs < Infinity, "a delay is finite");
     const generation = (this.#timers[timer] as number) + 1;
@@ -202,7 +202,7 @@ export class Context {
     return this.#timers[timerCount + timer] as number;
   }
 
-  /** When the timer of a token is due, or Infinity if it was set anew since. */
+  /** When the token's timer is due, or Infinity if the token is stale. */
   dueOf(token: number): number {
     const id = token / 4;
     const timer = id % timerCount;
@@ -210,7 +210,7 @@ export class Context {
     return current ? (this.#timers[timerCount + timer] as number) : Infinity;
   }
 
-  /** The timer that a token stands for, or −1 if it was set anew since; then it is no longer due. */
+  /** Marks the token's timer as fired and returns it. Returns −1 if the token is stale. */
   expire(token: number): number {
     const id = token / 4;
     const timer = id % timerCount;
@@ -235,23 +235,23 @@ export class Context {
     out.push({ type: "send", to, plane: "swim", reliable, kind, bytes });
   }
 
-  /** The next message carries this member's record, whatever the rumors. */
+  /** Puts this member's record in the next message, whether or not it is a rumor. */
   force(slot: number, full: boolean): void {
     this.#forced.push(slot);
     this.#forcedFull.push(full);
   }
 
-  /** Lifeguard's buddy system: the next message, which goes to this member, says so if it is accused. */
+  /** Lifeguard's buddy system: if this member is accused, the next message, which goes to it, tells it so. */
   warn(slot: number): void {
     if (this.config.tellAccused && this.roster.rankAt(slot) !== 0) this.force(slot, false);
   }
 
-  /** A death that is hearsay is soon looked into. */
+  /** Queues an early probe of a member whose death is only hearsay. */
   probeSoon(slot: number): void {
     if (this.urgent.length < maxUrgent && !this.urgent.includes(slot)) this.urgent.push(slot);
   }
 
-  /** Owes the sender of the message at hand what is held about a member. */
+  /** Queues this member's record as an answer to the sender of the current message. */
   answer(slot: number): void {
     if (this.answers.length < maxAnswers && !this.answers.includes(slot)) this.answers.push(slot);
   }
@@ -308,7 +308,7 @@ export class Context {
       const slot = picked[i] as number;
       if (this.#forced.includes(slot)) continue;
       if (this.rumors.sent(slot) + copies > limit) {
-        // So many copies would be too many: it has been told enough.
+        // These copies would exceed the limit: the rumor has been sent enough.
         this.rumors.remove(slot);
         continue;
       }

@@ -1,9 +1,8 @@
 /**
- * The identities known to a process, each once. Memberships hold small integers instead: a `slot`
- * stands for an address, an `entry` for an identity at it. A production process has one membership
- * and one directory; a simulator shares one among all its nodes, which is what lets 10,000 nodes
- * know 10,000 members each. What a member *knows* is in its own list alone: the directory only
- * spares spelling out the same identity again.
+ * Interns the identities known to a process. Memberships hold small integers instead: a `slot` stands for an address,
+ * an `entry` for an identity at that address. A production process has one membership and one directory. A simulator
+ * shares one directory among all its nodes, which lets 10,000 nodes know 10,000 members each. What a member *knows* is
+ * only in its own list: the directory just avoids storing an identity twice.
  */
 import { assert } from "../base/assert.ts";
 import { hashText, mix32 } from "../base/hash.ts";
@@ -40,26 +39,26 @@ export class Directory {
   #lastEntries = new Int32Array(initialCapacity);
   readonly #freeSlots: number[] = [];
   readonly #slotOf = new Map<Address, number>();
-  /** Lists of living members that are shared. */
+  /** Shared sorted arrays of alive members. */
   readonly alive = new AliveViews();
-  /** What the next list that is seeded with the same members copies. */
+  /** A template, copied by the next list that is seeded with the same members. */
   seeded: SeededList | null = null;
   #addressHis = new Int32Array(initialCapacity);
   #addressLos = new Int32Array(initialCapacity);
-  /** Slots in use by address, until one comes or goes. */
+  /** Slots in use, sorted by address. Reset when a slot is added or freed. */
   #sortedSlots: Int32Array | null = null;
 
   /** Open addressing by tag: entry + 1, or 0. A power of two, at most half full. */
   #table = new Int32Array(initialCapacity * 2);
 
-  /** How many entries were given up so far: what was remembered before may be another's now. */
+  /** How many entries were dropped so far. After a drop, a cached entry number may belong to another identity. */
   #drops = 0;
   #lastList: RememberedList = { identities: [], entries: new Int32Array(0), drops: -1 };
 
   readonly #writer = new Writer();
   readonly #tag: Tag = { hi: 0, lo: 0 };
 
-  /** Working memory of whoever handles a message just now: marks on slots. */
+  /** Scratch marks on slots, for the handler of the current message. */
   #marks = new Uint32Array(initialCapacity);
   #mark = 0;
 
@@ -68,12 +67,12 @@ export class Directory {
     return this.#addresses.length;
   }
 
-  /** Identities kept. */
+  /** The number of identities held. */
   get size(): number {
     return this.#entries - this.#freeEntries.length;
   }
 
-  /** −1 for an address that nobody of the process knows. */
+  /** −1 for an address that no node of this process knows. */
   slotOf(address: Address): number {
     return this.#slotOf.get(address) ?? -1;
   }
@@ -113,7 +112,7 @@ export class Directory {
     return identity;
   }
 
-  /** The identity as it travels (`writeIdentity`). */
+  /** The encoded identity (`writeIdentity`). */
   bodyOf(entry: number): Uint8Array {
     const body = this.#bodies[entry];
     assert(body !== undefined, "an entry in use has a body");
@@ -142,7 +141,7 @@ export class Directory {
     }
   }
 
-  /** The entry of an identity, made if need be. The caller holds a reference and owes a `release`. */
+  /** The entry of an identity, created if needed. The caller holds a reference and must `release` it. */
   intern(identity: Identity): number {
     const slot = this.slotOf(identity.address);
     const last = slot < 0 ? -1 : (this.#lastEntries[slot] as number);
@@ -157,8 +156,8 @@ export class Directory {
   }
 
   /**
-   * As `intern`, for many. Handed the same array again, as when a simulator starts node after node,
-   * it need not look at the identities anew.
+   * `intern` for many identities. Reuses the last result if given the same array again, as when a simulator starts node
+   * after node.
    */
   internAll(identities: readonly Identity[]): Int32Array {
     const last = this.#lastList;
@@ -172,7 +171,7 @@ export class Directory {
     return entries;
   }
 
-  /** As `intern`, from the identity and the very bytes that it was read from. */
+  /** As `intern`, given the identity and the exact bytes it was decoded from. */
   internRead(identity: Identity, body: Uint8Array): number {
     return this.#internBody(body.slice(), identity);
   }
@@ -182,7 +181,7 @@ export class Directory {
     this.#references[entry] = (this.#references[entry] as number) + 1;
   }
 
-  /** Gives a reference back; without any, entry and slot are free for others. */
+  /** Releases a reference. The last one frees the entry, and its slot if no other entry uses that. */
   release(entry: number): void {
     const references = this.#references[entry] as number;
     assert(references > 0, "releases what was retained");
@@ -190,7 +189,7 @@ export class Directory {
     if (references === 1) this.#drop(entry);
   }
 
-  /** A fresh mark: no slot bears it. */
+  /** Clears all marks. */
   beginMarks(): void {
     if (this.#mark === 0xffff_ffff) {
       this.#marks.fill(0);
@@ -273,7 +272,7 @@ export class Directory {
     this.#table[at] = entry + 1;
   }
 
-  /** Takes an entry out and moves those up that had to pass it (Knuth, volume 3, algorithm 6.4R). */
+  /** Removes an entry and moves back the entries that probed past it (Knuth, volume 3, algorithm 6.4R). */
   #remove(entry: number): void {
     const table = this.#table;
     const mask = table.length - 1;

@@ -1,8 +1,8 @@
 /**
- * Anti-entropy of the member list. Every ping and ack carries the digest of the whole list; where
- * two differ although rumors had time to settle, digests of groups are sent, then the members of
- * the groups that differ, then what either side lacks. A member that a rumor missed is found with
- * its next ping, and two equal lists cost four bytes.
+ * Anti-entropy of the member list. Every ping and ack carries the digest of the whole list. If two digests differ
+ * although rumors had time to settle, the nodes exchange group digests, then the members of the differing groups, then
+ * whatever either side lacks. A member that missed a rumor is found at its next ping, and comparing equal lists costs
+ * four bytes.
  */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -17,13 +17,13 @@ import { beats } from "./precedence.ts";
 const recordBytes = 9;
 const digestBytes = 4;
 
-/** Members told in one message; the next exchange finds the rest. */
+/** Maximum members in one message; the next exchange finds the rest. */
 const maxTold = 8192;
 
 /** Lists that never agree are compared even while they change. */
 const impatientFactor = 3;
 
-/** Members of whom stale news is answered in one period; each at most once. */
+/** Maximum members about which stale news is corrected in one period; each at most once. */
 const maxAnswersAPeriod = 256;
 
 const records = new Writer(4096);
@@ -86,7 +86,7 @@ export class Exchange {
     this.#sendGroups(peer, out);
   }
 
-  /** The peer's members of some groups, or its answer to such a list. */
+  /** Handles the peer's members of some groups (`listing`), or its answer to such a list. */
   groups(now: Now, peer: Address, m: SwimMessage, listing: boolean, out: Effect[]): void {
     const { directory, roster } = this.#context;
     const batch = m.records;
@@ -108,7 +108,7 @@ export class Exchange {
     this.#reply(now, peer, m, out);
   }
 
-  /** A reply is a slot and whether its whole identity is needed, in one number. */
+  /** Queues a reply, packed into one number: the slot, and whether its whole identity is needed. */
   #owe(slot: number, full: boolean): void {
     replies.push(slot * 2 + (full ? 1 : 0));
   }
@@ -130,7 +130,7 @@ export class Exchange {
     );
   }
 
-  /** Members of the listed groups that the peer did not list: it does not know them. */
+  /** Queues the members of the listed groups that the peer left out, and so does not know. */
   #collectUnlisted(m: SwimMessage): void {
     const { directory, roster } = this.#context;
     const mask = (1 << m.depth) - 1;
@@ -162,7 +162,7 @@ export class Exchange {
     this.#sendGroups(peer, out);
   }
 
-  /** What is owed to a sender whose news was stale: what is held here, as hearsay to it. */
+  /** Corrects a sender whose news was stale with this node's records, which it treats as hearsay. */
   answer(now: Now, peer: Address, out: Effect[]): void {
     const { answers, told, roster, writer, selfTag } = this.#context;
     replies.length = 0;
@@ -197,7 +197,7 @@ export class Exchange {
   }
 }
 
-/** log2 of as many groups as make digests and one group's members together the fewest bytes. */
+/** log2 of the number of groups that minimizes the bytes of all digests plus one group's members. */
 function depthFor(members: number): number {
   let depth = 0;
   let groups = 1;

@@ -1,7 +1,7 @@
 /**
- * Spreads rumors: to a few members every interval, as in SWIM, but what a silent time did not use
- * may be spent at once. So a lone rumor crosses the cluster in a few network delays, while a flood
- * of them costs no more than the interval allows.
+ * Spreads rumors to a few members every interval, as in SWIM, but allowance saved in a quiet spell may be spent at
+ * once. So a lone rumor crosses the cluster in a few network delays, while a flood of rumors costs no more than the
+ * interval allows.
  */
 import type { Effect, Now } from "../node/event.ts";
 import { beginNews } from "../wire/swim-messages.ts";
@@ -19,7 +19,7 @@ export class Gossiper {
     this.#allowance = context.config.gossipBurst;
   }
 
-  /** There is news. `from`: the slot of whoever told it, who need not be told again; or −1. */
+  /** Gossips news as soon as the allowance permits. `from`: the slot of its sender, which is skipped, or −1. */
   soon(now: Now, from: number, out: Effect[]): void {
     if (this.#context.roster.peers === 0) return;
     const { gossipIntervalMs, gossipFanout } = this.#context.config;
@@ -34,7 +34,7 @@ export class Gossiper {
     this.#context.arm(timerGossip, now, (missing * gossipIntervalMs) / gossipFanout, out);
   }
 
-  /** There are rumors, but none that is in haste. */
+  /** Schedules a round for rumors that are not urgent. */
   later(now: Now, out: Effect[]): void {
     const { rumors, roster, config } = this.#context;
     if (rumors.size === 0 || roster.peers === 0) return;
@@ -72,7 +72,7 @@ export class Gossiper {
     this.#countedMs = now.monoMs;
   }
 
-  /** Different peers, alive or suspect: who is accused must hear of it. */
+  /** Picks distinct peers. Suspects are included, because they must hear of the accusation. */
   #pickTargets(count: number, except: number): void {
     const { roster, gossipRng } = this.#context;
     const targets = this.#targets;

@@ -1,7 +1,6 @@
 /**
- * Who a member is. Membership is keyed by address; an identity is (epoch, node id), and at one
- * address the larger one holds. A node that restarts takes a higher epoch, so that it beats
- * whatever is still said about its older self.
+ * A member's identity. Membership is keyed by address. An identity is (epoch, node id), and at one address the larger
+ * identity wins. A node takes a higher epoch when it restarts, so it overrides all claims about its earlier identity.
  */
 import { mix32 } from "../base/hash.ts";
 import { type ActorId, type Address, compareIds, type NodeId } from "../base/ids.ts";
@@ -21,10 +20,10 @@ export interface Identity {
   readonly region: string;
 }
 
-/** Room above it lets every honest node renew; a claim past it is taken as damage. */
+/** The headroom above it lets every honest node renew. A claim past it is treated as corrupt. */
 export const epochCeiling = 2 ** 52;
 
-/** Past it a node renews its epoch and counts from 0 again. A claim past it is taken as damage. */
+/** Past it a node renews its epoch and counts from 0 again. A claim past it is treated as corrupt. */
 export const incarnationCeiling = 0xffff_fff0;
 
 export const maxNameLength = 63;
@@ -32,7 +31,7 @@ export const maxNameLength = 63;
 /** Both ids, the epoch, address and labels with their lengths. */
 export const maxIdentityBytes = 16 + 16 + 8 + (2 + maxAddressBytes) + 2 * (1 + maxNameLength);
 
-/** Positive when `a` holds an address against `b`. Equal only for the same epoch and node. */
+/** Positive if `a` wins an address against `b`. Zero only for the same epoch and node. */
 export function compareIdentity(a: Identity, b: Identity): number {
   if (a.epoch !== b.epoch) return a.epoch - b.epoch;
   return compareIds(a.nodeId, b.nodeId);
@@ -62,9 +61,9 @@ export function readIdentity(bytes: Uint8Array): Identity {
 }
 
 /**
- * 48 bits that stand for an identity on the wire: 32 (`lo`) in headers, where the address says
- * the rest, all in rumors. Two lanes of MurmurHash3's mixing over the encoded identity; at 10,000
- * members two share all 48 bits once in some five million clusters.
+ * A 48-bit hash that stands for an identity on the wire. Headers carry only 32 bits (`lo`), since the address is known
+ * there; rumors carry all 48. Two lanes of MurmurHash3's mixing over the encoded identity. At 10,000 members, about one
+ * cluster in five million has a collision.
  */
 export interface Tag {
   hi: number;

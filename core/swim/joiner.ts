@@ -14,10 +14,10 @@ import type { Claims } from "./claims.ts";
 import { type Context, timerJoin, timerReconnect } from "./context.ts";
 import type { Prober } from "./prober.ts";
 
-/** Seeds asked at one time; of more, as many at random. */
+/** Maximum seeds asked at once. If there are more, this many are picked at random. */
 const maxSeedsAsked = 5;
 
-/** Members that a joiner is told of when the budget for replies is used up: enough to ask others. */
+/** Members sent to a joiner when the reply budget is used up: enough for it to ask others. */
 const sampleMembers = 32;
 
 const records = new Writer(4096);
@@ -27,7 +27,7 @@ export class Joiner {
   readonly #claims: Claims;
   readonly #prober: Prober;
   #seeds: Address[] = [];
-  /** Members that it knew before it was stopped and has not met since. */
+  /** Members known before the last stop and not met since. */
   #known: Address[] = [];
   #knownUntilMs = 0;
   /** True until a seed has answered. */
@@ -61,7 +61,7 @@ export class Joiner {
     this.#seeds = this.#usable(seeds);
     const { roster, leaving } = this.#context;
     if (this.#seeds.length + this.#known.length === 0) this.#joining = false;
-    // A node that is not alone pings those that it has not met.
+    // A node that already has peers reaches new seeds with its reconnect pings.
     if (this.#seeds.every((seed) => before.has(seed)) || roster.peers > 0 || leaving) return;
     this.#begin(now, out);
   }
@@ -129,7 +129,7 @@ export class Joiner {
     this.#context.send(joiner, "joinReply", true, out);
   }
 
-  /** A seed's list. */
+  /** Handles a seed's member list. */
   replied(now: Now, m: SwimMessage, out: Effect[]): void {
     for (let i = 0; i < m.records.length; i++) this.#claims.judge(now, m.records, i, true, out);
     if (this.#context.roster.peers > 0) this.#joining = false;
@@ -145,7 +145,7 @@ export class Joiner {
     this.#context.arm(timerReconnect, now, meanMs * (0.5 + timingRng.unit()), out);
   }
 
-  /** Pings one of them. */
+  /** Pings one down member or absent seed, picked at random. */
   reconnect(now: Now, out: Effect[]): void {
     const { roster, timingRng } = this.#context;
     const seeds = this.#joining ? [] : this.#away(now);
@@ -167,7 +167,7 @@ export class Joiner {
     return [...this.#seeds.filter((seed) => this.#isAway(seed)), ...this.#known];
   }
 
-  /** Never met, or it has left: it may be back, and have no seeds itself. */
+  /** Whether the seed was never met or has left. It may be back with no seeds of its own. */
   #isAway(seed: Address): boolean {
     const { directory, roster } = this.#context;
     const slot = directory.slotOf(seed);
@@ -181,7 +181,7 @@ export class Joiner {
     else this.#known = this.#known.filter((at) => roster.entryAt(directory.slotOf(at)) < 0);
   }
 
-  /** The identity at this address is not known, so the ping carries no valid tag, and the answer will tell it. */
+  /** The identity at this address is unknown, so the ping carries no valid tag. The answer will carry the identity. */
   #pingSeed(now: Now, seed: Address, out: Effect[]): void {
     const { writer, roster, selfTag } = this.#context;
     assert(seed !== this.#context.self.address, "no node pings itself");

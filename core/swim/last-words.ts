@@ -6,15 +6,17 @@
 import type { Now } from "../node/event.ts";
 import type { Context } from "./context.ts";
 
-/** Between two rounds of pings, at least: a host's timers are no finer. */
+/** Minimum time between two rounds of pings: a host's timers are no finer. */
 const shortestGapMs = 10;
 const questionsEach = 3;
-/** In all, so that a single suspect is pinged more often: pings that are sent just before a partition ends are lost. */
+/**
+ * Minimum pings in total, so that a lone suspect gets more of them: pings sent just before a partition ends are lost.
+ */
 const fewestQuestions = 15;
 
 export class LastWords {
   readonly #context: Context;
-  /** Who is asked. */
+  /** The suspects being pinged. */
   readonly #slots: number[] = [];
   #verdictMs = Infinity;
   #nextMs = Infinity;
@@ -30,7 +32,7 @@ export class LastWords {
     return this.#slots.length > 0;
   }
 
-  /** When the next questions are due, or the verdict. */
+  /** When the next pings or the verdict are due. */
   get dueMs(): number {
     return Math.min(this.#nextMs, this.#verdictMs);
   }
@@ -56,12 +58,12 @@ export class LastWords {
     this.#turn = 0;
   }
 
-  /** Time is up: whoever is still on the list has not answered. */
+  /** Whether the time is up. Suspects still on the list have not answered. */
   isOver(now: Now): boolean {
     return now.monoMs >= this.#verdictMs - 0.001;
   }
 
-  /** Whom to ping now. */
+  /** Appends the slots to ping now to `out`. */
   questions(now: Now, out: number[]): void {
     if (now.monoMs < this.#nextMs - 0.001) return;
     for (let i = 0; i < this.#perRound && this.open; i++)

@@ -1,8 +1,7 @@
 /**
- * Who is in the cluster, and how they are: SWIM (Das, Gupta, Motivala, DSN 2002) with Lifeguard
- * (Dadgar, Phillips, Currey, DSN 2018), as a deterministic state machine. It is handed messages and
- * timers, and pushes what is to be sent, timed and told to `out`. The rules are section SW of
- * `core/SPEC.md`.
+ * Cluster membership and failure detection: SWIM (Das, Gupta, Motivala, DSN 2002) with Lifeguard (Dadgar, Phillips,
+ * Currey, DSN 2018), as a deterministic state machine. It takes messages and timer events, and pushes messages to send,
+ * timers to set and notices to `out`. The rules are section SW of `core/SPEC.md`.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -61,7 +60,7 @@ export interface MembershipStats {
 
 type Phase = "new" | "running" | "leaving" | "left";
 
-/** A timer that is late by so many periods means that the process stood still. */
+/** A timer that is late by this many periods means that the process stalled. */
 const stallPeriods = 0.5;
 
 export class Membership {
@@ -76,7 +75,7 @@ export class Membership {
   readonly #retention: Retention;
   readonly #messages: MessageHandler;
   #phase: Phase = "new";
-  /** The time up to which standstills have been allowed for. */
+  /** The time up to which stalls have been accounted for. */
   #stalledMs = -Infinity;
 
   constructor(options: MembershipOptions) {
@@ -106,8 +105,8 @@ export class Membership {
   }
 
   /**
-   * Begins to probe, and to join through `seeds` and `known`, members of an earlier life; without any
-   * this node is the first.
+   * Starts probing, and joins through `seeds` and `known` (members remembered from the last run). With neither, this
+   * node is the first of its cluster.
    */
   start(now: Now, seeds: readonly Address[], out: Effect[], known: readonly Address[] = []): void {
     assert(this.#phase === "new", "a membership starts once");
@@ -115,13 +114,13 @@ export class Membership {
     this.#phase = "running";
     context.changedMs = now.monoMs;
     context.rumors.add(context.roster.selfSlot, true);
-    // Not all at one moment when a fleet starts together.
+    // A random offset, so that nodes started together do not probe at the same moment.
     context.arm(timerPeriod, now, context.timingRng.unit() * context.config.periodMs, out);
     this.#joiner.start(now, seeds, known, out);
     this.#settle(now, out);
   }
 
-  /** Other seeds in place of those that it was started with. */
+  /** Replaces the seeds. */
   reseed(now: Now, seeds: readonly Address[], out: Effect[]): void {
     if (this.#phase === "left" || this.#phase === "new") return;
     this.#joiner.reseed(now, seeds, out);
@@ -139,7 +138,7 @@ export class Membership {
     this.#settle(now, out);
   }
 
-  /** A membership message from another node. Bytes that are not one are counted and dropped. */
+  /** Handles a membership message from another node. Invalid bytes are counted and dropped. */
   message(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): void {
     const context = this.#context;
     if (this.#phase === "left" || this.#phase === "new" || from === this.#address) return;
@@ -179,21 +178,21 @@ export class Membership {
   }
 
   /**
-   * A reliable message could not be delivered. That is no verdict: the probe that sent it decides
-   * by its own time, and a join is asked again by its timer.
+   * A reliable message could not be delivered. This is only counted: a probe decides by its own timeout, and a join is
+   * retried by its timer.
    */
   unreachable(_now: Now, _to: Address, _out: Effect[]): void {
     this.#context.counters.unreachable++;
   }
 
-  /** Goes on under another author, which makes another identity that replaces the present one. */
+  /** Switches to another author. This creates a new identity that replaces the current one. */
   rename(now: Now, actor: ActorId, out: Effect[]): void {
     if (this.#phase !== "running") return;
     this.#own.rename(now, actor, out);
     this.#settle(now, out);
   }
 
-  /** The region counts from the next renewal of the node's identity on. */
+  /** Sets the region. It takes effect at the next renewal of the node's identity. */
   move(region: string): void {
     this.#own.region = region;
   }
@@ -219,7 +218,7 @@ export class Membership {
     return this.#context.self;
   }
 
-  /** The own incarnation. */
+  /** This node's incarnation. */
   get incarnation(): number {
     return this.#context.roster.incarnationAt(this.#context.roster.selfSlot);
   }
@@ -234,12 +233,12 @@ export class Membership {
     return this.#context.roster.size;
   }
 
-  /** No seed has answered yet. */
+  /** Whether the node is still waiting for a seed to answer. */
   get joining(): boolean {
     return this.#joiner.joining;
   }
 
-  /** It was asked to leave. */
+  /** Whether the node was asked to leave. */
   get leaving(): boolean {
     return this.#context.leaving;
   }
@@ -250,14 +249,14 @@ export class Membership {
     return roster.entryAt(slot) < 0 ? undefined : roster.stateAt(slot);
   }
 
-  /** Who is known to be at an address, whatever the state. */
+  /** The identity known at an address, in any state. */
   identityOf(address: Address): Identity | undefined {
     const { directory, roster } = this.#context;
     const entry = roster.entryAt(directory.slotOf(address));
     return entry < 0 ? undefined : directory.identityOf(entry);
   }
 
-  /** Of whoever is known to be at an address; the empty string when nobody is. */
+  /** The region of the member at an address, or the empty string if none is known. */
   regionOf(address: Address): string {
     return this.identityOf(address)?.region ?? "";
   }
@@ -273,7 +272,7 @@ export class Membership {
     return this.#context.roster.aliveCount;
   }
 
-  /** One of them, by its number in code unit order. */
+  /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address {
     return this.#context.roster.aliveAt(index);
   }
@@ -283,7 +282,7 @@ export class Membership {
     return this.#context.roster.aliveAddresses();
   }
 
-  /** All that are known, this node included, by address in code unit order. Made anew at each call. */
+  /** All known members, this node included, by address in code unit order. A new array at each call. */
   members(): Member[] {
     const { roster } = this.#context;
     const members: Member[] = [];
@@ -312,7 +311,7 @@ export class Membership {
     };
   }
 
-  /** Gives its identities back to the directory; for hosts that end one replica and go on. */
+  /** Releases its identities in the directory. For hosts that keep running after they stop a replica. */
   dispose(): void {
     this.#phase = "left";
     this.#context.roster.dispose();
@@ -353,7 +352,7 @@ export class Membership {
     }
   }
 
-  /** After every event: sends what is new, and sees to the timers. */
+  /** Runs after every event: sends pending pings and news, and sets timers. */
   #settle(now: Now, out: Effect[], from = -1): void {
     const context = this.#context;
     if (this.#phase === "left") return;
@@ -383,7 +382,7 @@ export class Membership {
     this.#context.counters.stalls++;
     this.#stalledMs = now.monoMs;
     this.#prober.abandon();
-    // And a period in which to hear, since the very timer that was late may be a suspicion's.
+    // Adds one period to hear refutations, since the late timer may itself be the suspicion timer.
     this.#claims.postpone(now, late + this.#context.config.periodMs, out);
   }
 }

@@ -1,4 +1,4 @@
-/** What is done with each kind of message, and what is answered. */
+/** Handles and answers each kind of membership message. */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -98,7 +98,7 @@ export class MessageHandler {
     if (misled || own.owed !== "nothing") {
       context.force(roster.selfSlot, misled || own.owed === "identity");
     }
-    // Who is accused learns it from whoever it talks to.
+    // An accused member learns of the accusation from any node it talks to.
     if (known) context.warn(slot);
     context.writeUpdates(now, 1);
     context.send(from, "ack", reliable, out);
@@ -125,7 +125,7 @@ export class MessageHandler {
     this.#introduceSelf(now, from, (m.flags & flagIntroduce) !== 0, out);
   }
 
-  /** Tells the sender about this node, as far as it is owed that or asked. */
+  /** Sends this node's record or identity, if the sender is owed it or asked for it. */
   #introduceSelf(now: Now, to: Address, asked: boolean, out: Effect[]): void {
     const { owed } = this.#parts.own;
     if (!asked && owed === "nothing") return;
@@ -136,7 +136,7 @@ export class MessageHandler {
     this.#context.send(to, "gossip", false, out);
   }
 
-  /** The identity held at the slot is the one that speaks. */
+  /** Whether the identity held at the slot has the sender's tag. */
   #isKnown(slot: number, tag: number): boolean {
     const entry = this.#context.roster.entryAt(slot);
     return entry >= 0 && this.#context.directory.tagLo(entry) === tag;

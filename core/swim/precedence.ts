@@ -1,13 +1,13 @@
-/** Which of two claims about one identity stands (SWIM, section 4.2, with *left* added). */
+/** Which of two claims about one identity wins (SWIM, section 4.2, with *left* added). */
 import type { MemberState } from "../node/event.ts";
 
-/** Of claims at the same incarnation, each beats those before it. */
+/** At the same incarnation, the higher rank wins. */
 const ranks: Readonly<Record<MemberState, number>> = {
   alive: 0,
   suspect: 1,
   // The suspicion was not refuted in time.
   down: 2,
-  // A member's own word that it left says more than what others found.
+  // A member's own statement that it left outranks what others observed.
   left: 3,
 };
 

@@ -1,7 +1,7 @@
 /**
- * The failure detector's own part (SWIM, section 4.1; Lifeguard, section IV-A): one ping a period,
- * then pings through others and over the reliable path, then a suspicion; and the local health
- * score that slows all this down when the fault seems to be here.
+ * The failure detector's probe cycle (SWIM, section 4.1; Lifeguard, section IV-A): one ping per period, then pings
+ * through helpers and over the reliable path, then a suspicion. The local health score slows all this down when the
+ * fault seems to be on this node.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -16,14 +16,14 @@ export class Prober {
   readonly #context: Context;
   readonly #claims: Claims;
   #seq = 0;
-  /** The member being probed, or −1 once that is decided. */
+  /** The member being probed, or −1 once the probe is decided. */
   #slot = -1;
   #entry = -1;
   #probeSeq = 0;
   /** Helpers that were asked; those that sent a nack are removed. */
   readonly #helpers: Address[] = [];
   #asked = 0;
-  /** How many times its normal length the period goes on. */
+  /** The extra period lengths left before the next probe. */
   #longer = 0;
 
   constructor(context: Context, claims: Claims) {
@@ -38,8 +38,8 @@ export class Prober {
   }
 
   /**
-   * The time of a period is over. Poor health makes a period several times as long; then a ping
-   * that judges nobody goes out in between, so that lists are still compared every period.
+   * The period timer fired. Poor health stretches a period to several times its length. A ping that accuses nobody is
+   * then sent in between, so that lists are still compared every period.
    */
   tick(now: Now, out: Effect[]): void {
     const { roster, config, probeRng } = this.#context;
@@ -54,7 +54,7 @@ export class Prober {
 
   #period(now: Now, out: Effect[]): void {
     if (this.#slot >= 0) this.#fail(now, out);
-    // After the verdict: a failure makes this very period longer.
+    // Read after the verdict, so that a failure already stretches this period.
     this.#longer = this.#context.health;
     this.#context.arm(timerPeriod, now, this.#context.config.periodMs, out);
     this.#begin(now, out);
@@ -64,7 +64,7 @@ export class Prober {
   timeout(now: Now, out: Effect[]): void {
     const { roster, directory, config, probeRng, selfTag, writer, health } = this.#context;
     if (this.#slot < 0) {
-      // Where one is suspected there may be more: this period was decided, begin the next already.
+      // One suspect suggests more. This probe is decided, so start the next period early.
       if (roster.suspects > 0 && health === 0) this.#period(now, out);
       return;
     }
@@ -75,7 +75,7 @@ export class Prober {
     this.#ping(now, this.#slot, this.#probeSeq, true, out);
     const hi = directory.tagHi(this.#entry);
     const lo = directory.tagLo(this.#entry);
-    // Neighbours in the order of probing, which is shuffled all the time; a few may be of no use.
+    // Helpers are neighbours in the probe order, which is shuffled continually. A few may be unusable.
     const { peers } = roster;
     const first = probeRng.below(peers);
     const tries = Math.min(peers, config.indirectProbes * 4);
@@ -90,7 +90,7 @@ export class Prober {
     this.#asked = this.#helpers.length;
   }
 
-  /** An ack with this number for an identity with this tag. True if it was awaited. */
+  /** Handles an ack with this sequence number and identity tag. Returns whether the current probe awaited it. */
   acked(seq: number, tag: number): boolean {
     if (this.#slot < 0 || seq !== this.#probeSeq) return false;
     if (this.#context.directory.tagLo(this.#entry) !== tag) return false;
@@ -99,7 +99,7 @@ export class Prober {
     return true;
   }
 
-  /** A helper could not reach the target either. All of them: no need to wait for the period's end. */
+  /** A helper could not reach the target either. Once all helpers have said so, the probe fails early. */
   nacked(now: Now, from: Address, seq: number, out: Effect[]): void {
     if (this.#slot < 0 || seq !== this.#probeSeq) return;
     const at = this.#helpers.indexOf(from);
@@ -115,7 +115,7 @@ export class Prober {
     this.#worsen(1);
   }
 
-  /** A single ping outside the round, its answer read for its news alone. */
+  /** A single ping outside the probe cycle. Its answer is used only for the news it carries. */
   pingOnce(now: Now, slot: number, out: Effect[]): void {
     this.#ping(now, slot, this.nextSeq(), false, out);
   }

@@ -19,15 +19,15 @@ export class Refutation {
   readonly #context: Context;
   #renewedMs = -Infinity;
   #waitMs = 0;
-  /** The largest epoch that another identity claims at this address, above the own; −1 without one. */
+  /** The highest epoch above this node's that another identity claims at its address, or −1. */
   #claimedEpoch = -1;
   #claimedByOlderSelf = false;
-  /** The claim of another node that was reported last. */
+  /** The conflicting claim that was reported last. */
   #toldNode: NodeId | null = null;
   #toldEpoch = -1;
-  /** What the sender of the message at hand is owed: nothing, the own record, or the whole identity. */
+  /** What the sender of the current message is owed: nothing, this node's record, or its whole identity. */
   owed: "nothing" | "record" | "identity" = "nothing";
-  /** Of the next identity. */
+  /** The region of the next identity. */
   region: string;
 
   constructor(context: Context) {
@@ -35,17 +35,17 @@ export class Refutation {
     this.region = context.self.region;
   }
 
-  /** Another says `state` at `incarnation` about this very identity. */
+  /** Handles a peer's claim of `state` at `incarnation` about this node's current identity. */
   hear(now: Now, state: MemberState, incarnation: number, out: Effect[]): void {
     const { roster } = this.#context;
     const own = roster.incarnationAt(roster.selfSlot);
     if (this.#context.leaving) {
-      // It leaves whatever is said. Only its own claim must have the highest incarnation.
+      // A leaving node refutes nothing, but its own claim must keep the highest incarnation.
       if (incarnation > own) this.#raise(now, incarnation, out);
       return;
     }
     if (state === "alive") {
-      // No correct node says that: only this one raises its incarnation.
+      // No correct peer claims a higher incarnation: only this node raises it.
       if (incarnation > own) this.#raise(now, incarnation + 1, out);
       return;
     }
@@ -67,14 +67,14 @@ export class Refutation {
     }
     this.owed = "identity";
     if (compareIdentity(other, self) < 0 || other.epoch <= this.#claimedEpoch) return;
-    // No epoch is left above it that others would accept.
+    // Others would accept no epoch above this one.
     if (other.epoch + 1 >= epochCeiling) return;
     this.#claimedEpoch = other.epoch;
     this.#claimedByOlderSelf = other.nodeId === self.nodeId;
     this.renewIfDue(now, out);
   }
 
-  /** Once for each claim, however many repeat it. */
+  /** Reports each conflicting claim once, however many peers repeat it. */
   #tellConflict({ address, nodeId, epoch }: Identity, out: Effect[]): void {
     if (this.#toldNode === nodeId && this.#toldEpoch >= epoch) return;
     this.#toldNode = nodeId;
@@ -95,7 +95,7 @@ export class Refutation {
     this.#renew(now, this.#claimedEpoch + 1, why, out);
   }
 
-  /** Takes on another author, and a higher epoch with it. */
+  /** Switches to another author, with a higher epoch. */
   rename(now: Now, actor: ActorId, out: Effect[]): void {
     const epoch = Math.max(this.#context.self.epoch, this.#claimedEpoch) + 1;
     this.#renew(now, epoch, "it writes as another author", out, actor);
@@ -124,11 +124,11 @@ export class Refutation {
     notify({ type: "renewed", epoch, why }, out);
   }
 
-  /** To be called with every incarnation that is to stand. */
+  /** Sets this node's incarnation and gossips it. Every change of incarnation must go through here. */
   #raise(now: Now, incarnation: number, out: Effect[]): void {
     const { roster, rumors, self, probeRng } = this.#context;
     if (incarnation >= incarnationCeiling) {
-      // Used up, by damage or malice: a new epoch counts from 0 again.
+      // Incarnations are used up, by corruption or malice. A new epoch counts from 0 again.
       if (!this.#context.leaving) this.#renew(now, self.epoch + 1, "incarnations used up", out);
       return;
     }

@@ -7,7 +7,7 @@ import { beginAck, beginPing, flagRelayed, writeNack } from "../wire/swim-messag
 import { type Context, timerRelay } from "./context.ts";
 import type { Prober } from "./prober.ts";
 
-/** Requests in hand; more are dropped, and their senders ask others too. */
+/** Maximum pending requests. More are dropped; their senders ask other helpers too. */
 export const maxRelays = 128;
 
 interface Relay {
@@ -22,7 +22,7 @@ interface Relay {
 export class Relays {
   readonly #context: Context;
   readonly #prober: Prober;
-  /** In the order of their nacks. */
+  /** In the order in which their nacks are due. */
   #relays: Relay[] = [];
   overflowed = 0;
 
@@ -66,7 +66,7 @@ export class Relays {
     if (this.#relays.length === 1) this.#context.arm(timerRelay, now, config.nackTimeoutMs, out);
   }
 
-  /** An ack for one of the pings made here. */
+  /** Forwards the ack of a relayed ping to the node that requested it. */
   acked(now: Now, seq: number, tag: number, out: Effect[]): void {
     const index = this.#relays.findIndex((relay) => relay.seq === seq && relay.tag === tag);
     if (index < 0) return;

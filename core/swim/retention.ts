@@ -1,7 +1,7 @@
 /**
- * How long those that are gone are remembered, and who is dropped when the list is full. A member
- * that went down is kept for long, so that a partition of a day heals; one that left of its own
- * will only until no stale news of it can be about.
+ * How long departed members are remembered, and which one is dropped when the list is full. A down member is kept for a
+ * long time, so that a day-long partition heals. A member that left is kept only until no stale news of it can still
+ * circulate.
  */
 import { assert } from "../base/assert.ts";
 import type { Effect, MemberState, Now } from "../node/event.ts";
@@ -10,14 +10,14 @@ import type { Context } from "./context.ts";
 
 export class Retention {
   readonly #context: Context;
-  /** Nobody is due before this second. */
+  /** No member expires before this second. */
   #nextSec = 0;
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  /** Drops those whose time is over. */
+  /** Forgets the members whose retention time is over. */
   sweep(now: Now, out: Effect[]): void {
     const { roster } = this.#context;
     if (roster.downs === 0 && roster.lefts === 0) return;
@@ -28,21 +28,21 @@ export class Retention {
     for (let i = roster.downs - 1; i >= 0; i--) this.#sweepOne(roster.downAt(i), sec, out);
   }
 
-  /** Somebody is gone since `sinceSec`. */
+  /** Schedules the sweep for a member that has been gone since `sinceSec`. */
   note(state: MemberState, sinceSec: number): void {
     this.#nextSec = Math.min(this.#nextSec, sinceSec + this.#keptSec(state));
   }
 
-  /** Gone for so long that it is no longer remembered. */
+  /** Whether a member has been gone too long to be remembered. */
   isPast(state: MemberState, ageSec: number): boolean {
     return (state === "down" || state === "left") && ageSec >= this.#keptSec(state);
   }
 
-  /** Room for one more: whoever is gone for the longest goes first. False: there is none. */
+  /** Makes space for one more member by forgetting the one gone longest. Returns false if the list stays full. */
   makeRoom(state: MemberState, out: Effect[]): boolean {
     const { roster, config } = this.#context;
     if (roster.known < config.maxMembers) return true;
-    // One that is gone itself is not worth another's place.
+    // A member that is already gone is not worth evicting another for.
     if (state === "down" || state === "left") return false;
     let oldest = -1;
     for (let i = 0; i < roster.lefts; i++) oldest = this.#older(oldest, roster.leftAt(i));

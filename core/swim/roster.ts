@@ -1,9 +1,8 @@
 /**
- * The member list of one node: one flat array of 20 bytes a member, indexed by the directory's
- * slots, and 4 more for its place in the order of probing; no object per member. All that is known
- * of a member lies together, because in a large cluster each look at it is a miss of the cache.
- * Keeps the order of probing, the digests of the groups and the list of living addresses in step
- * with every change.
+ * The member list of one node: a flat array of 20 bytes per member, indexed by the directory's slots, plus 4 bytes for
+ * its place in the probe order. There is no object per member. A member's data is contiguous, because in a large
+ * cluster every access is a cache miss. The probe order, the group digests and the alive set are updated with every
+ * change.
  */
 import { Arena } from "../base/arena.ts";
 import { assert } from "../base/assert.ts";
@@ -25,11 +24,11 @@ const cellWords = 5;
 /** (entry + 1)·4 + the state's rank, or 0 where nothing is known. */
 const whoWord = 0;
 const incarnationWord = 1;
-/** Of a suspect: its place among the suspicions. Of one down or gone: the second in which it went, this node's clock. */
+/** For a suspect: its index among the suspicions. If down or left: the second it went, on this node's clock. */
 const noteWord = 2;
 /** Place in the list of its state. */
 const positionWord = 3;
-/** The rumor queue's. */
+/** Owned by the rumor queue. */
 const rumorWord = 4;
 
 const alive = 0;
@@ -37,22 +36,22 @@ const suspect = 1;
 const down = 2;
 const left = 3;
 
-/** A member as told to people and tests. */
+/** A member as shown to users and tests. */
 export interface Member extends Identity {
   readonly state: MemberState;
   readonly incarnation: number;
 }
 
-/** A list as it is right after all its members were seeded. */
+/** A member list right after seeding, kept as a template. */
 export interface SeededList {
   readonly entries: Int32Array;
   readonly cells: Int32Array;
-  /** Of the entries, in their order. */
+  /** The slots of `entries`, in the same order. */
   readonly slots: Int32Array;
   readonly groups: Uint32Array;
   readonly root: number;
   readonly living: AliveSet;
-  /** For those that copy it. */
+  /** Memory for the lists that copy this template. */
   readonly room: Arena;
 }
 
@@ -72,15 +71,15 @@ export class Roster {
   readonly #peers = new SlotList();
   #cursor = 0;
   readonly #downs = new SlotList();
-  /** Their number, at hand: every event asks whether there are any. */
+  /** Cached length of `#downs`, which every event checks. */
   #downCount = 0;
   readonly #lefts = new SlotList();
   readonly #living: AliveSet;
-  /** The directory also has those whom others of the process know. */
+  /** Checks the entry first: the directory also holds members that only other nodes of the process know. */
   readonly #isAlive = (slot: number): boolean =>
     this.entryAt(slot) >= 0 && this.rankAt(slot) === alive;
 
-  /** Knows itself alone, alive. `selfEntry`: the caller's reference becomes the roster's. */
+  /** Starts with this node alone, alive. Takes over the caller's reference to `selfEntry`. */
   constructor(directory: Directory, selfEntry: number) {
     this.directory = directory;
     this.selfSlot = directory.slotOfEntry(selfEntry);
@@ -140,7 +139,7 @@ export class Roster {
     return ((this.#cells[slot * cellWords] as number) >> 2) - 1;
   }
 
-  /** As a number: its place in alive, suspect, down, left. The slot is known. */
+  /** The state as a number: 0 alive, 1 suspect, 2 down, 3 left. The slot must be known. */
   rankAt(slot: number): number {
     return (this.#cells[slot * cellWords] as number) & 3;
   }
@@ -230,8 +229,8 @@ export class Roster {
   }
 
   /**
-   * Adds a member that is alive at incarnation 0, without a draw for its place among the others:
-   * for lists that are known from the beginning.
+   * Adds a member as alive at incarnation 0, without a random place in the probe order. For lists that are known from
+   * the start.
    */
   seed(entry: number): void {
     const slot = this.directory.slotOfEntry(entry);
@@ -244,7 +243,7 @@ export class Roster {
     this.#living.toggle(slot, 1);
   }
 
-  /** `seed` for many. The first list of a process to be seeded with them is a pattern that the others copy. */
+  /** `seed` for many. The first list in a process to be seeded with these entries becomes a template for the others. */
   seedAll(entries: Int32Array): void {
     const { directory } = this;
     const pattern = directory.seeded;
@@ -264,7 +263,7 @@ export class Roster {
     };
   }
 
-  /** False when this node is not one of the pattern as it stands there. */
+  /** Returns false if the template does not hold this node's current identity and incarnation. */
   #copySeeded(pattern: SeededList): boolean {
     const { entries, cells, slots } = pattern;
     const self = slots.indexOf(this.selfSlot);
@@ -304,7 +303,7 @@ export class Roster {
     this.directory.release(entry);
   }
 
-  /** Gives every entry back: this list is no longer used. */
+  /** Releases every entry. The list must not be used afterwards. */
   dispose(): void {
     for (let slot = 0; slot < this.#capacity; slot++) {
       const entry = this.entryAt(slot);
@@ -314,7 +313,7 @@ export class Roster {
     this.#capacity = 0;
   }
 
-  /** The next to probe: shuffled round robin, the shuffle drawn as it goes. −1 without peers. */
+  /** The next slot to probe: round robin, shuffled incrementally. −1 if there are no peers. */
   nextProbe(rng: Rng): number {
     const total = this.#peers.length;
     if (total === 0) return -1;
@@ -328,12 +327,12 @@ export class Roster {
     return this.#living.count;
   }
 
-  /** The others that are alive, in code unit order, by number. */
+  /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address {
     return this.#living.at(index, this.#isAlive);
   }
 
-  /** The same as an array, which is the same until the list changes. */
+  /** The other alive members. Returns the same array until they change. */
   aliveAddresses(): readonly Address[] {
     return this.#living.others(this.#isAlive);
   }
@@ -373,7 +372,7 @@ export class Roster {
     if (rank === suspect) this.#suspects++;
     this.#downCount = this.#downs.length;
     if (rank > suspect) return;
-    // Into the part that was probed already, as likely as that part is large.
+    // Moves it into the already probed part, with a probability equal to that part's share of the list.
     const end = list.length - 1;
     if (rng.below(end + 1) < this.#cursor) this.#swapPeers(this.#cursor++, end);
   }

@@ -1,8 +1,7 @@
 /**
- * What is still to be told: members whose news this node passes on, fewest-sent first (SWIM,
- * section 4.1). A rumor is only a slot and a count; what is said is what the list holds at the
- * moment of sending, so that newer news replaces older by itself, and the queue is bounded by the
- * number of members.
+ * The queue of members whose news this node still has to pass on, least-sent first (SWIM, section 4.1). A rumor is only
+ * a slot and a count. Its content is read from the member list when it is sent, so newer news replaces older
+ * automatically, and the queue is bounded by the number of members.
  */
 import { assert } from "../base/assert.ts";
 import type { Roster } from "./roster.ts";
@@ -11,20 +10,20 @@ import { SlotList } from "./slot-list.ts";
 // The roster's word: place in the queue · 256 + told bit + full bit + times sent; 0 without a rumor.
 const placeUnit = 256;
 const toldBit = 0x80;
-/** Told with the whole identity: a newcomer, whom others cannot know by its tag. */
+/** Send the whole identity: the member is new, so others do not know its tag. */
 const fullBit = 0x40;
 const sentBits = 0x3f;
 
 /** Counts above this cannot be kept; λ·⌈log10(n+1)⌉ is 20 at 10,000 members. */
 const maxSent = 0x3f;
 
-/** How many rumors were sent how often: working memory of `pick`. */
+/** Scratch space of `pick`: the number of rumors for each send count. */
 const counts = new Int32Array(maxSent + 2);
 
 export class Rumors {
   readonly #roster: Roster;
   readonly #queue = new SlotList();
-  /** The queue's length, at hand: every event asks whether there are rumors. */
+  /** Cached length of the queue, which every event checks. */
   #size = 0;
 
   constructor(roster: Roster) {
@@ -43,12 +42,12 @@ export class Rumors {
     return (this.#roster.rumorAt(slot) & fullBit) !== 0;
   }
 
-  /** How often it was told so far. */
+  /** How many times the rumor was sent so far. */
   sent(slot: number): number {
     return this.#roster.rumorAt(slot) & sentBits;
   }
 
-  /** Begins to tell, or begins anew. A newcomer stays one until its rumor ends. */
+  /** Starts a rumor, or resets its count. Once set, `full` stays until the rumor ends. */
   add(slot: number, full: boolean): void {
     const held = this.#roster.rumorAt(slot);
     const place = held === 0 ? this.#queue.push(slot) : Math.floor(held / placeUnit);

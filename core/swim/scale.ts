@@ -1,6 +1,6 @@
 /**
- * How timeouts and repetitions grow with the cluster, in integers: engines disagree about the last
- * bits of Math.log, and a decision that hangs on them would split runs of one seed.
+ * How timeouts and retransmissions scale with cluster size, in integer arithmetic. Engines differ in the last bits of
+ * Math.log, so a decision that depended on it would make runs of one seed diverge.
  */
 import { assert } from "../base/assert.ts";
 

@@ -1,6 +1,6 @@
 /**
- * A dense array of slots, for uniform random picks and constant-time removal. Where each slot
- * stands is kept by the owner, with whatever else it keeps of a slot.
+ * A dense array of slots, for uniform random picks and constant-time removal. The owner tracks each slot's index, along
+ * with its other data about the slot.
  */
 import { assert } from "../base/assert.ts";
 
@@ -16,14 +16,14 @@ export class SlotList {
     return this.#items[index] as number;
   }
 
-  /** Returns where it stands. */
+  /** Returns the new slot's index. */
   push(slot: number): number {
     if (this.#length === this.#items.length) this.reserve(Math.max(8, this.#length * 2));
     this.#items[this.#length] = slot;
     return this.#length++;
   }
 
-  /** The last takes the place of the one removed; returns it, or −1 if it was the last itself. */
+  /** Moves the last slot to `index` and returns it. Returns −1 if the removed slot was the last. */
   removeAt(index: number): number {
     assert(index >= 0 && index < this.#length, "removes what is in the list");
     const last = this.#items[--this.#length] as number;
@@ -39,14 +39,14 @@ export class SlotList {
     this.#items[j] = held;
   }
 
-  /** Takes the place of an empty list. @param slots not to be used by anybody else from now on. */
+  /** Fills an empty list without copying. @param slots owned by this list from now on. */
   adopt(slots: Int32Array<ArrayBuffer>): void {
     assert(this.#length === 0, "only an empty list is replaced");
     this.#items = slots;
     this.#length = slots.length;
   }
 
-  /** Makes room for so many, so that a list of known length is as large as it must be. */
+  /** Grows to exactly this capacity, so that a list of known length wastes no memory. */
   reserve(capacity: number): void {
     if (capacity <= this.#items.length) return;
     const items = new Int32Array(capacity);

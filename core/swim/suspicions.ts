@@ -1,19 +1,18 @@
 /**
- * The suspicions that are open at one node, in flat arrays (Lifeguard, section IV-B). Each keeps
- * who accused: independent accusers shorten the timeout. A death heard of in a state exchange, or
- * about a member that was never suspected here, is one accuser called hearsay; alone it confirms
- * nothing, but together with one accuser at first hand it is as good as all confirmations, since a
- * whole side judged so before.
+ * The open suspicions of one node, in flat arrays (Lifeguard, section IV-B). Each records its accusers, because
+ * independent accusers shorten the timeout. A death learned in a state exchange, or of a member never suspected here,
+ * counts as one accuser called hearsay. Alone it confirms nothing. With one first-hand accuser it counts as all
+ * confirmations, since a whole side of a partition already reached that verdict.
  */
 import { assert } from "../base/assert.ts";
 
 /** Accusers kept: the first and Lifeguard's k = 2 confirmations. */
 export const maxAccusers = 3;
 
-/** The accuser of hearsay; as a tag it would belong to one identity in four billion. */
+/** The accuser that stands for hearsay. Only one identity in four billion has this tag. */
 export const hearsay = 0;
 
-// A suspicion's place in the array.
+// Layout of one suspicion in the array.
 const words = 5 + maxAccusers;
 const slotWord = 0;
 const startedWord = 1;
@@ -54,7 +53,7 @@ export class Suspicions {
     return this.#cells[index * words + accuserWord + which] as number;
   }
 
-  /** How often the verdict was put off because others that were lost had answered. */
+  /** How many times the verdict was postponed because a suspect answered the final pings. */
   sparedAt(index: number): number {
     return this.#cells[index * words + sparedWord] as number;
   }
@@ -64,7 +63,7 @@ export class Suspicions {
     this.setDeadline(index, deadlineMs);
   }
 
-  /** Returns its index, good until the next `close`. */
+  /** Returns the new suspicion's index, valid until the next `close`. */
   open(slot: number, nowMs: number): number {
     if ((this.#size + 1) * words > this.#cells.length) this.#grow();
     const at = this.#size * words;
@@ -76,7 +75,7 @@ export class Suspicions {
     return this.#size++;
   }
 
-  /** Returns the slot whose suspicion now has this index, or −1: the last takes the place of the one closed. */
+  /** Moves the last suspicion to `index` and returns its slot, or −1 if the closed one was the last. */
   close(index: number): number {
     assert(index < this.#size, "closes an open suspicion");
     const last = --this.#size;
@@ -85,7 +84,7 @@ export class Suspicions {
     return this.slotAt(index);
   }
 
-  /** True when the accuser is new and there was room: news worth telling. */
+  /** Adds an accuser. Returns true if it is new and fits, which makes it worth gossiping. */
   accuse(index: number, accuser: number): boolean {
     const count = this.accusersAt(index);
     for (let i = 0; i < count; i++) if (this.accuserAt(index, i) === accuser) return false;
@@ -95,7 +94,7 @@ export class Suspicions {
     return true;
   }
 
-  /** Independent confirmations, of `wanted`. */
+  /** The number of independent confirmations. Hearsay plus one accuser counts as all `wanted`. */
   confirmations(index: number, wanted: number): number {
     const count = this.accusersAt(index);
     for (let i = 0; i < count; i++) {
@@ -112,7 +111,7 @@ export class Suspicions {
     }
   }
 
-  /** Infinity without any. */
+  /** The earliest deadline, or Infinity if there is no suspicion. */
   nextDeadline(): number {
     let next = Infinity;
     for (let i = 0; i < this.#size; i++) {

@@ -1,7 +1,7 @@
 /**
- * What a node knows of one author's versions: which it holds whole, which in part, and which are
- * on their way (being written by the store, asked of a peer, or waiting as markers). Everything is
- * ranges, so that a version number absurdly far ahead costs no memory.
+ * A node's record of one author's versions: held whole, held in part, or on their way (being written by the store,
+ * requested from a peer, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
+ * costs no memory.
  */
 import { assert } from "../base/assert.ts";
 import type { Lanes } from "../base/hash.ts";
@@ -10,10 +10,10 @@ import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { ActorHoldings, PartialHolding } from "../node/store.ts";
 import { addRange, innerSeed, seedOfId } from "./set-hash.ts";
 
-/** Bound on version numbers: room for 10,000 transactions a second for 890 years, and for arithmetic above it. */
+/** The highest version number: enough for 10,000 transactions a second for 890 years, with headroom for arithmetic. */
 export const maxVersion = 2 ** 48;
 
-/** A version of several chunks of which not all are here. */
+/** A version of several chunks, some of which are still missing. */
 export interface PartialVersion {
   readonly version: number;
   readonly count: number;
@@ -21,13 +21,13 @@ export interface PartialVersion {
   readonly have: IntervalSet;
   /** Handed to the store, not answered yet. */
   readonly pending: IntervalSet;
-  /** Asked of a peer. */
+  /** Requested from a peer. */
   readonly asked: IntervalSet;
   readonly seed: Lanes;
   readonly hash: Lanes;
 }
 
-/** What a chunk that arrives is to this node. */
+/** How an arriving chunk relates to what this node holds. `conflict`: its chunk count differs from the known one. */
 export type Verdict = "new" | "known" | "conflict";
 
 const empty: readonly Interval[] = [];
@@ -37,7 +37,7 @@ export class ActorLedger {
   readonly actor: ActorId;
   /** Names the actor in hashes and chooses its bucket. */
   readonly seed: Readonly<Lanes>;
-  /** Of the versions held whole. */
+  /** The hash of the versions held whole. */
   readonly hash: Lanes = { hi: 0, lo: 0 };
   readonly held = new IntervalSet();
   #partials: Map<number, PartialVersion> | null = null;
@@ -53,7 +53,7 @@ export class ActorLedger {
     this.seed = seedOfId(actor);
   }
 
-  /** The highest version of which anything is held; 0 when nothing is. */
+  /** The highest version held whole or in part; 0 if there is none. */
   get head(): number {
     let head = this.held.max ?? 0;
     if (this.#partials !== null) {
@@ -98,7 +98,7 @@ export class ActorLedger {
     return this.#pending !== null && this.#pending.has(version) ? "known" : "new";
   }
 
-  /** Versions `from`..`to`, none of them held, are held whole now. */
+  /** Records versions `from`..`to` as held whole. None of them may be held already. */
   hold(from: number, to: number): void {
     assert(from >= 1 && from <= to && to <= maxVersion, "versions count from 1 to their bound");
     assert(!this.held.hasAny(from, to), "a version becomes held once");
@@ -110,7 +110,7 @@ export class ActorLedger {
     if (this.#partials !== null && this.#partials.size === 0) this.#partials = null;
   }
 
-  /** The partial version, made when it is not known yet. The caller has checked `verdict`. */
+  /** Returns the partial version, creating it if needed. The caller has checked `verdict`. */
   openPartial(version: number, count: number): PartialVersion {
     assert(!this.held.has(version), "a version held whole is not in parts");
     this.#partials ??= new Map();
@@ -131,7 +131,7 @@ export class ActorLedger {
     return part;
   }
 
-  /** The store kept nothing of it. */
+  /** Forgets a partial version, for example because the store kept none of its chunks. */
   dropPartial(part: PartialVersion): void {
     this.#partials?.delete(part.version);
     if (this.#partials !== null && this.#partials.size === 0) this.#partials = null;
@@ -155,7 +155,7 @@ export class ActorLedger {
     this.#marked = withRange(this.#marked, from, to, on);
   }
 
-  /** Versions that the store could not read: not asked for until they are forgiven. */
+  /** Marks a version that the store could not read. It is not requested again until `forgive`. */
   setRefused(version: number): void {
     this.#refused = withRange(this.#refused, version, version, true);
   }
@@ -168,12 +168,12 @@ export class ActorLedger {
     return this.#asked !== null && this.#asked.has(version);
   }
 
-  /** Of `from`..`to`, what is neither held nor on its way to being held. Ascending. */
+  /** The ranges of `from`..`to` that are not held, on their way or refused. Ascending. */
   wanting(from: number, to: number): Interval[] {
     return this.#without(this.held.gaps(from, to));
   }
 
-  /** Of `from`..`to`, what is not held. */
+  /** The ranges of `from`..`to` that are not held. */
   lacking(from: number, to: number): Interval[] {
     return this.held.gaps(from, to);
   }
@@ -216,7 +216,7 @@ export class ActorLedger {
   }
 }
 
-/** Sets come and go with every version on its way: a few that are empty are kept for the next. */
+/** A pool of empty sets, since every version in flight would otherwise allocate one. */
 const spareSets: IntervalSet[] = [];
 const maxSpareSets = 64;
 

@@ -1,7 +1,7 @@
 /**
- * What the others held when this node came to them, and how much of it is still missing here. Every
- * peer that is compared with adds what it tells, until the host has seen that all of it is here:
- * what is written after that is not waited for, or a busy cluster would never let anybody in.
+ * Tracks a joining node's catch-up: what its peers held when it joined, and how much of that it still lacks. Every peer
+ * it compares with adds its holdings, until the host sees that nothing is missing. Later writes are not waited for, or
+ * no node could ever finish joining a busy cluster.
  */
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
@@ -9,9 +9,9 @@ import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** Ranges kept. Overflow policy: what is more is passed over; anti-entropy fetches it all the same. */
+/** Maximum ranges kept. Overflow policy: further ranges are ignored; anti-entropy still fetches them. */
 const maxRanges = 65_536;
-/** Peers counted: who has heard of so many has heard enough. */
+/** Maximum peers counted: hearing from this many is enough. */
 const maxPeers = 64;
 
 export class CatchUp {
@@ -27,12 +27,12 @@ export class CatchUp {
     this.#ledger = ledger;
   }
 
-  /** Peers that have told all that they hold, or hold nothing that is not held here. */
+  /** The number of peers that have listed all their holdings, or hold nothing that this node lacks. */
   get peers(): number {
     return this.#peers.size;
   }
 
-  /** A page of what a peer holds. */
+  /** Adds a page of a peer's holdings. */
   page(entries: readonly HoldingsEntry[]): void {
     if (this.#over) return;
     for (const { actor, held } of entries) {
@@ -44,12 +44,12 @@ export class CatchUp {
     }
   }
 
-  /** There is no more that this peer holds and this node does not know of. */
+  /** Records that this node knows of everything the peer holds. */
   told(peer: Address): void {
     if (!this.#over && this.#peers.size < maxPeers) this.#peers.add(peer);
   }
 
-  /** How many of these versions are not held yet. */
+  /** How many of the awaited versions are not held yet. */
   missing(): number {
     let count = 0;
     for (const [ledger, wanted] of this.#wanted) {
@@ -64,7 +64,7 @@ export class CatchUp {
     return count;
   }
 
-  /** Nothing more is kept: this node has come in. */
+  /** Stops tracking: this node has caught up. */
   end(): void {
     this.#over = true;
     this.#wanted.clear();

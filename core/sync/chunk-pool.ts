@@ -1,8 +1,7 @@
 /**
- * Chunks met lately in a process where many replicas share it, as in a simulation: each that is
- * fetched is one that another replica holds already, equal to the last byte. They keep one object
- * between them, so that it takes its memory once, and whoever reads its payload may know it again.
- * A pure memo: it changes no result, since chunks are never written to.
+ * Deduplicates chunks among the replicas of one process, as in a simulation, where every fetched chunk equals one that
+ * another replica already holds. Sharing one object saves memory, and lets readers of the payload recognise it by
+ * identity. A pure cache: it changes no result, since chunks are never modified.
  */
 import { bytesEqual } from "../crdt/value.ts";
 import type { Chunk } from "../node/store.ts";
@@ -11,10 +10,10 @@ import type { Chunk } from "../node/store.ts";
 const slots = 4096;
 
 export class ChunkPool {
-  /** Made with the first chunk. */
+  /** Allocated with the first chunk. */
   #chunks: (Chunk | null)[] = [];
 
-  /** The chunk itself, or one that was met before and is its equal. */
+  /** Returns an equal chunk seen before, or else `chunk` itself. */
   share(chunk: Chunk): Chunk {
     if (this.#chunks.length === 0) {
       this.#chunks.length = slots;
@@ -38,6 +37,6 @@ function isSame(a: Chunk, b: Chunk): boolean {
   if (a.version !== b.version || a.actor !== b.actor) return false;
   if (a.index !== b.index || a.count !== b.count) return false;
   if (a.hlc.ms !== b.hlc.ms || a.hlc.counter !== b.hlc.counter) return false;
-  // Seals are not looked into: simulated nodes do not sign.
+  // Seals are compared by reference only: simulated nodes do not sign.
   return a.seal === b.seal && bytesEqual(a.payload, b.payload);
 }

@@ -1,4 +1,4 @@
-/** Every number that tunes anti-entropy, and its profiles. Nodes with different numbers understand one another. */
+/** The settings of anti-entropy and its profiles. Nodes with different settings work together. */
 
 export interface SyncConfig {
   /** While versions come in, a digest goes to a random member this often… */
@@ -7,26 +7,29 @@ export interface SyncConfig {
   readonly digestIntervalMaxMs: number;
   /** Digests to members believed to be down, by the whole cluster together: finds a healed partition. */
   readonly downDigestsPerSec: number;
-  /** What a periodic comparison finds missing may be on its way by broadcast: it has this long to come. */
+  /** Versions that a periodic comparison finds missing may be on their way by broadcast: wait this long for them. */
   readonly graceMs: number;
-  /** More than this is no broadcast on its way: it is asked for at once. */
+  /** If more versions than this are missing, they are not just in flight, and are requested at once. */
   readonly graceVersions: number;
   /** A gap left by versions that overtook others is asked for after this long. */
   readonly gapDelayMs: number;
-  /** A peer that lets this much time pass without a byte of an answer is given up. */
+  /** A peer that sends no byte of an answer for this long is given up. */
   readonly answerTimeoutMs: number;
   /** Peers pulled from at the same time. */
   readonly maxPulls: number;
   /** Requests to one peer at the same time: two hide one round trip. */
   readonly requestsPerPeer: number;
-  /** Versions in one request at first; it grows while answers are small. */
+  /** Initial versions per request; grows while answers are small. */
   readonly sliceVersions: number;
   readonly sliceVersionsMax: number;
-  /** Payload bytes that one request may bring. Times `maxPulls` and `requestsPerPeer` it bounds what arrives unasked-for. */
+  /**
+   * Maximum payload bytes in answer to one request. Times `maxPulls` and `requestsPerPeer`, it bounds the bytes in
+   * flight.
+   */
   readonly windowBytes: number;
   /** Payload in one message of an answer: small enough that a stream is not blocked for long. */
   readonly frameBytes: number;
-  /** Members told at once when a pull brought news. */
+  /** How many members get a hint when a pull brought new versions. */
   readonly hintFanout: number;
   /** At least this long between two rounds of hints. */
   readonly hintIntervalMs: number;
@@ -35,10 +38,10 @@ export interface SyncConfig {
   readonly storeRetryMaxMs: number;
   /** Markers that cannot be released for this long are dropped and asked for again. */
   readonly markerTimeoutMs: number;
-  /** At least this long between two repairs that this node begins; doubled while they mend nothing. */
+  /** Minimum time between two repairs started by this node; doubled while they fix nothing. */
   readonly repairIntervalMs: number;
   readonly repairIntervalMaxMs: number;
-  /** Rows that differ are exchanged; not where versions are signed, as nothing proves whose they are. */
+  /** Whether repair exchanges differing rows. Off if versions are signed, since nothing proves who wrote a row. */
   readonly exchangesRows: boolean;
 }
 

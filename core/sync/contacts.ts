@@ -1,9 +1,12 @@
 /**
- * Whom to compare holdings with, and when: a random member every now and then, a member that
- * (re)appeared at once, whoever pushed a version that left a gap, some others when a pull brought
- * news (so that what healed one node spreads like a rumor), and now and then a member that is
- * believed to be down, which finds a healed partition whatever membership thinks. When nothing
- * changes the intervals grow, so that agreement is quiet.
+ * Decides which peers to compare holdings with, and when:
+ * - a random member, periodically
+ * - a member that appeared or came back, at once
+ * - the peer whose push left a gap
+ * - a few members after a pull brought new versions, so that these spread like a rumor
+ * - now and then a member believed to be down, which finds a healed partition whatever membership thinks.
+ *
+ * The intervals grow while nothing changes, so a cluster that agrees is quiet.
  */
 import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
@@ -15,26 +18,26 @@ import type { SyncConfig } from "./config.ts";
 export interface Members {
   /** How many others are alive. */
   readonly aliveCount: number;
-  /** Those, in code unit order, by number. */
+  /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address;
 }
 
-/** Members to contact at once. Overflow policy: more are passed over; the periodic digest finds them. */
+/** Members to contact at once. Overflow policy: more are ignored; the periodic digest finds them. */
 export const maxUrgent = 32;
-/** Down members remembered for a try. Overflow policy: a random one is replaced. */
+/** Down members remembered for a retry. Overflow policy: a random one is replaced. */
 export const maxDown = 256;
-/** Suspects remembered. Overflow policy: one more is not, and costs a needless contact. */
+/** Suspects remembered. Overflow policy: further suspects are not, which costs a needless contact each. */
 const maxSuspects = 1024;
-/** Contacts with members that appeared, per change of the cluster's size by itself. */
+/** About how many nodes of the cluster contact a member that appeared. */
 const contactsPerJoin = 8;
-/** Authors with gaps. Overflow policy: more are passed over; the periodic digest finds them. */
+/** Authors with gaps. Overflow policy: more are ignored; the periodic digest finds them. */
 const maxGaps = 256;
 /** Contacted at the same moment; the rest of the urgent ones follow after `urgentPauseMs`. */
 const urgentAtOnce = 3;
 const urgentPauseMs = 25;
-/** Draws of a random member. */
+/** Maximum attempts to pick a suitable random member. */
 const draws = 16;
-/** A good part is one in so many. */
+/** The digest interval stops growing while more than one member in this many is suspect. */
 const troubled = 8;
 
 export class Contacts {
@@ -50,7 +53,7 @@ export class Contacts {
   #intervalMs: number;
   #gapPeer: Address | null = null;
   #gapDueMs = Infinity;
-  /** Per author the version up to which some are missing. */
+  /** Per author, the version up to which there are gaps. */
   readonly #gaps = new Map<ActorLedger, number>();
   #missed = false;
   #news = false;
@@ -72,13 +75,13 @@ export class Contacts {
     return this.#down.length;
   }
 
-  /** Until the next periodic digest, in ms; spread by a quarter so that nodes do not fall into step. */
+  /** The delay until the next periodic digest, in ms. Jittered by a quarter so that nodes do not fall into step. */
   nextDelayMs(): number {
     const spread = this.#intervalMs / 4;
     return this.#intervalMs - spread / 2 + this.#rng.unit() * spread;
   }
 
-  /** Something changed: versions came in, or a peer holds something else. */
+  /** Resets the digest interval, because versions came in or a peer's holdings differ. */
   quicken(): void {
     this.#intervalMs = this.#config.digestIntervalMs;
   }
@@ -90,7 +93,7 @@ export class Contacts {
     if (peer !== null) chosen.push(peer);
     const down = this.#randomDown();
     if (down !== null) chosen.push(down);
-    // While a good part of the members is suspected, most digests go where nobody is.
+    // While many members are suspect, most digests go to dead nodes, so do not back off.
     if (this.#suspects.size * troubled <= this.#members.aliveCount) {
       const { digestIntervalMaxMs } = this.#config;
       this.#intervalMs = Math.min(this.#intervalMs * 1.5, digestIntervalMaxMs);
@@ -129,13 +132,13 @@ export class Contacts {
     if (at >= 0) this.#down.splice(at, 1);
   }
 
-  /** Compare with `peer` as soon as there is room. */
+  /** Queues a comparison with `peer` ahead of the periodic ones. */
   soon(peer: Address): void {
     if (peer === this.#self || this.#urgent.includes(peer)) return;
     if (this.#urgent.length < maxUrgent) this.#urgent.push(peer);
   }
 
-  /** A push from `peer` left versions up to `to` missing: unless they come by themselves, ask. */
+  /** A push from `peer` left versions up to `to` missing. They are requested unless they arrive soon. */
   gap(now: Now, peer: Address, ledger: ActorLedger, to: number): void {
     const known = this.#gaps.get(ledger);
     if (known === undefined && this.#gaps.size >= maxGaps) return;
@@ -149,7 +152,7 @@ export class Contacts {
     this.#noteGap(now, peer);
   }
 
-  /** The peer to ask about gaps, when that is due and some are left. */
+  /** The peer to ask about gaps, if the delay is over and gaps remain. */
   takeGap(now: Now): Address | null {
     if (now.monoMs < this.#gapDueMs) return null;
     this.#gapDueMs = Infinity;
@@ -170,7 +173,7 @@ export class Contacts {
     this.#news = true;
   }
 
-  /** Members to be told of news now. */
+  /** The members to send a hint to now. */
   takeHints(now: Now): Address[] {
     if (!this.#news || now.monoMs < this.#hintFromMs) return [];
     this.#news = false;
@@ -209,8 +212,8 @@ export class Contacts {
   randomAlive(but: Address | null): Address | null {
     const count = this.#members.aliveCount;
     if (count === 0) return null;
-    // Two of them may be out of the question; a few draws nearly always find another. One that is
-    // suspected is the last choice: where many crashed at once, nearly all are.
+    // A draw may hit this node or `but`; a few draws nearly always find another member. Suspects are the last choice:
+    // after a mass crash nearly all members are suspect.
     let suspect: Address | null = null;
     for (let i = 0; i < draws; i++) {
       const peer = this.#members.aliveAt(this.#rng.below(count));
@@ -221,7 +224,7 @@ export class Contacts {
     return suspect;
   }
 
-  /** A down member, so seldom that the whole cluster keeps to its rate. */
+  /** Picks a down member, so rarely that the whole cluster stays within `downDigestsPerSec`. */
   #randomDown(): Address | null {
     if (this.#down.length === 0) return null;
     const alive = Math.max(1, this.#members.aliveCount);

@@ -1,9 +1,8 @@
 /**
- * Where chunks wait for the store, whichever way they came. One `receive` is with the store at a
- * time; what arrives meanwhile goes with the next one, so a slow store gets larger batches instead
- * of a longer queue. Overflow policy: a chunk for which there is no room is dropped before it is
- * marked as pending, so that the books still say that it is missing, and sync fetches it later.
- * After a failure all marks are taken back and nothing is accepted until the store is tried again.
+ * The queue in which chunks from broadcast and sync wait for the store. Only one `receive` runs at a time. Chunks that
+ * arrive meanwhile go in the next, so a slow store gets larger batches instead of a longer queue. Overflow policy: a
+ * chunk that does not fit is dropped before it is marked as pending, so the ledger still shows it as missing and sync
+ * fetches it later. After a store failure all pending marks are cleared, and nothing is accepted until the retry.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -15,10 +14,10 @@ import type { ChunkPool } from "./chunk-pool.ts";
 import type { SyncConfig } from "./config.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** Waiting for the store, both ways of arrival together. */
+/** Limits on the waiting chunks, from broadcast and sync together. */
 export const maxInboxBytes = 16 * 1024 * 1024;
 export const maxInboxChunks = 16_384;
-/** In one call of the store: it holds the rows of one call in memory, and a local transaction waits for its end. */
+/** Limits on one store call: the store holds its rows in memory, and local transactions wait for it to end. */
 const maxBatchBytes = 1024 * 1024;
 const maxBatchChunks = 1024;
 
@@ -29,7 +28,7 @@ const none: readonly VersionRange[] = [];
 /** What an answer of the store changed. */
 export interface Received {
   readonly via: Via;
-  /** Versions held whole now that were not before. */
+  /** How many versions became held whole. */
   readonly held: number;
   readonly outcomes: readonly VersionOutcome[];
   readonly released: readonly VersionRange[];
@@ -59,7 +58,7 @@ export class Inbox {
   #retryMs: number;
   #failing = false;
 
-  /** @param pool of the process, where its replicas share chunks; null: each keeps its own. */
+  /** @param pool shared by the replicas of the process; null if each keeps its own chunks. */
   constructor(ledger: Ledger, config: SyncConfig, ids: IdSource, pool: ChunkPool | null = null) {
     this.#pool = pool;
     this.#ledger = ledger;
@@ -76,7 +75,7 @@ export class Inbox {
     return this.#bytes;
   }
 
-  /** The store failed lately; nothing is taken. When to go on: `retryAtMs`. */
+  /** Whether the store failed recently. Nothing is accepted until `retryAtMs`. */
   get failing(): boolean {
     return this.#failing;
   }
@@ -85,12 +84,15 @@ export class Inbox {
     return this.#retryAtMs;
   }
 
-  /** The time has come to try a store that failed. */
+  /** Accepts chunks again after a store failure. */
   resume(): void {
     this.#failing = false;
   }
 
-  /** Takes a chunk whose verdict is `new`. False: no room, and nothing was marked. */
+  /**
+   * Takes a chunk whose verdict is `new`. Returns false, and marks nothing, if the inbox is full or the store is
+   * failing.
+   */
   take(chunk: Chunk, via: Via): boolean {
     if (this.#failing) return false;
     assert(chunk.index < chunk.count, "a chunk is one of its version's");
@@ -102,7 +104,7 @@ export class Inbox {
     }
     this.#bytes += bytes;
     const kept = this.#pool === null ? chunk : this.#pool.share(chunk);
-    // Mostly one alone: as a literal it takes a third of the room that `push` would make.
+    // Usually there is only one chunk, and an array literal takes a third of the memory that `push` would allocate.
     if (via === "sync") this.#sync.push(kept);
     else if (this.#gossip.length === 0) this.#gossip = [kept];
     else this.#gossip.push(kept);
@@ -110,8 +112,8 @@ export class Inbox {
   }
 
   /**
-   * Takes a chunk that contradicts the books, from a peer that was asked for its version: the store
-   * drops what it has of that version, so that it can be asked for anew.
+   * Takes a requested chunk that contradicts the ledger. The store then drops what it has of that version, so that it
+   * can be requested again.
    */
   takeContradicting(chunk: Chunk): void {
     if (this.#failing || this.size >= maxInboxChunks) return;
@@ -119,7 +121,7 @@ export class Inbox {
     this.#sync.push(chunk);
   }
 
-  /** Hands markers to the store with its next call; the caller vouches for what `Store.receive` asks. */
+  /** Hands markers to the store with its next call. The caller guarantees the preconditions of `Store.receive`. */
   release(overwritten: readonly VersionRange[]): void {
     for (const range of overwritten) {
       const ledger = this.#ledger.get(range.actor);
@@ -129,7 +131,7 @@ export class Inbox {
     }
   }
 
-  /** Gives the store what waits, unless it is busy or failing. */
+  /** Sends the next batch to the store, unless it is busy or failing. */
   flush(out: Effect[]): void {
     if (this.#dropped > 0) {
       notify({ type: "overflow", queue: "inbox", count: this.#dropped }, out);
@@ -154,7 +156,7 @@ export class Inbox {
     });
   }
 
-  /** The store's answer to request `id`; null when it failed or is not the inbox's. */
+  /** Handles the store's answer to request `id`. Returns null if it failed or the request is not the inbox's. */
   stored(now: Now, id: number, response: StoreResponse): Received | null {
     const batch = this.#batch;
     if (batch === null || batch.id !== id) return null;
@@ -184,7 +186,7 @@ export class Inbox {
     return this.#ledger.setPending(chunk.actor, chunk.version, chunk.index, chunk.count);
   }
 
-  /** The two ways in take turns, so that a large sync does not hold up what is fresh, nor the reverse. */
+  /** Broadcast and sync take turns, so that a large sync does not delay fresh writes, nor the reverse. */
   #nextVia(): Via {
     if (this.#gossip.length === 0) return "sync";
     if (this.#sync.length === 0 && this.#release.length === 0) return "gossip";
@@ -210,12 +212,12 @@ export class Inbox {
     return queue.splice(0, n);
   }
 
-  /** Enters outcomes into the books; returns how many versions became held. */
+  /** Records the outcomes in the ledger; returns how many versions became held. */
   #book(batch: Batch, outcomes: readonly VersionOutcome[]): number {
     const ledger = this.#ledger;
     let held = 0;
     let whole = 0;
-    // Rejected ones with the outcome decided last.
+    // The last outcome of each version that was rejected.
     let rejected: Map<string, VersionOutcome> | null = null;
     for (let i = 0; i < outcomes.length; i++) {
       const outcome = outcomes[i] as VersionOutcome;
@@ -229,7 +231,7 @@ export class Inbox {
       const key = keyOf(outcome);
       if (type === "rejected" || rejected.has(key)) rejected.set(key, outcome);
     }
-    // As a rule each chunk was a version of its own.
+    // The usual case: each chunk was a whole version.
     if (whole === batch.chunks.length && rejected === null) return held;
     for (const outcome of rejected?.values() ?? []) this.#refuse(batch, outcome);
     // What is neither whole nor refused by now was buffered, or is known to the store already.
@@ -243,8 +245,8 @@ export class Inbox {
   }
 
   /**
-   * The store dropped what it had of a version. When it kept chunks that came after that in the
-   * same batch, `last` says how many: they are the last ones of that version in the batch.
+   * The store dropped what it had of a version. If it kept later chunks of the same batch, `last` says how many: they
+   * are that version's last chunks in the batch.
    */
   #refuse(batch: Batch, last: VersionOutcome): void {
     const { actor, version } = last;
@@ -280,8 +282,8 @@ export class Inbox {
 }
 
 /**
- * Each author's versions in the order in which he made them, though peers send the newest first: a store writes
- * neighbouring rows one after another then, and keeps their clocks, and the versions, as ranges.
+ * Sorts each author's versions oldest first, since peers send the newest first. The store then writes neighbouring rows
+ * in sequence, and can keep their clocks and the versions as ranges.
  */
 function inAuthorsOrder(chunks: readonly Chunk[]): readonly Chunk[] {
   for (let i = 1; i < chunks.length; i++) {

@@ -1,8 +1,8 @@
 /**
- * The books of a replica: per author what is held, what is missing and what is on its way, with a
- * 64-bit hash of all that is held, per bucket of authors and in all, so that two nodes find out
- * with one comparison whether they hold the same. The ledger mirrors the store: it changes when
- * the store has answered, in the order of the store's own operations, and holdings never shrink.
+ * A replica's record of which versions it holds, lacks or is receiving, per author. It keeps a 64-bit hash of the
+ * holdings, per bucket of authors and in total, so one comparison shows whether two nodes hold the same. The ledger
+ * mirrors the store: it changes when the store has answered, in the order of the store's operations. Holdings never
+ * shrink.
  */
 import { assert } from "../base/assert.ts";
 import type { Lanes } from "../base/hash.ts";
@@ -18,12 +18,12 @@ export const bucketBits = 6;
 const bucketCount = 1 << bucketBits;
 
 /**
- * Authors that one ledger keeps. Past it versions of new authors are dropped and reported: a
- * fleet has hundreds; this many means that somebody makes them up.
+ * Maximum authors in one ledger. Beyond it, versions of new authors are dropped and reported. A fleet has hundreds, so
+ * this many means that somebody is inventing them.
  */
 export const maxActors = 65_536;
 
-/** Partial versions per ledger. Past it first chunks of further ones are dropped; sync brings them later. */
+/** Maximum partial versions. Beyond it, chunks of further versions are dropped; sync brings them later. */
 export const maxPartials = 4096;
 
 /** Holdings hashes remembered: enough to recognise what this node held some seconds ago under load. */
@@ -39,12 +39,12 @@ export class Ledger {
   #partials = 0;
   #heldVersions = 0;
   #refused = false;
-  /** These books are of the authors of one region; null: of all but those. */
+  /** If set, this ledger covers only the authors of that region. Otherwise it covers all except `without`. */
   readonly #only: RegionMark | null;
-  /** The region whose authors have books of their own; null: there are none. */
+  /** The region whose authors have a separate ledger, or null. */
   without: RegionMark | null = null;
 
-  /** @param only the region whose authors these books are about; null: none */
+  /** @param only the region whose authors this ledger covers, or null */
   constructor(holdings: readonly ActorHoldings[], only: RegionMark | null = null) {
     this.#only = only;
     for (const { actor, head, gaps, partial } of holdings) {
@@ -65,7 +65,7 @@ export class Ledger {
     this.#remember();
   }
 
-  /** Of everything held, whole or in part. */
+  /** The hash of everything held, whole or in part. */
   get hash(): Readonly<Lanes> {
     return this.#total;
   }
@@ -87,7 +87,7 @@ export class Ledger {
     return this.#actors.get(actor);
   }
 
-  /** The books of `actor`, opened when there are none; null when there are too many, or it is none of theirs. */
+  /** The ledger of `actor`, created if needed. Null if there are too many actors or this ledger does not cover it. */
   open(actor: ActorId): ActorLedger | null {
     const known = this.#actors.get(actor);
     if (known !== undefined) return known;
@@ -109,7 +109,7 @@ export class Ledger {
     return this.#sorted;
   }
 
-  /** As the store tells its own: sorted by actor, without actors of whom nothing is held. */
+  /** The holdings as the store reports them: sorted by actor, without actors of which nothing is held. */
   holdings(): ActorHoldings[] {
     const all: ActorHoldings[] = [];
     for (const actor of this.actors()) {
@@ -124,7 +124,9 @@ export class Ledger {
     return ledger === undefined ? "new" : ledger.verdict(version, index, count);
   }
 
-  /** Marks a chunk as handed to the store. False: no room in the books for one more. */
+  /**
+   * Marks a chunk as handed to the store. Returns false if the ledger cannot take its actor or another partial version.
+   */
   setPending(actor: ActorId, version: number, index: number, count: number): boolean {
     assert(version >= 1 && version <= maxVersion, "the version was checked");
     const ledger = this.open(actor);
@@ -141,7 +143,7 @@ export class Ledger {
     return true;
   }
 
-  /** Takes the mark back: the store did not keep the chunk. */
+  /** Clears the pending mark: the store did not keep the chunk. */
   clearPending(actor: ActorId, version: number, index: number, count: number): void {
     const ledger = this.#actors.get(actor);
     if (ledger === undefined) return;
@@ -154,7 +156,7 @@ export class Ledger {
     this.#closeIfEmpty(ledger, version);
   }
 
-  /** Asked chunk ranges of a version that is known to come in parts. */
+  /** Marks or unmarks chunk ranges of a known partial version as requested. */
   askChunks(ledger: ActorLedger, version: number, ranges: readonly Interval[], on: boolean): void {
     const part = ledger.partial(version);
     if (part === undefined) return;
@@ -214,7 +216,7 @@ export class Ledger {
     return true;
   }
 
-  /** Is `hash` that of something held now or lately? Then everything of it is held here. */
+  /** Whether `hash` is of this node's current or recent holdings. If so, this node holds everything it stands for. */
   hasHeld(hash: Readonly<Lanes>): boolean {
     if (hash.hi === this.#total.hi && hash.lo === this.#total.lo) return true;
     const history = this.#history;

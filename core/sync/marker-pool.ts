@@ -1,16 +1,15 @@
 /**
- * Versions that a peer serves as *overwritten* have no content any more; what beats it came to
- * that peer in other versions. A node may count such a marker as held only when it holds all that
- * the peer held when it answered, or its state would be less than the merge of what it claims to
- * hold, and it would claim so to others. Until then markers wait here.
+ * Holds markers until it is safe to count them as held. A version that a peer serves as *overwritten* has no content:
+ * the writes that beat it reached that peer in other versions. A node may count the marker as held only once it holds
+ * everything the peer held when it answered. Otherwise its rows would lack writes that its holdings claim, and it would
+ * repeat that claim to others.
  *
- * A group is what one peer served between two tellings of its holdings. The telling that follows
- * closes the group: what it lists and this node lacks is what the group waits for. Closed groups
- * may wait for one another's markers (each peer had overwritten what the other served whole), so
- * what can be released is a greatest fixed point: of all groups take away, again and again, those
- * that lack something which neither is held nor is a marker of the groups that are left. That is
- * sound because what beats a cell of a marker is a larger stamp in what its peer held, and stamps
- * cannot rise for ever along markers: the last of such a chain is a version held with its content.
+ * A group is the markers that one peer served between two listings of its holdings. The second listing closes the
+ * group, which then waits for every listed version that this node lacks. Closed groups may wait for each other's
+ * markers (each peer had overwritten what the other served whole). So the releasable groups are a greatest fixed point:
+ * start with all, and repeatedly remove those that wait for a version that is neither held nor a marker of a remaining
+ * group. This is sound because each cell of a marker is beaten by a larger stamp in its peer's holdings. Stamps cannot
+ * rise for ever along markers, so every such chain ends in a version held with its content.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -24,7 +23,7 @@ export type Ranges = Map<ActorLedger, IntervalSet>;
 export interface MarkerGroup {
   readonly peer: Address;
   readonly markers: Ranges;
-  /** What has to be held first; null until the peer has told its holdings after its last marker. */
+  /** The versions that must be held first. Null until the peer has listed its holdings after its last marker. */
   lacks: Ranges | null;
   /** Monotonic time of the last change. */
   touchedMs: number;
@@ -52,12 +51,12 @@ export class MarkerPool {
     return count;
   }
 
-  /** Has `peer` served markers since it told its holdings? */
+  /** Whether `peer` has served markers since it last listed its holdings. */
   hasOpen(peer: Address): boolean {
     return this.#openOf(peer) !== undefined;
   }
 
-  /** Markers that `peer` served, none of them held, pending or marked. `trim` is due afterwards. */
+  /** Adds markers that `peer` served; none may be held, pending or marked. Call `trim` afterwards. */
   add(monoMs: number, peer: Address, ledger: ActorLedger, from: number, to: number): void {
     let group = this.#openOf(peer);
     if (group === undefined) {
@@ -84,7 +83,7 @@ export class MarkerPool {
     return dropped;
   }
 
-  /** `peer` told its holdings after its last marker: `lacks` is all of them that is not held here. */
+  /** Closes the group after `peer` listed its holdings. `lacks` is the part of them that this node does not hold. */
   close(monoMs: number, peer: Address, lacks: Ranges): void {
     const group = this.#openOf(peer);
     if (group === undefined) return;
@@ -94,7 +93,7 @@ export class MarkerPool {
     group.touchedMs = monoMs;
   }
 
-  /** Whatever is held by now leaves the groups; content that came after all supersedes its marker. */
+  /** Removes versions that are now held from the groups. Content that arrived after all supersedes its marker. */
   settle(monoMs: number): void {
     for (const group of this.#groups) {
       const less = shrink(group.markers) || (group.lacks !== null && shrink(group.lacks));
@@ -125,7 +124,7 @@ export class MarkerPool {
     return released;
   }
 
-  /** The peer cannot tell its holdings any more: its open group goes. Closed ones may still be released. */
+  /** Drops the open group of a peer that can no longer list its holdings. Its closed groups may still be released. */
   forgetOpen(peer: Address): boolean {
     const group = this.#openOf(peer);
     if (group === undefined) return false;
@@ -133,7 +132,7 @@ export class MarkerPool {
     return true;
   }
 
-  /** `peer` is gone: what it served counts as unchanged since `sinceMs`, so that it expires soon. */
+  /** Backdates the groups of a departed `peer` to `sinceMs`, so that they expire soon. */
   hasten(peer: Address, sinceMs: number): void {
     for (const group of this.#groups) {
       if (group.peer === peer && group.touchedMs > sinceMs) group.touchedMs = sinceMs;
@@ -171,7 +170,7 @@ function unmark(group: MarkerGroup): void {
   }
 }
 
-/** Takes out what is held; true when something was. */
+/** Removes the versions that are held; returns whether there were any. */
 function shrink(ranges: Ranges): boolean {
   let less = false;
   for (const [ledger, set] of ranges) {

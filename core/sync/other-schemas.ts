@@ -1,16 +1,16 @@
-/** Peers whose digests tell of another schema than this node's. */
+/** Tracks the peers whose digests show a different schema from this node's. */
 import type { Address } from "../base/ids.ts";
 import type { Effect } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import { equalHashes, hexOfHash, type WireHash } from "../wire/wire-hash.ts";
 
-/** Overflow policy: further ones are not told until some of these agree. */
+/** Overflow policy: further peers are not reported until some of these agree. */
 const maxPeers = 64;
 
 export class OtherSchemas {
   readonly #peers = new Map<Address, WireHash>();
 
-  /** Tells that a difference began, changed or ended. */
+  /** Compares a peer's schema hash, and emits a notice if a difference began, changed or ended. */
   heard(peer: Address, theirs: WireHash, own: WireHash, out: Effect[]): void {
     const before = this.#peers.get(peer);
     if (equalHashes(theirs, own)) {

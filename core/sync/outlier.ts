@@ -1,12 +1,13 @@
 /**
- * Whether this node is the one whose data is wrong: for some time two others that hold the same versions have agreed with
- * each other and not with this node, and nobody has agreed with it. By then exchanging rows should have mended it.
+ * Detects that this node's data is the wrong one: for some time, two peers with the same versions have agreed with each
+ * other but not with this node, and no peer has agreed with it. By then exchanging rows should have fixed the
+ * difference.
  */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 
-/** Repair has this long to mend a difference. */
+/** Repair has this long to fix a difference. */
 const repairMs = 15_000;
 /** Peers compared with. Overflow policy: all are forgotten, and counted again. */
 const maxPeers = 64;
@@ -14,7 +15,7 @@ const maxPeers = 64;
 export class Outlier {
   /** Digests of the peers' rows, all for the same versions. */
   readonly #states = new Map<Address, WireHash>();
-  /** Those versions. */
+  /** The holdings hash of those versions. */
   #holdings: WireHash = { hi: 0, lo: 0 };
   /** Since when two peers agree with each other and not with this node. */
   #sinceMs = Infinity;

@@ -1,4 +1,4 @@
-/** One peer from whom a node fetches what it lacks: what was offered, what was asked, how it goes. */
+/** The state of one pull from one peer: what it offered, what was requested, and the progress so far. */
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
@@ -8,46 +8,46 @@ import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
 import type { AskedWant, PartOffer } from "./wants.ts";
 
-/** Ranges kept of one peer's offer. Overflow policy: what is more is passed over; the next round finds it. */
+/** Maximum ranges kept of one peer's offer. Overflow policy: more are ignored; the next round finds them. */
 const maxOfferedRanges = 262_144;
 
-/** A request that is not answered to its end. */
+/** A request whose answer is not complete yet. */
 export interface OpenRequest {
   readonly id: number;
   readonly wants: readonly AskedWant[];
-  /** Something of it came. */
+  /** Whether any chunk of the answer has arrived. */
   answered: boolean;
 }
 
 export class Pull {
   readonly peer: Address;
-  /** Of the telling that is awaited; a stale one falls through. */
+  /** Identifies the awaited listing of the peer's holdings. Listings with another token are ignored. */
   token: number;
   stage: "telling" | "fetching" = "telling";
-  /** No grace for what may be on its way by broadcast. */
+  /** Whether to skip the grace period for versions that may be on their way by broadcast. */
   urgent: boolean;
   /** What the peer holds whole and this node does not. */
   offered: Ranges = new Map();
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];
   nextPage = 0;
-  /** More was told than is kept, so the offer is not all that the peer holds. */
+  /** Whether part of the listing was dropped, so that the offer is not all that the peer holds. */
   incomplete = false;
   /** Versions per request. */
   slice: number;
-  /** Versions that it brought, markers included. */
+  /** Versions fetched so far, markers included. */
   versions = 0;
   /** Nothing is asked before this monotonic time. */
   askFromMs = 0;
-  /** Monotonic time of the peer's last sign, or of the last question to it. */
+  /** Monotonic time of the last message from the peer, or of the last request to it. */
   touchedMs: number;
   /** Answers in a row that brought nothing. */
   empty = 0;
-  /** Tellings so far. */
+  /** Listings of the peer's holdings received so far. */
   rounds = 0;
-  /** Holdings of the peer as of its telling. */
+  /** The peer's holdings hash at its last listing. */
   told: WireHash | null = null;
-  /** Holdings that the peer has told of since. */
+  /** The holdings hash that the peer has reported since then. */
   since: WireHash | null = null;
   #offeredRanges = 0;
 
@@ -70,7 +70,7 @@ export class Pull {
     return count;
   }
 
-  /** Begins another telling: the offer is what this one says and nothing else. */
+  /** Starts another listing, which replaces the current offer. */
   restart(token: number, monoMs: number): void {
     this.token = token;
     this.stage = "telling";
@@ -84,7 +84,7 @@ export class Pull {
     this.#offeredRanges = 0;
   }
 
-  /** `from`..`to` did not fit into an answer: it is on offer still. */
+  /** Puts `from`..`to` back on offer because it did not fit into an answer. */
   offerRange(ledger: ActorLedger, from: number, to: number): void {
     for (const [low, high] of ledger.lacking(from, to)) {
       const set = this.offered.get(ledger);
@@ -93,7 +93,7 @@ export class Pull {
     }
   }
 
-  /** Keeps what of `entry` is not held here. */
+  /** Adds to the offer the versions of `entry` that this node lacks. */
   offer(books: Ledger, entry: HoldingsEntry): void {
     if (this.#offeredRanges >= maxOfferedRanges) {
       this.incomplete = true;

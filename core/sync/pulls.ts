@@ -1,8 +1,8 @@
 /**
- * Fetching: from a few peers at once, never asking two for the same thing, because whatever is
- * asked is marked in the books and the marks are exclusive. A peer is asked for its holdings, then
- * for versions in windows of bounded size; when markers came along its holdings are asked for
- * again, since only then is it known what the markers have to wait for (`marker-pool.ts`).
+ * Fetches missing versions from a few peers at once. No two peers are asked for the same version, because every request
+ * is marked in the ledger. A peer is asked for its holdings, then for versions in windows of bounded size. If it served
+ * markers, it is asked for its holdings again, since only then is it known what the markers must wait for
+ * (`marker-pool.ts`).
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -19,10 +19,10 @@ import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
 
-/** Tellings in one pull: a peer that changes faster than it is read is left alone for a while. */
+/** Maximum listings of holdings in one pull: a peer that changes faster than it is read is left alone for a while. */
 const maxRounds = 8;
 
-/** Answers in a row that bring nothing of what the peer said that it holds. */
+/** Maximum answers in a row that bring none of the versions the peer offered. */
 const maxEmptyAnswers = 3;
 
 /** How a pull ended. */
@@ -40,14 +40,14 @@ export class Pulls {
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #config: SyncConfig;
-  /** Replaced, never changed, so that it may be walked meanwhile. */
+  /** Replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
   readonly #firstNumber: number;
   #nextToken: number;
   #nextRequest: number;
   readonly catchUp: CatchUp;
-  /** Chunks that came although they were here already. */
+  /** Chunks received that this node already had. */
   duplicates = 0;
 
   constructor(ledger: Ledger, inbox: Inbox, markers: MarkerPool, config: SyncConfig, rng: Rng) {
@@ -56,7 +56,8 @@ export class Pulls {
     this.#inbox = inbox;
     this.#markers = markers;
     this.#config = config;
-    // An answer to a question of an earlier life, which may have held more, must not pass for one now.
+    // A random start, so that an answer meant for an earlier run of this node, which may have held more, is not
+    // accepted.
     this.#firstNumber = 1 + rng.uint32();
     this.#nextToken = this.#firstNumber;
     this.#nextRequest = this.#firstNumber;
@@ -77,8 +78,8 @@ export class Pulls {
   }
 
   /**
-   * Begins to pull from `peer`, or lets a pull in progress look again, unless that knows already
-   * that the peer holds `holdings`. False: as many as allowed already.
+   * Starts a pull from `peer`. A pull in progress lists the peer's holdings again later, unless it already knows
+   * `holdings`. Returns false if there are too many pulls or the store is failing.
    */
   begin(
     now: Now,
@@ -103,7 +104,7 @@ export class Pulls {
     return true;
   }
 
-  /** The peer tells a page of its holdings. Returns what is wrong with it, or null. */
+  /** Handles a page of the peer's holdings. Returns what is wrong with it, or null. */
   tell(now: Now, from: Address, message: Of<"tell">, out: Effect[]): string | null {
     const pull = this.#find(from);
     if (pull === undefined || pull.stage !== "telling" || pull.token !== message.token) {
@@ -179,7 +180,7 @@ export class Pulls {
     return null;
   }
 
-  /** Asks for more wherever there is room, and ends what is done. */
+  /** Sends more requests where the limits allow, and ends finished pulls. */
   pump(now: Now, out: Effect[]): void {
     if (this.#blocked) return;
     for (const pull of this.#pulls) {
@@ -212,7 +213,7 @@ export class Pulls {
     if (pull !== undefined) this.#end(pull, true);
   }
 
-  /** All pulls end: the store fails. */
+  /** Ends all pulls, because the store is failing. */
   giveUpAll(): void {
     for (const pull of this.#pulls) this.#end(pull, true);
   }
@@ -232,17 +233,17 @@ export class Pulls {
     return this.#ended.length === 0 ? this.#ended : this.#ended.splice(0);
   }
 
-  /** A store that cannot keep up is not sent more: the inbox would only drop it. */
+  /** Whether to stop requesting because the store cannot keep up: the inbox would only drop more chunks. */
   get #blocked(): boolean {
     return this.#inbox.failing || this.#inbox.bytes > maxInboxBytes / 2;
   }
 
-  /** An answer to no open question: late, when the question was this node's; else made up. */
+  /** Judges an answer without an open request: null if it is merely late, an error if this node never asked. */
   #late(number: number, next: number): string | null {
     return number >= this.#firstNumber && number < next ? null : "an answer to no question";
   }
 
-  /** Has the peer told of holdings that are neither those of its telling nor held here? */
+  /** Whether the peer has reported holdings that differ from its last listing and are not held here. */
   #hasMore({ told, since }: Pull): boolean {
     if (since === null || (told !== null && equalHashes(told, since))) return false;
     return !this.#ledger.hasHeld(since);
@@ -259,7 +260,7 @@ export class Pulls {
     send(pull.peer, "syncSummary", bytes, out);
   }
 
-  /** One more request; false when there is nothing to ask. */
+  /** Sends one more request; returns false if there is nothing to ask for. */
   #request(now: Now, pull: Pull, out: Effect[]): boolean {
     // Where others offer the same, each peer gets its share.
     const { sliceVersions, requestsPerPeer } = this.#config;
@@ -279,7 +280,9 @@ export class Pulls {
     return true;
   }
 
-  /** Markers wait until all that the peer held is held here. Only what was asked for counts. */
+  /**
+   * Puts markers in the pool until this node holds all that the peer held. Markers that were not requested are ignored.
+   */
   #mark(
     now: Now,
     pull: Pull,
@@ -304,7 +307,7 @@ export class Pulls {
     if (dropped > 0) notify({ type: "overflow", queue: "markers", count: dropped }, out);
   }
 
-  /** What did not fit is on offer still, as far as it was asked for. */
+  /** Puts requested versions that did not fit into the answer back on offer. */
   #offerAgain(pull: Pull, request: OpenRequest, rest: readonly Want[]): void {
     const byActor = wantsByActor(request.wants);
     for (const { actor, from, to } of rest) {
@@ -321,7 +324,7 @@ export class Pulls {
     this.#pulls = this.#pulls.filter((other) => other !== pull);
     for (const request of pull.requests) unask(this.#ledger, request.wants);
     pull.requests.length = 0;
-    // Nobody will say what these markers wait for.
+    // The peer will never list what these markers must wait for.
     this.#markers.forgetOpen(pull.peer);
     this.#ended.push({ peer: pull.peer, versions: pull.versions, failed });
   }

@@ -1,4 +1,4 @@
-/** The answering side of a repair (`repair.ts`): compares its own digests, merges rows and gives its own. */
+/** The answering side of a repair (`repair.ts`): compares digests, merges the peer's rows and returns its own. */
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now, StoreRequest, StoreResponse } from "../node/event.ts";
@@ -11,7 +11,7 @@ import type { Ledger } from "./ledger.ts";
 import { maxRowBytes, sendRepair } from "./repair-send.ts";
 import type { StateView } from "./state-view.ts";
 
-/** Repairs of others helped with at a time. Overflow policy: one more is refused; that peer tries again later. */
+/** Maximum repairs answered at a time. Overflow policy: further ones are refused; those peers try again later. */
 const maxHelped = 4;
 /** A repair that says nothing for this long is over. */
 const silentMs = 10_000;
@@ -19,7 +19,7 @@ const silentMs = 10_000;
 type Asking = Extract<RepairMessage, { type: "tableDigests" | "rangeDigests" | "rows" }>;
 type Of<T extends RepairMessage["type"]> = Extract<RepairMessage, { type: T }>;
 
-/** One repair that is helped with, and the step in progress. */
+/** A repair that this node is answering, and its step in progress. */
 interface Help {
   readonly peer: Address;
   readonly token: number;
@@ -27,7 +27,7 @@ interface Help {
   step: Asking | null;
   /** Digests of the ranges so far; null for one that is empty. */
   digests: (RangeDigest | null)[];
-  /** Holdings stayed equal to the asker's through the whole step. */
+  /** Whether this node's holdings equalled the peer's throughout the step. */
   comparable: boolean;
 }
 
@@ -35,7 +35,7 @@ export class RepairHelper {
   readonly #ledger: Ledger;
   readonly #state: StateView;
   readonly #ids: IdSource;
-  /** Replaced, never changed, so that it may be walked meanwhile. */
+  /** Replaced, never mutated, so that it can be iterated during changes. */
   #helps: readonly Help[] = [];
   readonly #store = new Map<number, Help>();
 
@@ -69,7 +69,7 @@ export class RepairHelper {
         this.#askRange(help, message, out);
         break;
       case "rows":
-        // Rows of somebody who held something else may be ahead of the books: then only give one's own.
+        // Rows from a peer with other holdings may be ahead of the ledger. In that case only send this node's rows.
         if (this.#ledger.hasHeld(message.holdings)) {
           this.#ask(help, { type: "mergeRows", rows: message.rows }, out);
         } else {
@@ -82,7 +82,7 @@ export class RepairHelper {
     return null;
   }
 
-  /** The store's answer to request `id`; false when that is not one of these. */
+  /** Handles the store's answer to request `id`. Returns false if the request is not the helper's. */
   stored(id: number, response: StoreResponse, out: Effect[]): boolean {
     const help = this.#store.get(id);
     if (help === undefined) return false;

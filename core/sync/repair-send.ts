@@ -1,4 +1,4 @@
-/** How the messages of a repair leave, on both sides. */
+/** Sends repair messages, for both sides of a repair. */
 import type { Address } from "../base/ids.ts";
 import type { Effect } from "../node/event.ts";
 import { encodeRepair, type RepairMessage } from "../wire/repair-messages.ts";

@@ -1,10 +1,11 @@
 /**
- * The mending side of a divergence: equal holdings, equal schema, unequal rows. It is a bug or
- * corruption, so it is reported first, and then located (tables, then key ranges of about equal
- * rows, down to a handful) and mended by exchanging row states, which both sides merge. Every step
- * says what its sender held when its store answered: digests are compared only when holdings were
- * equal, and rows are merged only where all that their sender held is held too, so that writes
- * that go on meanwhile cause neither a false alarm nor rows that are ahead of the books.
+ * The initiating side of the repair of a divergence: equal holdings and schema, but unequal rows. That means a bug or
+ * corruption, so it is reported first. It is then narrowed down (tables, then key ranges of about equal size, down to a
+ * handful of rows) and fixed by exchanging row states, which both sides merge.
+ *
+ * Every step carries its sender's holdings as of its store's answer. Digests are compared only if the holdings were
+ * equal, and rows are merged only if the receiver holds everything the sender held. So concurrent writes cause neither
+ * a false alarm nor rows that are ahead of the ledger.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -21,13 +22,13 @@ import { RepairHelper } from "./repair-helper.ts";
 import { maxRowBytes, sendRepair } from "./repair-send.ts";
 import type { StateView } from "./state-view.ts";
 
-/** Ranges to look into. Overflow policy: more are passed over; the next repair finds them. */
+/** Maximum ranges left to examine. Overflow policy: more are ignored; the next repair finds them. */
 const maxRangeStack = 1024;
 /** Ranges that one step compares. */
 const partsPerStep = 16;
 /** Few enough rows to be sent rather than compared. */
 const rowsToSend = 64;
-/** Writes that go on make comparisons void; after this many in one repair it is put off. */
+/** Concurrent writes invalidate comparisons. After this many in one repair, it is postponed. */
 const maxVoid = 8;
 
 interface KeyRange {
@@ -75,7 +76,7 @@ export class Repair {
     this.#nextToken = 1 + rng.uint32();
   }
 
-  /** `peer` holds the same and has other rows, it seems. */
+  /** Starts a repair with `peer`, which seems to hold the same versions but different rows. */
   begin(now: Now, peer: Address, out: Effect[]): void {
     if (this.#session !== null || now.monoMs < this.#notBeforeMs) return;
     this.#session = {
@@ -279,7 +280,7 @@ export class Repair {
     );
   }
 
-  /** Looks into the next range, of the next table when this one is done. */
+  /** Examines the next range, moving to the next table when this one is done. */
   #next(now: Now, session: Session, out: Effect[]): void {
     session.range = session.stack.pop() ?? null;
     session.parts = [];

@@ -1,8 +1,8 @@
 /**
- * The answering side of anti-entropy: what is held, and versions in windows. Nothing is remembered
- * of a peer between its requests; what does not fit into a window is told back to it.
- * Overflow policy: at most `maxServing` requests are with the store or wait for it; one more is
- * refused at once, and the peer asks elsewhere.
+ * The answering side of anti-entropy: lists this node's holdings and serves versions in windows. It keeps no state
+ * about a peer between requests; the answer names the versions that did not fit the window. Overflow policy: at most
+ * `maxServing` requests are running in the store or waiting for it. Another is refused at once, and the peer asks
+ * elsewhere.
  */
 import type { Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
@@ -28,7 +28,7 @@ import type { Ledger } from "./ledger.ts";
 export const maxServing = 64;
 /** A page of holdings is sent when it is this long. */
 const pageBytes = 32 * 1024;
-/** What a peer may ask for in one window, whatever it says. */
+/** The largest window served, whatever the peer asks for. */
 const maxServedBytes = 4 * 1024 * 1024;
 
 type Of<T extends SyncMessage["type"]> = Extract<SyncMessage, { type: T }>;
@@ -55,7 +55,7 @@ export class Serving {
     return this.#open.size;
   }
 
-  /** Tells the holdings of all actors in the buckets that differ. */
+  /** Lists the holdings of all actors in the buckets that differ. */
   ask(from: Address, message: Of<"ask">, out: Effect[]): void {
     const bits = 31 - Math.clz32(message.buckets.length / 2);
     const own = this.#ledger.bucketHashes(bits);
@@ -87,7 +87,7 @@ export class Serving {
     out.push({ type: "store", id, request: { type: "serve", wants, maxBytes } });
   }
 
-  /** The store's answer to request `id`; false when that is not one of these. */
+  /** Handles the store's answer to request `id`. Returns false if it is not a serve request. */
   stored(id: number, response: StoreResponse, out: Effect[]): boolean {
     const request = this.#open.get(id);
     if (request === undefined) return false;
@@ -97,7 +97,7 @@ export class Serving {
     return true;
   }
 
-  /** Wants of actors that are known here, no further than what is held: the store need not fear absurd ranges. */
+  /** Clips wants to known actors and their heads, so that the store never sees absurd ranges. */
   #heldOf(wants: readonly Want[]): Want[] {
     const held: Want[] = [];
     for (const want of wants) {
@@ -111,7 +111,7 @@ export class Serving {
   #tellActor(actor: ActorLedger): void {
     const held = actor.held.ranges();
     const parts = actor.partials().filter(({ have }) => !have.isEmpty);
-    // Many ranges are told in several entries of the same actor.
+    // An actor with many ranges is split over several entries.
     for (let i = 0; i < held.length || i === 0; i += maxRangesPerEntry) {
       const partial = i > 0 ? [] : parts.slice(0, maxRangesPerEntry).map(toPart);
       if (held.length === 0 && partial.length === 0) return;

@@ -1,11 +1,11 @@
-/** The hashes of a replica's rows and schema, of the moment of the store's last answer. */
+/** The hashes of a replica's rows and schema, as of the store's last answer. */
 import type { StoreSummary } from "../node/store.ts";
 import { hashOfSummary } from "../crdt/state-summary.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
 
 export class StateView {
   schema: WireHash;
-  /** Some versions wait for a schema that knows them, so equal holdings need not mean equal rows. */
+  /** Whether any versions are in quarantine. If so, equal holdings need not mean equal rows. */
   quarantined = false;
   #summary: StoreSummary;
   #hash: WireHash | null = null;
@@ -15,7 +15,7 @@ export class StateView {
     this.schema = schema;
   }
 
-  /** Of all living rows with their merge metadata. */
+  /** The hash of all live rows with their merge metadata. */
   get hash(): WireHash {
     this.#hash ??= hashOfSummary(this.#summary);
     return this.#hash;

@@ -1,8 +1,8 @@
 /**
- * Anti-entropy as one machine: digests decide with whom there is something to talk about, pulls
- * fetch what is missing, serving answers others, repair mends equal holdings with unequal rows.
- * Whoever hears a digest that it does not know pulls; whoever knows it as its own past answers
- * with its own digest, so that the other pulls; equal ones end the exchange after one message.
+ * The anti-entropy state machine. Digests find peers that differ, pulls fetch what is missing, serving answers other
+ * nodes, and repair fixes unequal rows under equal holdings. A node that receives an unknown digest pulls. If the
+ * digest matches its own past holdings, it replies with its current digest, so that the sender pulls. Equal digests end
+ * the exchange after one message.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -35,7 +35,7 @@ import { Repair } from "./repair.ts";
 import { Serving } from "./serving.ts";
 import type { StateView } from "./state-view.ts";
 
-/** A version that could not be read is asked for again after this long, in case of a newer program here or there. */
+/** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
 const forgiveAfterMs = 10_000;
 /** Markers of a peer that is gone have this long to be released. */
 const goneMarkersMs = 2000;
@@ -84,7 +84,7 @@ export class Sync {
     this.#workTimer = new TimerSlot(ids);
   }
 
-  /** What the others held when this node came to them. */
+  /** Tracks what the peers held when this node joined them. */
   get catchUp(): CatchUp {
     return this.#pulls.catchUp;
   }
@@ -126,7 +126,7 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** The inbox had an answer from the store, or (null) learnt that the store fails. */
+  /** The inbox got an answer from the store. `received` is null if the store failed. */
   received(now: Now, received: Received | null, out: Effect[]): void {
     if (received === null) {
       this.#pulls.giveUpAll();
@@ -139,7 +139,7 @@ export class Sync {
     else this.#inbox.flush(out);
   }
 
-  /** A local transaction is in the books. */
+  /** A local transaction was recorded in the ledger. */
   committed(now: Now, out: Effect[]): void {
     this.#contacts.quicken();
     this.#digestTimer.armBy(now.monoMs, this.#config.digestIntervalMs, out);
@@ -163,7 +163,7 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** Data of `peer` is taken from now on. */
+  /** Data from `peer` is accepted from now on, so compare with it soon. */
   admitted(now: Now, peer: Address, out: Effect[]): void {
     this.#contacts.soon(peer);
     this.#armWork(now, out);
@@ -180,7 +180,7 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** Sizes of what is bounded. */
+  /** Sizes of the bounded queues. */
   stats(): SyncStats {
     return {
       pulls: this.#pulls.size,
@@ -195,7 +195,7 @@ export class Sync {
     };
   }
 
-  /** Versions that come by broadcast may matter to a pull or to markers. */
+  /** Whether there are pulls or markers that a broadcast version could affect. */
   get #busy(): boolean {
     return this.#pulls.size > 0 || this.#markers.groupCount > 0;
   }
@@ -277,7 +277,7 @@ export class Sync {
     const gapPeer = this.#contacts.takeGap(now);
     if (gapPeer !== null) this.#pulls.begin(now, gapPeer, null, true, out);
     for (const peer of this.#contacts.takeHints(now)) {
-      // Whoever is pulled from is the one who had the news.
+      // The news came from a peer being pulled from, so it needs no hint.
       if (!this.#pulls.isPulling(peer)) this.#sendDigest(peer, "news", out);
     }
     for (const peer of this.#contacts.takeUrgent(now)) {
@@ -319,7 +319,7 @@ export class Sync {
     for (const { peer, versions, failed } of this.#pulls.takeEnded()) {
       if (versions > 0) notify({ type: "synced", peer, versions }, out);
       if (!failed) continue;
-      // What it was asked for is asked of somebody else.
+      // Ask another peer for what this one failed to deliver.
       const other = this.#contacts.randomAlive(peer);
       if (other !== null) this.#contacts.soon(other);
     }

@@ -62,7 +62,7 @@ export class VersionSet {
     return rest;
   }
 
-  /** By author, in the order in which they came first; ascending. */
+  /** Grouped by author, in the order the authors were added; ascending within each. */
   ranges(): VersionRange[] {
     const ranges: VersionRange[] = [];
     for (const [actor, versions] of this.#byActor) {

@@ -1,6 +1,6 @@
 /**
- * What to ask a peer for next: of what it offered, what is neither held nor on its way, the newest
- * versions of each author first, at most a slice of them, so that several peers share the work.
+ * Chooses what to request from a peer next: offered versions that are neither held nor on their way, each author's
+ * newest first. A request takes at most one slice, so that several peers share the work.
  */
 import type { Interval } from "../base/interval-set.ts";
 import type { Want } from "../node/store.ts";
@@ -9,12 +9,12 @@ import type { ActorLedger, PartialVersion } from "./actor-ledger.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
 
-/** A want that is marked as asked in the books. */
+/** A want that is marked as requested in the ledger. */
 export interface AskedWant {
   readonly ledger: ActorLedger;
   readonly from: number;
   readonly to: number;
-  /** Chunk ranges of one version; null: versions whole. */
+  /** Chunk ranges of one version, or null for whole versions. */
   readonly chunks: readonly Interval[] | null;
 }
 
@@ -26,13 +26,13 @@ export interface PartOffer {
   readonly have: readonly Interval[];
 }
 
-/** Each author gets at least this many of a slice, lest a request have a thousand tiny wants. */
+/** Each author gets at least this many versions of a slice, so that a request is not a thousand tiny wants. */
 const minPerActor = 8;
 
 /** Versions held in part that one request asks for. */
 const maxPartWants = 8;
 
-/** Chunks of one version in one request: at the target size as much as a window holds. */
+/** Maximum chunks of one version in one request. At the target chunk size, they fill one window. */
 const maxChunksPerWant = 16;
 
 /**
@@ -46,7 +46,7 @@ export function chooseWants(books: Ledger, offered: Ranges, limit: number): Aske
   for (const [ledger, set] of offered) {
     if (left <= 0 || wants.length >= maxWants - 1) break;
     let quota = Math.min(perActor, left);
-    // From the last range down: what is taken out changes none of those before it.
+    // Iterates backwards, so that a removal does not shift the ranges still to be visited.
     for (let i = set.size - 1; i >= 0 && quota > 0; i--) {
       const [low, high] = set.rangeAt(i);
       for (const [from, to] of ledger.held.within(low, high)) set.remove(from, to);
@@ -67,7 +67,7 @@ export function chooseWants(books: Ledger, offered: Ranges, limit: number): Aske
   return wants;
 }
 
-/** Asks for `from`..`to`, around the versions held in part, and for the missing chunks of those. Returns what is asked for whole. */
+/** Requests `from`..`to`; of versions held in part, only the missing chunks. Returns the ranges now fully requested. */
 function takeRange(
   books: Ledger,
   ledger: ActorLedger,
@@ -96,7 +96,7 @@ function takeRange(
   return [...done, ...whole];
 }
 
-/** Chunks that are wanted of versions which the peer holds in part. Offers with nothing left to ask leave the list. */
+/** Chooses chunks to request of versions that the peer holds in part. Removes offers with nothing left to request. */
 export function choosePartWants(books: Ledger, offers: PartOffer[]): AskedWant[] {
   const wants: AskedWant[] = [];
   const kept: PartOffer[] = [];
@@ -148,10 +148,10 @@ function firstChunks(ranges: readonly Interval[]): Interval[] {
   return chosen;
 }
 
-/** Takes the marks back: answered, or never to be. */
+/** Clears the marks of wants that were answered or never will be. */
 export function unask(books: Ledger, wants: readonly AskedWant[]): void {
   for (const { ledger, from, to, chunks } of wants) {
-    // A version asked for while nothing of it was known is marked whole, whatever its chunks.
+    // A version requested before any of its chunks was known is marked whole, even if only some chunks were requested.
     ledger.setAsked(from, to, false);
     if (chunks !== null) books.askChunks(ledger, from, chunks, false);
   }

@@ -4,7 +4,7 @@ import { decodeChanges } from "../wire/changes.ts";
 import { tagValue } from "./tagged-value.ts";
 import type { TraceChange } from "./trace-event.ts";
 
-/** @throws WireError on payloads that no author made. */
+/** @throws WireError on a malformed payload. */
 export function traceChanges(chunks: readonly Chunk[]): TraceChange[] {
   const changes: TraceChange[] = [];
   for (const chunk of chunks) {

@@ -1,7 +1,6 @@
 /**
- * A running 64-bit hash over small integers and text: what tells whether two runs were the same,
- * whether or not anybody wrote their traces down. Two lanes of multiply and shift (the constants
- * are xxHash's primes); not meant to withstand an enemy.
+ * A running 64-bit hash over small integers and text. It shows whether two runs were identical, even if their traces
+ * were not written. Two lanes of multiply and shift (the constants are xxHash's primes); not cryptographic.
  */
 export class RunningHash {
   #a = 0x27d4eb2f;

@@ -1,7 +1,6 @@
 /**
- * The vocabulary of traces, format 1: a header, then one event a line, as NDJSON. Spoken by the
- * simulator, by live nodes and by the visualizer. A reader passes over kinds and fields that it
- * does not know. `docs/trace.md` is the reference.
+ * Trace format 1: a header, then one event per line, as NDJSON. Used by the simulator, live nodes and the visualizer. A
+ * reader skips kinds and fields that it does not know. `docs/trace.md` is the reference.
  */
 import type { MemberState, Plane } from "../node/event.ts";
 import type { TaggedValue } from "./tagged-value.ts";

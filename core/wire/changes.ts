@@ -56,9 +56,9 @@ const addTag = 7;
 
 /** One buffer for all encoding: an encoder is finished before the next one begins. */
 const writer = new Writer(64 * 1024);
-/** Payloads begun in it so far: tells whether the buffer still holds one's own. */
+/** Counts the payloads begun in `writer`, so that an encoder can check that the buffer is still its own. */
 let begun = 0;
-/** The columns named since the present table began in that buffer. */
+/** The columns named so far for the current table in `writer`. */
 const columns = new ColumnNumbers();
 
 /**
@@ -154,7 +154,7 @@ export class ChunkEncoder {
   #cut(): void {
     if (this.#rowsInChunk === 0) return;
     assert(begun === this.#begun, "one encoder at a time");
-    // Mostly one alone: as a literal it takes a third of the room that `push` would make.
+    // Usually there is just one, and an array literal takes a third of the memory that `push` allocates.
     if (this.#payloads.length === 0) this.#payloads = [writer.finish()];
     else this.#payloads.push(writer.finish());
     this.#rowsInChunk = 0;
@@ -192,14 +192,14 @@ export function decodeChanges(payload: Uint8Array): RowChange[] {
     else if (flag !== sameTable) throw new WireError(`unknown row flag ${flag}`);
     if (!group.begun) throw new WireError("row without a table");
     const row = readRow(r);
-    // Mostly one alone.
+    // Usually there is just one row, and an array literal is smaller.
     if (rows.length === 0) rows = [row];
     else rows.push(row);
   }
   return rows;
 }
 
-/** Where the decoder stands in a payload. One for all: a payload is read before the next begins. */
+/** The decoder's position in a payload. Shared, since payloads are decoded one at a time. */
 const group = {
   begun: false,
   table: "",

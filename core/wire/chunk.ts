@@ -1,4 +1,4 @@
-/** A chunk of a version on the wire: who and which, its stamp, and the payload as its author made it. */
+/** A chunk on the wire: its actor, version, index and count, its stamp, and the payload as its author encoded it. */
 import type { ActorId } from "../base/ids.ts";
 import { inHeapBytes, Slab } from "../base/slab.ts";
 import type { Hlc } from "../clock/hlc.ts";
@@ -22,7 +22,7 @@ export function readHlc(r: Reader): Hlc {
   return { ms, counter: r.u16() };
 }
 
-/** Bytes around the payload, at the most: id 16, three varints, stamp 8, payload length. */
+/** The most bytes that a chunk's header takes: id 16, three varints, stamp 8, payload length. */
 export const maxChunkHeaderBytes = 16 + 8 + 3 + 3 + 8 + 4;
 
 export function writeChunk(w: Writer, chunk: Chunk): void {
@@ -34,7 +34,9 @@ export function writeChunk(w: Writer, chunk: Chunk): void {
   w.bytes(chunk.payload);
 }
 
-/** Payloads live as long as a store keeps their versions; in slabs of their own they hold no messages alive. */
+/**
+ * Payloads live as long as a store keeps their versions. Separate slabs stop them from keeping whole messages alive.
+ */
 const payloads = new Slab(16 * 1024);
 
 /** @throws WireError */
@@ -53,7 +55,7 @@ export function readChunk(r: Reader): Chunk {
 /** Seals are kept as payloads are. */
 const seals = new Slab(16 * 1024);
 
-/** The same chunk with the seal that follows it; none when it is empty. @throws WireError */
+/** Reads the seal that follows a chunk and attaches it, unless it is empty. @throws WireError */
 export function readSeal(r: Reader, chunk: Chunk): Chunk {
   const seal = r.bytes(maxSealBytes);
   return seal.length === 0 ? chunk : { ...chunk, seal: seals.copy(seal, 0, seal.length) };
@@ -64,7 +66,7 @@ export function chunkSize({ payload, seal }: Chunk): number {
   return payload.length + maxChunkHeaderBytes + (seal === undefined ? 0 : seal.length + 1);
 }
 
-/** A payload that makes up most of the buffer that it views may as well keep it; others are copied out. */
+/** Copies a payload out of its buffer, unless it fills at least half of the buffer anyway. */
 function ownPayload(payload: Uint8Array): Uint8Array {
   const size = payload.length;
   if (size <= inHeapBytes || size * 2 >= payload.buffer.byteLength) return payload;

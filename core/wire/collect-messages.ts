@@ -13,7 +13,7 @@ import { readRanges, versionBound, writeRanges } from "./sync-messages.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** What a node holds of one author, as it tells it in a round. */
+/** The versions of one author that a node reports in a round. */
 export interface HeldOfActor {
   readonly actor: ActorId;
   readonly held: readonly Interval[];
@@ -21,18 +21,20 @@ export interface HeldOfActor {
   readonly coming: readonly Interval[];
 }
 
-/** Where a node stands; 0: nowhere. */
+/** Which rounds a node has agreed to or takes part in; 0 means none. */
 export interface Standing {
   readonly type: "standing";
-  /** It wants to know the same of the receiver. */
+  /** Whether the sender wants the receiver's standing in return. */
   readonly asks: boolean;
-  /** It has only just begun, with nothing: it knows no more than what it is told. */
+  /** Whether the sender has just started with an empty database, and so knows only what others told it. */
   readonly fresh: boolean;
   readonly era: number;
-  /** The round that it has agreed to and that has begun no era yet, and the one that it takes part in. */
+  /**
+   * `agreed`: the round that it has agreed to and whose era has not begun. `closing`: the round that it takes part in.
+   */
   readonly agreed: number;
   readonly closing: number;
-  /** The round to which the node that asked had agreed when it did; 0: none, or nobody has asked. */
+  /** In an answer: the round that the asking node had agreed to. 0 if there was none, or nobody asked. */
   readonly about: number;
 }
 
@@ -48,7 +50,7 @@ export type CollectOrder =
       readonly type: "agree";
       readonly round: number;
       readonly stable: readonly VersionRange[];
-      /** What anybody held; to be held before it is agreed to. */
+      /** The versions that any member held. A member must hold them all before it agrees. */
       readonly all: readonly VersionRange[];
     }
   | { readonly type: "begin" | "free" | "cancel"; readonly round: number };
@@ -191,7 +193,7 @@ function readStep(r: Reader): CollectMessage {
   }
 }
 
-/** Reads a message behind its checksum, which `isIntact` has looked at. */
+/** Skips the checksum, which `isIntact` verifies, and reads the message. */
 function behindChecksum(read: (r: Reader) => CollectMessage): (r: Reader) => CollectMessage {
   return (r) => {
     r.u32();

@@ -1,15 +1,14 @@
 /**
- * The columns that a payload has named for its present table, numbered from 1 in the order of their
- * naming. Writer and reader keep one each for all payloads: emptying it gives nothing back and
- * takes nothing new.
+ * The columns that a payload has named for its current table, numbered from 1 in order of appearance. Writer and reader
+ * each reuse one instance for all payloads: clearing it neither frees nor allocates memory.
  */
 
-/** Names looked through one by one; most tables have fewer columns. */
+/** Up to this many names are searched linearly; most tables have fewer columns. */
 const fewColumns = 16;
 
 export class ColumnNumbers {
   readonly #names: string[] = [];
-  /** The same, once they are too many to look through. */
+  /** An index of the names, once there are too many for a linear search. */
   #known: Map<string, number> | null = null;
 
   get size(): number {
@@ -17,7 +16,7 @@ export class ColumnNumbers {
   }
 
   clear(): void {
-    // One by one: a length of 0 would give back the room that the next ones need.
+    // One by one: setting `length` to 0 would free the capacity that the next names need.
     while (this.#names.length > 0) this.#names.pop();
     this.#known = null;
   }
@@ -30,7 +29,7 @@ export class ColumnNumbers {
     return 0;
   }
 
-  /** `number` is one that the bytes say, so it may be anybody's. */
+  /** `number` comes from the wire, so it may be out of range. */
   nameOf(number: number): string | undefined {
     return number <= this.#names.length ? this.#names[number - 1] : undefined;
   }

@@ -1,8 +1,7 @@
 /**
- * What stands around each message, and the one edge at which bytes from outside become messages.
- * Byte 0 is the wire version, byte 1 the kind, then come the fields of the kind. Messages grow
- * only at their end, and records in lists only at theirs, so an older program reads what it knows
- * and counts the rest; kinds that it does not know are counted and dropped.
+ * The envelope of every message, and the only place where bytes from outside become messages. Byte 0 is the wire
+ * version, byte 1 the kind, then come the fields of that kind. Messages, and records in lists, grow only at their end,
+ * so an older program reads what it knows and counts the rest. Unknown kinds are counted and dropped.
  */
 import { type MessageKind, messageKinds } from "./kinds.ts";
 import { Reader } from "./reader.ts";
@@ -21,7 +20,7 @@ export function beginMessage(w: Writer, kind: MessageKind): void {
   w.u8(messageKinds[kind]);
 }
 
-/** Reads the fields of one kind. Throws WireError, and nothing else, on bytes that are not right. */
+/** Reads the fields of one kind. Throws WireError, and nothing else, on malformed bytes. */
 export type Decoder<Message> = (r: Reader) => Message;
 
 /** Decoders by kind number: what one plane understands. */
@@ -45,7 +44,7 @@ export type Decoded<Message> =
   /** Not a message, or not one of this plane. */
   | { readonly type: "rejected"; readonly why: string };
 
-/** One for all messages: a decoder is done before the next begins. */
+/** Shared, since messages are decoded one at a time. */
 const reader = new Reader(new Uint8Array(0));
 
 /** @param maxBytes longest message of the plane. Never throws, whatever the bytes. */

@@ -1,8 +1,7 @@
 /**
- * Messages of the broadcast plane (Plumtree: Leitão, Pereira, Rodrigues, SRDS 2007).
- * A push is a hop count, a byte of flags, a chunk and, where a flag says so, its seal, in this
- * order, so that whoever passes it on copies the bytes and patches the hop count, and a duplicate
- * is told by the bytes before the payload alone.
+ * Messages of the broadcast plane (Plumtree: Leitão, Pereira, Rodrigues, SRDS 2007). A push is a hop count, a byte of
+ * flags, a chunk and, if a flag says so, its seal. With this order a forwarder only copies the bytes and patches the
+ * hop count, and a duplicate is recognised without reading the payload.
  */
 import type { ActorId } from "../base/ids.ts";
 import { Slab } from "../base/slab.ts";
@@ -25,7 +24,7 @@ export interface ChunkRef {
 
 /** A chunk that the sender has. */
 export interface Announcement extends ChunkRef {
-  /** For how many milliseconds it has had it: a push would have been that much earlier than this message. */
+  /** How long the sender has had the chunk, in ms. A push would have arrived that much earlier than this message. */
   readonly ageMs: number;
 }
 
@@ -37,13 +36,13 @@ export type GossipMessage =
   /** The link becomes lazy. */
   | { readonly type: "prune" };
 
-/** The hop count of a copy that its author sends ahead of the tree: it came over no link of the tree. */
+/** The hop count of a copy that its author sends directly, ahead of the tree. */
 export const expressHops = 0;
 
-/** A hop count past this is written as this. */
+/** Higher hop counts are clamped to this. */
 const maxHops = 255;
 
-/** A longer age is written as this. */
+/** Higher ages are clamped to this. */
 const maxAgeMs = 0xffff;
 
 /** References in one ihave or graft; more go into further messages. */
@@ -51,10 +50,13 @@ export const maxRefs = 1024;
 
 /** Flag of a push: a seal follows the chunk. */
 const sealed = 1;
-/** Flag of a push, on every copy: some went ahead of the tree, so that duplicates prove nothing. */
+/**
+ * Flag on every copy of a push: some copies were sent ahead of the tree, so a duplicate does not prove a link
+ * redundant.
+ */
 const ahead = 2;
 
-/** Where in a push its hop count stands. */
+/** The offset of the hop count in a push. */
 export const hopsAt = envelopeBytes;
 const flagsAt = envelopeBytes + 1;
 const chunkAt = envelopeBytes + 2;
@@ -62,7 +64,7 @@ const chunkAt = envelopeBytes + 2;
 const minRefBytes = 19;
 
 const writer = new Writer(4096);
-/** Pushes live as long as whoever asks again may be answered, so they share slabs among themselves only. */
+/** Pushes are kept to answer later requests, so they get slabs of their own. */
 const pushes = new Slab(64 * 1024);
 
 export function encodePush(chunk: Chunk, hops: number): Uint8Array {
@@ -81,7 +83,7 @@ export function copyPush(push: Uint8Array, hops: number): Uint8Array {
   return copy;
 }
 
-/** Copies of this push, which nobody has yet, will go ahead of the tree. */
+/** Marks a push, before it is sent, as one whose copies will go ahead of the tree. */
 export function markAhead(push: Uint8Array): void {
   push[flagsAt] = (push[flagsAt] as number) | ahead;
 }
@@ -91,7 +93,7 @@ export function wentAhead(push: Uint8Array): boolean {
   return ((push[flagsAt] as number) & ahead) !== 0;
 }
 
-/** @param atMs when each of `have` came, in the time of `nowMs`. */
+/** @param atMs when each of `have` arrived, on the same clock as `nowMs`. */
 export function encodeIhave(
   nowMs: number,
   have: readonly (ChunkRef & { readonly atMs: number })[],
@@ -151,7 +153,7 @@ function checkRef(version: number, index: number, count: number): void {
   if (index >= count) throw new WireError("chunk index past its count");
 }
 
-/** What stands before the payload of a push. Filled anew by each `peekPush`. */
+/** The fields before the payload of a push. Each `peekPush` overwrites them. */
 export interface PushHeader {
   hops: number;
   actor: ActorId;
@@ -163,10 +165,7 @@ export interface PushHeader {
 const header: PushHeader = { hops: 0, actor: "" as ActorId, version: 0, index: 0, count: 0 };
 let peekAt = 0;
 
-/**
- * The header of a push without its payload, in one object used again and again; null when the
- * bytes are no such header (then `decodeMessage` says what is wrong with them).
- */
+/** Reads the header of a push into a reused object. Null if the header is malformed; `decodeMessage` then says why. */
 export function peekPush(bytes: Uint8Array): Readonly<PushHeader> | null {
   if (bytes.length < chunkAt + minRefBytes) return null;
   header.hops = bytes[hopsAt] as number;
@@ -203,7 +202,7 @@ export const gossipDecoders: DecoderTable<GossipMessage> = decoderTable<GossipMe
   ihave: (r) => {
     const count = r.count(minRefBytes + 2, maxRefs);
     const have: Announcement[] = [];
-    // Room for all at once, and no more: the count was checked against the bytes.
+    // Allocate the exact size at once. That is safe: the count was checked against the bytes.
     have.length = count;
     for (let i = 0; i < count; i++) have[i] = readAnnouncement(r);
     return { type: "ihave", have };

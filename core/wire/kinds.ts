@@ -28,7 +28,7 @@ export const messageKinds = {
   standing: 72,
   collectOrder: 73,
   collectAnswer: 74,
-  // either of the last two, within a region
+  // wraps a broadcast or anti-entropy message within a region
   regional: 96,
 } as const;
 

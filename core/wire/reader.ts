@@ -1,7 +1,6 @@
 /**
- * Reads what `Writer` wrote, from bytes that anybody may have made up. Each length is checked
- * against the bytes that remain before anything is allocated; whatever does not fit throws
- * `WireError`, which is caught at the one edge in `core/wire/envelope.ts`.
+ * Reads what `Writer` wrote, from untrusted bytes. Each length is checked against the remaining bytes before anything
+ * is allocated. Malformed input throws `WireError`, which `core/wire/envelope.ts` catches.
  */
 import { inHeapBytes } from "../base/slab.ts";
 import { decodeUtf8 } from "../base/utf8.ts";
@@ -24,7 +23,7 @@ export class Reader {
     this.#end = to;
   }
 
-  /** Begins anew with `bytes[from, …)`. */
+  /** Restarts on `bytes[from, …)`. */
   restart(bytes: Uint8Array, from: number): void {
     this.#bytes = bytes;
     this.#at = from;
@@ -90,7 +89,7 @@ export class Reader {
     return n <= inHeapBytes ? this.#bytes.slice(at, at + n) : this.#bytes.subarray(at, at + n);
   }
 
-  /** As `raw`, of as many bytes as the length before them says, at most `max`. */
+  /** Like `raw`, for length-prefixed bytes: at most `max`. */
   bytes(max: number): Uint8Array {
     return this.raw(this.#lengthUpTo(max));
   }
@@ -142,7 +141,7 @@ export class Reader {
     this.#end = outer;
   }
 
-  /** Records left so far with bytes unread: fields of a newer program. */
+  /** How many records ended with unread bytes, which are fields of a newer program. */
   get skipped(): number {
     return this.#skipped;
   }

@@ -1,7 +1,6 @@
 /**
- * What members of one region say to each other of the tables that they alone share: a message as it would be to
- * all members, behind the mark of the region. So nobody takes it for something else who has left that region, or who is
- * of an older program and knows none.
+ * A message about regional tables is an ordinary message, prefixed with the mark of the region. The prefix stops a node
+ * that has left the region, or whose older release knows no regions, from mistaking it for something else.
  */
 import type { RegionMark } from "../node/region.ts";
 import { beginMessage, regionalHeadBytes, wireVersion } from "./envelope.ts";
@@ -22,13 +21,13 @@ export function isRegional(bytes: Uint8Array): boolean {
   return bytes[1] === messageKinds.regional && bytes[0] === wireVersion;
 }
 
-/** What stands behind the mark; null: it is of another region, or nothing. */
+/** The message after the mark. Null if it is empty or for another region. */
 export function decodeRegional(mark: RegionMark, bytes: Uint8Array): Uint8Array | null {
   if (bytes.length <= regionalHeadBytes || markIn(bytes) !== mark) return null;
   return bytes.subarray(regionalHeadBytes);
 }
 
-/** Of bytes that are long enough. */
+/** The caller has checked the length. */
 function markIn(bytes: Uint8Array): RegionMark {
   let mark = "";
   for (let i = digitsAt; i < regionalHeadBytes; i++)

@@ -1,8 +1,7 @@
 /**
- * Messages by which two nodes that hold the same versions but not the same rows find where they
- * differ and mend it: digests of tables, digests of key ranges, row states. Each carries the
- * sender's holdings hash of the moment at which its store answered, because only equal holdings
- * can be compared.
+ * Messages by which two nodes with the same versions but different rows find and repair the difference: digests of
+ * tables, digests of key ranges, row states. Each carries the sender's holdings hash from the moment its store
+ * answered, because rows can be compared only if holdings are equal.
  */
 import type { RangeDigest, RowState } from "../node/store.ts";
 import { beginMessage, type Decoder } from "./envelope.ts";
@@ -16,14 +15,14 @@ import { Writer } from "./writer.ts";
 export type TableDigest = readonly [table: string, hash: string];
 
 interface Step {
-  /** Of the repair session; its answers carry it too. */
+  /** Identifies the repair session, in its answers too. */
   readonly token: number;
   readonly holdings: WireHash;
 }
 
 export type RepairMessage =
   | ({ readonly type: "tableDigests"; readonly digests: readonly TableDigest[] } & Step)
-  /** Those of the tables told that differ here; `comparable`: holdings were equal. */
+  /** The listed tables whose digests differ here. `comparable`: the holdings were equal. */
   | ({
       readonly type: "tablesDiffer";
       readonly comparable: boolean;
@@ -42,7 +41,7 @@ export type RepairMessage =
       readonly comparable: boolean;
       readonly ranges: readonly number[];
     } & Step)
-  /** Rows of `[from, to)`: to be merged, and answered by one's own. */
+  /** The rows of `[from, to)`. The receiver merges them and answers with its own. */
   | ({
       readonly type: "rows";
       readonly answer: boolean;

@@ -1,7 +1,7 @@
 /**
- * Rows with all that decides merges, for repair by range and for snapshots: causal length, the
- * stamp that began or ended the life, and per column the value with its stamp. Stamps (clock and
- * actor) are written once per row and then referred to by number, as most cells of a row share one.
+ * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the stamp of the insert
+ * or delete, and each column's value and stamp. A stamp (clock and actor) is written once per row and then referred to
+ * by number, as most cells of a row share one.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -43,7 +43,7 @@ export interface CounterTotal {
 }
 
 export interface RowCells {
-  /** Stamp of the row itself where no cell carries it: tombstones, and tables of key columns alone. */
+  /** The stamp of the row itself, if no cell carries it: for tombstones and key-only tables. */
   readonly sentinel: Stamp | null;
   /** Cells that carry a stamp, in declared column order. */
   readonly cells: readonly CellState[];
@@ -74,7 +74,7 @@ export function encodeRowCells(row: RowCells): Uint8Array {
   return writer.finish();
 }
 
-/** Stamps looked back for: past this many distinct ones a search would cost more than it saves. */
+/** How many earlier stamps are searched for a match. A longer search would cost more than it saves. */
 const stampsLookedUp = 16;
 
 /** Distance back to an equal stamp, or 0 and the stamp itself. */

@@ -24,7 +24,7 @@ export function cachedText(bytes: Uint8Array, from: number, to: number): string 
     if (i === known.length) return known;
   }
   const text = decodeUtf8(bytes, from, to);
-  // As many units as bytes: all ASCII, so that comparing units with bytes above is right.
+  // Equal lengths mean ASCII. Only that is cached, because the lookup above compares code units with bytes.
   if (text !== null && text.length === to - from) texts[slot] = text;
   return text;
 }
@@ -83,8 +83,7 @@ const writtenIds: string[] = Array.from({ length: idSlots }, () => "");
 const writtenBytes = new Uint8Array(idSlots * 16);
 
 /**
- * Writes the 16 bytes of `id` at `at`; false when it is not 32 lower-case hex digits. The caller
- * owes the room.
+ * Writes the 16 bytes of `id` at `at`; false if it is not 32 lower-case hex digits. The caller ensures that they fit.
  */
 export function writeCachedId(id: string, target: Uint8Array, at: number): boolean {
   // The last digits of an id are as random as the first and tell made-up test ids apart.

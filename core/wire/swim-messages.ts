@@ -1,10 +1,10 @@
 /**
- * The messages of membership. All but the rare ones are small: an idle ping is 18 bytes and its
- * ack 14. Headers name identities by the low half of their tags, which together with the address
- * the message came from is enough to notice that it is no longer the one that was meant.
+ * The messages of membership. All but the rare ones are small: an idle ping is 18 bytes and its ack 14. Headers name an
+ * identity by the low half of its tag. Together with the sender's address, that is enough to notice that the identity
+ * has changed.
  *
- * A message is decoded into one object that is used again for the next: whoever keeps something
- * copies it (`describe` does). `core/swim` writes the same layouts through the functions here.
+ * All messages are decoded into one reused object, so copy whatever you keep (`describe` does). `core/swim` writes the
+ * same layouts through the functions here.
  */
 import {
   beginMessage,
@@ -40,9 +40,9 @@ export type SwimKind =
 
 /** ping: answer over the reliable path. */
 export const flagReliable = 1;
-/** ack: sent on by a helper; its digest is not the target's. */
+/** ack: relayed by a helper, so its digest is not the target's. */
 export const flagRelayed = 1;
-/** ack, gossip: the sender does not know who you are; tell it. */
+/** ack, gossip: the sender does not know the receiver, which should introduce itself. */
 export const flagIntroduce = 2;
 /** memberGroups: these are all members of the groups listed; answer with what differs. */
 export const flagListing = 4;
@@ -54,16 +54,16 @@ export const maxDepth = 8;
 export class SwimMessage {
   kind: SwimKind = "ping";
   flags = 0;
-  /** Of a ping, repeated by its ack, nack and by the request to ping on behalf. */
+  /** The sequence number of a ping, repeated in its ack, nack and pingReq. */
   seq = 0;
-  /** Low tag of the identity that speaks; of a relayed ack: that was reached. */
+  /** The low tag of the sender; in a relayed ack, of the member that was reached. */
   source = 0;
-  /** Low tag of the identity spoken to, and its high part where the message has it. */
+  /** The low tag of the target, and its high part if the message has it. */
   target = 0;
   targetHi = 0;
   /** Digest of the sender's list. */
   root = 0;
-  /** The sender's idea of the cluster's size; 0 when it says none. */
+  /** The sender's estimate of the cluster's size; 0 if the message has none. */
   size = 0;
   /** log2 of the number of groups. */
   depth = 0;
@@ -194,7 +194,7 @@ const decoders: Readonly<Record<SwimKind, Decoder<SwimMessage>>> = {
 
 const table: DecoderTable<SwimMessage> = decoderTable(decoders);
 
-/** The message holds until the next call. */
+/** The result is valid until the next call. */
 export function decodeSwim(bytes: Uint8Array): Decoded<SwimMessage> {
   return decodeMessage(bytes, table, maxFrameBytes);
 }
@@ -376,5 +376,5 @@ export function encodeSwim(w: Writer, m: SwimMessageText): Uint8Array {
   return w.finish();
 }
 
-/** Kind of the bytes, if they are one of ours. */
+/** Re-exported from `kinds.ts`. */
 export type { MessageKind };

@@ -20,7 +20,7 @@ const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
 const maxRecordBytes = 6 + 1 + 8 + 4 * maxAccusers + 8 + 2 + maxIdentityBytes + 256;
 const minRecordBytes = 1 + 6 + 1 + 1;
 
-/** More members than this are no cluster that this program is made for. */
+/** Far more members than any cluster that this program is designed for. */
 export const maxRecords = 1 << 17;
 
 /** A claim about a member, as plain data: for tests, transcripts and the odd message. */
@@ -29,9 +29,9 @@ export interface MemberRecord {
   readonly tagLo: number;
   readonly state: MemberState;
   readonly incarnation: number;
-  /** Of a suspect: low halves of the accusers' tags, 0 for hearsay. */
+  /** For a suspect: the low halves of the accusers' tags, 0 for hearsay. */
   readonly accusers: readonly number[];
-  /** Of one down or left: seconds since. */
+  /** For a member that is down or has left: for how many seconds. */
   readonly ageSec: number;
   /** The encoded identity (`core/swim/identity.ts`), or null in a short record. */
   readonly body: Uint8Array | null;
@@ -124,8 +124,8 @@ export interface Accusers {
 }
 
 /**
- * Writes one record. `rank`: the state's place in alive, suspect, down, left. `suspicion`: whose
- * accusers are told, or −1. `body`: null for a short record.
+ * Writes one record. `rank`: the state's index in alive, suspect, down, left. `suspicion`: the suspicion whose accusers
+ * are included, or −1. `body`: null for a short record.
  */
 export function writeRecord(
   w: Writer,
@@ -150,7 +150,10 @@ export function writeRecord(
   w.endRecord(start);
 }
 
-/** Reads `count` records and, before them if there are any, the sender's idea of the cluster's size. */
+/**
+ * Reads a list of records into `batch`.
+ * @returns the sender's estimate of the cluster's size; 0 if the list is empty
+ */
 export function readUpdates(r: Reader, batch: RecordBatch): number {
   batch.clear();
   const count = r.count(minRecordBytes, maxRecords);

@@ -1,7 +1,7 @@
 /**
- * Messages of anti-entropy. Two nodes in agreement exchange one digest; otherwise one asks the
- * other with a hash per bucket of actors, is told the holdings of the actors in those buckets that
- * differ, and then asks for versions in windows of bounded size.
+ * Messages of anti-entropy. Two nodes that agree exchange one digest. Otherwise one sends a hash per bucket of actors,
+ * gets back the holdings of the actors in the buckets that differ, and then requests versions in windows of bounded
+ * size.
  */
 import type { ActorId } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
@@ -17,20 +17,20 @@ import { Writer } from "./writer.ts";
 
 /** What a node holds, in one small message. All three hashes are of the same moment. */
 export interface Digest {
-  /** Of all that is held, whole or in part. */
+  /** The hash of all versions held, whole or in part. */
   readonly holdings: WireHash;
-  /** Of all living rows with their merge metadata. */
+  /** The hash of all live rows with their merge metadata. */
   readonly state: WireHash;
   readonly schema: WireHash;
   /** Some versions wait for a schema, so the state says nothing about the holdings. */
   readonly quarantined: boolean;
-  /** An answer: not to be answered by a digest in turn. */
+  /** Whether this digest is itself a reply, which gets no digest in return. */
   readonly reply: boolean;
-  /** What is new in it came by sync, so no broadcast will bring it. */
+  /** Whether the sender's new versions came by sync, so that no broadcast will bring them. */
   readonly news: boolean;
 }
 
-/** What a peer holds of an actor. One actor may be told in several entries. */
+/** What a peer holds of an actor. One actor may span several entries. */
 export interface HoldingsEntry {
   readonly actor: ActorId;
   /** Versions held whole: ascending, disjoint. */
@@ -70,7 +70,7 @@ export type SyncMessage =
   | {
       readonly type: "done";
       readonly id: number;
-      /** The peer could not serve now; nothing of the rest means anything. */
+      /** The peer could not serve the request now; ignore the other fields. */
       readonly failed: boolean;
       readonly overwritten: readonly VersionRange[];
       /** Held by the peer, but past `maxBytes`: to be asked for again. */
@@ -81,10 +81,10 @@ export type SyncMessage =
 /** Wants in one request, and ranges in one answer. */
 export const maxWants = 1024;
 export const maxOverwrittenRanges = 65_536;
-/** Ranges of one entry or want; what is more goes into another. */
+/** Ranges in one entry or want; further ranges go into another. */
 export const maxRangesPerEntry = 4096;
 const maxEntriesPerPage = 4096;
-/** Smallest versions number bound: see `maxVersion` of the ledger. */
+/** The highest version number accepted; see `maxVersion` of the ledger. */
 export const versionBound = 2 ** 48;
 /** 2^6 buckets at the most. */
 const maxBucketBits = 6;
@@ -141,7 +141,7 @@ export class TellWriter {
     this.#count++;
   }
 
-  /** The message, and the page is empty again. */
+  /** Returns the message and empties the page. */
   finish(token: number, page: number, last: boolean, holdings: WireHash): Uint8Array {
     beginMessage(writer, "syncSummary");
     writer.u8(1);
@@ -165,7 +165,7 @@ export function encodeRequest(id: number, maxBytes: number, wants: readonly Want
   return writer.finish();
 }
 
-/** Such chunks travel in a kind of their own. */
+/** Whether any chunk has a seal. Sealed chunks travel in a message kind of their own. */
 export function hasSeals(chunks: readonly Chunk[]): boolean {
   return chunks.some(({ seal }) => seal !== undefined);
 }

@@ -1,6 +1,6 @@
 /**
- * Bytes that are not what they claim to be. Thrown by readers and caught at one edge
- * (`core/wire/envelope.ts`), where it becomes a counted, tagged result.
+ * Malformed bytes. Thrown by readers and caught in one place (`core/wire/envelope.ts`), where it becomes a counted,
+ * tagged result.
  */
 export class WireError extends Error {
   override name = "WireError";

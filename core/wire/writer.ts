@@ -8,10 +8,10 @@ import { Slab } from "../base/slab.ts";
 import { utf8Length, writeUtf8 } from "../base/utf8.ts";
 import { writeCachedId } from "./short-text.ts";
 
-/** Below this length a string is written in place behind a one-byte length: 42 × 3 < 128. */
+/** A string of up to this many code units is written in place after a one-byte length: 42 × 3 < 128. */
 const shortUnits = 42;
 
-/** A buffer that grew past this is given back at the next reset. */
+/** A buffer that grew past this is freed at the next reset. */
 const keptBytes = 1024 * 1024;
 
 /** Messages are gone once they are delivered, so they share slabs. */
@@ -33,7 +33,7 @@ export class Writer {
     return this.#length;
   }
 
-  /** Begins anew, in the same buffer unless one huge message made it huge. */
+  /** Empties the writer. Keeps the buffer unless it has grown past `keptBytes`. */
   reset(): void {
     this.#length = 0;
     if (this.#bytes.length > keptBytes) {
@@ -42,15 +42,15 @@ export class Writer {
     }
   }
 
-  /** Takes back what was written after `length` was `mark`: to give up a record that does not fit. */
+  /** Truncates to `mark`, an earlier `length`, to abandon a record that does not fit. */
   rewind(mark: number): void {
     assert(mark >= 0 && mark <= this.#length, "rewinds to what was written");
     this.#length = mark;
   }
 
   /**
-   * A copy of what was written since the last `reset()`; it may share its buffer with others
-   * (`core/base/slab.ts`): with other messages, unless it lives longer and `slab` says so.
+   * A copy of what was written since the last `reset()`. It may share its buffer with other messages
+   * (`core/base/slab.ts`); pass another `slab` for data that lives longer.
    */
   finish(slab: Slab = finished): Uint8Array {
     return slab.copy(this.#bytes, 0, this.#length);
@@ -130,7 +130,7 @@ export class Writer {
     this.#length += n;
   }
 
-  /** What another writer holds. */
+  /** Appends the contents of another writer. */
   append(other: Writer): void {
     const n = other.#length;
     if (this.#length + n > this.#bytes.length) this.#grow(n);
@@ -189,7 +189,7 @@ export class Writer {
       this.#bytes[start - 1] = size;
       return;
     }
-    // One byte was kept for the length; a long record moves up to make room for the others.
+    // One byte was reserved for the length. A longer length needs more, so the record moves up.
     this.varint(size);
     const more = this.#length - start - size - 1;
     this.#bytes.copyWithin(start + more, start, start + size);

@@ -1,6 +1,6 @@
 /**
- * The visualizer as it is served: one page, one script, one style sheet. In a clone it is built
- * with Vite when its sources are newer than what was built last; a published package brings it.
+ * The visualizer's bundle: one page, one script, one style sheet. In a git clone Vite rebuilds it when its sources are
+ * newer than the last build. A published package includes it.
  */
 import {
   copyFileSync,
@@ -20,7 +20,7 @@ import { extname, join } from "node:path";
 const root = join(import.meta.dirname, "../..");
 const sources = ["visualizer", "core", "sim"];
 const config = join(root, "visualizer/vite.config.ts");
-/** Files of earlier builds stay so long, for pages that were opened then. */
+/** Files of earlier builds are kept this long, for pages that are still open. */
 const keptMs = 3_600_000;
 const sourceKinds = new Set([".ts", ".css", ".html", ".svg"]);
 
@@ -32,11 +32,11 @@ export interface Asset {
   readonly contentType: string;
   /** Quoted, as the header has it. */
   readonly etag: string;
-  /** Its name holds a hash of its content: it may be kept for ever. */
+  /** Whether its name holds a hash of its content, so that it may be cached for ever. */
   readonly immutable: boolean;
 }
 
-/** By path below the page's own, "" for the page itself. */
+/** Keyed by path relative to the page; "" is the page itself. */
 export type Assets = ReadonlyMap<string, Asset>;
 
 const contentTypes: Readonly<Record<string, string>> = {
@@ -51,10 +51,7 @@ export class BundleError extends Error {
   override name = "BundleError";
 }
 
-/**
- * Builds the page if that is needed and possible: where its sources are, and newer than it.
- * @throws BundleError
- */
+/** Builds the page if its sources are present and newer than the last build. @throws BundleError */
 export async function ensureBundle(): Promise<void> {
   if (!existsSync(config) || isFresh()) return;
   let build: typeof import("vite").build;
@@ -82,8 +79,8 @@ export async function ensureBundle(): Promise<void> {
 }
 
 /**
- * Puts a finished build in place. Whoever reads meanwhile, or builds at the same time, finds a whole
- * page: files named by their content come first, and the page that names them last.
+ * Puts a finished build in place. The content-hashed files go first and the page that names them last, so a concurrent
+ * reader or build always finds a complete page.
  */
 function publish(folder: string): void {
   const assets = join(bundleFolder, "assets");
@@ -109,7 +106,7 @@ function isFresh(): boolean {
   return built !== undefined && sources.every((room) => newest(join(root, room)) <= built.mtimeMs);
 }
 
-/** When the latest source below `folder` was changed. */
+/** The latest modification time of any source file below `folder`. */
 function newest(folder: string): number {
   let latest = 0;
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
@@ -123,16 +120,16 @@ function newest(folder: string): number {
 }
 
 /**
- * Everything that is served, read once.
- * @param live the address of a live trace that the page opens when nothing else is asked for: how a
- * node's own page shows its cluster.
+ * Reads all served files into memory.
+ * @param live the address of a live trace that the page opens by default. This is how a node's own page shows its
+ *   cluster.
  * @throws BundleError when the page was never built.
  */
 export function readAssets(live: string | null = null, folder: string = bundleFolder): Assets {
   const assets = new Map<string, Asset>();
   const read = (path: string, immutable: boolean): Asset => {
     const file = readFileSync(join(folder, path));
-    const body = path === "index.html" && live !== null ? withLive(file, live) : file;
+    const body = path === "index.html" && live !== null ? withLiveAddress(file, live) : file;
     const etag = `"${createHash("sha256").update(body).digest("base64url").slice(0, 22)}"`;
     const contentType = contentTypes[extname(path)] ?? "application/octet-stream";
     return { body, contentType, etag, immutable };
@@ -148,7 +145,7 @@ export function readAssets(live: string | null = null, folder: string = bundleFo
   return assets;
 }
 
-function withLive(page: Buffer, live: string): Buffer {
+function withLiveAddress(page: Buffer, live: string): Buffer {
   const address = live.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`);
   const meta = `<meta name="patina-live" content="${address}" />`;
   return Buffer.from(page.toString("utf8").replace("</title>", `</title>\n    ${meta}`), "utf8");

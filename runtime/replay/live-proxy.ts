@@ -1,6 +1,6 @@
 /**
- * Passes on live traces of nodes: a page may ask its own server alone, and the nodes are elsewhere.
- * The token stays here, unless the page brings one.
+ * Proxies the live traces of nodes, because a page may only fetch from its own origin. The proxy adds the token, so the
+ * page never sees it. A token sent by the page takes precedence.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";

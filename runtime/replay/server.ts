@@ -13,7 +13,7 @@ export interface ReplayOptions {
   readonly assets: Assets;
   /** The trace served as /trace; null serves the page alone. */
   readonly trace: string | null;
-  /** Live traces passed on as /live/0, /live/1 …; null: none. */
+  /** Live traces proxied as /live/0, /live/1 …, or null. */
   readonly live: LiveSources | null;
   /** 0 takes any free port. */
   readonly port: number;
@@ -21,13 +21,13 @@ export interface ReplayOptions {
 }
 
 export interface ReplayServer {
-  /** Opens the trace. */
+  /** The page's address, with the query that opens the trace. */
   readonly url: string;
   close(): Promise<void>;
 }
 
 const pagePath = "/ui/";
-/** Traces may lie anywhere: `?trace=` names them. The server is for whoever started it. */
+/** `?trace=` may name a trace on any host. That is allowed because the server is only for the user who started it. */
 const mayConnectTo = "'self' http: https:";
 
 /** @throws NodeJS.ErrnoException when the port cannot be taken. */
@@ -95,7 +95,7 @@ function answer(
   else fail(response, 404, "there is no such thing here");
 }
 
-/** Loopback servers answer to loopback names alone. */
+/** Whether the Host header is acceptable: a server on loopback answers only to loopback names. */
 function isOurHost(header: string | undefined, host: string): boolean {
   if (!isLoopback(host)) return true;
   return isLoopback((header ?? "").replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1"));
@@ -116,7 +116,7 @@ function sendPage(request: IncomingMessage, response: ServerResponse, ui: Ui, pa
   response.end(request.method === "HEAD" ? undefined : (body ?? undefined));
 }
 
-/** As it lies on the disk: the page unpacks gzip itself and shows how far it is. */
+/** Sends the file unchanged: the page decompresses gzip itself and shows the progress. */
 function sendTrace(request: IncomingMessage, response: ServerResponse, path: string): void {
   const size = statSync(path, { throwIfNoEntry: false })?.size;
   if (size === undefined) {

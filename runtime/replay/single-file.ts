@@ -45,7 +45,7 @@ function inlineText(asset: Asset): string {
   return asset.body.toString("utf8");
 }
 
-/** The name under which a Content-Security-Policy allows exactly this inline text. */
+/** The hash source by which a Content-Security-Policy allows exactly this inline text. */
 function hashOf(text: string): string {
   return `sha256-${createHash("sha256").update(text, "utf8").digest("base64")}`;
 }

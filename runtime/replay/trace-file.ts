@@ -2,12 +2,12 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { constants, gunzipSync } from "node:zlib";
 
-/** A header names its nodes; with thousands of them it is long, but it begins at once. */
+/** Bytes read for the check. A header with thousands of nodes is longer, but only its start is needed. */
 const headBytes = 65_536;
 
 /**
- * Null for a file that begins with a trace's header, plain or gzipped; else what it is instead.
- * What comes after may be damaged: the page shows a trace up to where it is whole.
+ * Returns null if the file begins with a trace header, plain or gzipped; otherwise the reason it is not a trace. The
+ * rest may be damaged: the page shows a trace as far as it is intact.
  * @throws NodeJS.ErrnoException for a file that cannot be read.
  */
 export function whyNoTrace(path: string): string | null {
@@ -34,7 +34,7 @@ function readHead(path: string): Buffer {
   }
 }
 
-/** What the beginning of a gzip file unpacks to, its end being cut off. */
+/** Decompresses the start of a gzip file, tolerating the missing end. */
 function unzipHead(head: Buffer): Buffer {
   return gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH });
 }

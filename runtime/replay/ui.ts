@@ -1,13 +1,10 @@
-/**
- * What is answered below /ui/, for whichever HTTP server asks: the page and its files, with a strict
- * Content-Security-Policy.
- */
+/** Answers requests below /ui/ for any HTTP server: the page and its files, with a strict Content-Security-Policy. */
 import { type Assets, ensureBundle, readAssets } from "./bundle.ts";
 
 /**
- * No inline script or style, nothing from elsewhere, no framing. Workers run the page's own
- * script; images may be drawn by the page itself.
- * @param connect whom the page may ask for traces.
+ * No inline script or style, nothing from elsewhere, no framing. Workers run the page's own script; images may be drawn
+ * by the page itself.
+ * @param connect the origins from which the page may fetch traces.
  */
 function contentSecurityPolicy(connect = "'self'"): string {
   return [
@@ -23,7 +20,7 @@ function contentSecurityPolicy(connect = "'self'"): string {
   ].join("; ");
 }
 
-/** Of every answer, errors too. */
+/** Security headers for every response, errors included. */
 export function safetyHeaders(connect?: string): Readonly<Record<string, string>> {
   return {
     "Content-Security-Policy": contentSecurityPolicy(connect),
@@ -38,7 +35,7 @@ export interface UiAnswer {
   /** 200, 304 or 404. */
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** Null: none. For HEAD the server leaves it out. */
+  /** Null if there is no body. The server omits it for HEAD. */
   readonly body: Buffer | null;
 }
 
@@ -51,8 +48,8 @@ export interface Ui {
 }
 
 /**
- * The page, built first if its sources are here and newer. A node passes the address of its live
- * trace, relative to /ui/: the page opens it when nothing else is asked for.
+ * Loads the page, building it first if its sources are present and newer. A node passes the address of its live trace,
+ * relative to /ui/, which the page opens by default.
  * @throws BundleError with one readable line.
  */
 export async function openUi(live: string | null = "../v1/trace"): Promise<Ui> {

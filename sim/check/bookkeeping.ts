@@ -1,4 +1,4 @@
-/** The books that the protocol goes by agree with what the store holds, at every look. */
+/** Checks, at every sample, that the replica's ledgers agree with what the store holds. */
 import type { ActorHoldings } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
 import { sortedHoldings } from "./sorted-holdings.ts";

@@ -1,4 +1,4 @@
-/** Every queue and buffer of a replica stays within the maximum that it names. */
+/** Checks that every queue and buffer of a replica stays within its declared maximum. */
 import type { SimNode } from "../host/node.ts";
 import { NodeByNode } from "./node-by-node.ts";
 

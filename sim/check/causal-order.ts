@@ -1,7 +1,7 @@
 /**
- * What is causally later wins: a transaction's stamp is larger than that of every version held by
- * its node that wrote the same cells, and its rows never go back to an older life (rule 5 of the
- * merge). No author uses one stamp twice.
+ * Checks that the causally later write wins: a transaction's stamp exceeds that of every version its node held that
+ * wrote the same cells, and a row's causal length never decreases (rule 5 of the merge). Also checks that no author
+ * uses a stamp twice.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../../core/clock/hlc.ts";
@@ -11,7 +11,7 @@ import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "./check.ts";
 import { laterThan, type VersionRecord, type Write, type WrittenRow } from "./history.ts";
 
-/** Older writes of a hot row were compared with these when they were committed. */
+/** Only a row's most recent writes are compared; older ones were compared with these when these were committed. */
 const writesCompared = 32;
 
 export class CausalOrder implements Check {
@@ -27,29 +27,29 @@ export class CausalOrder implements Check {
     const first = chunks[0] as Chunk;
     const version = this.#context.history.get(first.actor, first.version);
     if (version === undefined || version.chunks !== chunks) return;
-    this.#stampIsNew(node, version);
-    // It has its old stamp, and overwrites what it overwrote before.
+    this.#checkStampUnused(node, version);
+    // A rewritten version keeps its old stamp, so it overwrites only what it overwrote before.
     if (again) return;
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
       const { writes } = version.written[i] as WrittenRow;
-      // Mostly it stands above whatever was written before, and so above all of it.
+      // The usual case: this write is above every earlier write of the row.
       if (writes.at(-1)?.onTop === true) continue;
       for (let k = Math.max(0, writes.length - writesCompared); k < writes.length; k++) {
         const before = writes[k] as Write;
-        if (before.version === version || isOver(version, row, before)) continue;
+        if (before.version === version || winsOver(version, row, before)) continue;
         if (!shareStampedColumn(node, row, before.row)) continue;
-        // Few are in doubt, so it is asked last whether the node held them.
+        // Few writes get this far, so whether the node held them is checked last.
         const { actor, version: number } = before.version;
         if (node.replica?.booksOf(actor)?.held.has(number) !== true) continue;
-        // What waits for a schema is held and not seen.
+        // A quarantined version counts as held, but is not visible to the transaction.
         if ((node.store?.quarantined ?? 0) > 0) continue;
         this.#report(node, version, row, before);
       }
     }
   }
 
-  #stampIsNew(node: SimNode, version: VersionRecord): void {
+  #checkStampUnused(node: SimNode, version: VersionRecord): void {
     let used = this.#stamps.get(version.actor);
     if (used === undefined) {
       used = [];
@@ -76,15 +76,18 @@ export class CausalOrder implements Check {
   }
 }
 
-/** Does what `version` wrote of a row stand above `before`, or beside it? */
-function isOver(version: VersionRecord, row: RowChange, before: Write): boolean {
+/** Whether `version`'s write of the row wins over `before`: by causal length, then by stamp. */
+function winsOver(version: VersionRecord, row: RowChange, before: Write): boolean {
   if (row.causalLength !== before.row.causalLength) {
     return row.causalLength > before.row.causalLength;
   }
   return laterThan(version, before.version);
 }
 
-/** Did both write the row as a whole, or a column whose winner is told by stamps? `max`, `min` and `counter` go by values. */
+/**
+ * Whether the writes compete for the whole row, or for a column that merges by stamp. `max`, `min` and `counter` merge
+ * by value.
+ */
 function shareStampedColumn(node: SimNode, row: RowChange, before: RowChange): boolean {
   if (row.cells.length === 0 || row.causalLength !== before.causalLength) return true;
   const columns = node.store?.tables.find(({ name }) => name === row.table)?.columns ?? [];
@@ -95,7 +98,7 @@ function shareStampedColumn(node: SimNode, row: RowChange, before: RowChange): b
   );
 }
 
-/** Keeps a stamp among those of its author, ascending; false when it is there. */
+/** Inserts a stamp into its author's ascending list. Returns false if it is already there. */
 function addStamp(used: Hlc[], stamp: Hlc): boolean {
   let at = used.length;
   while (at > 0 && compareHlc(used[at - 1] as Hlc, stamp) > 0) at--;

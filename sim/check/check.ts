@@ -1,6 +1,6 @@
 /**
- * A check watches a run from outside, with knowledge that no node has, and reports what must not
- * be. All its methods are called between events, never inside a handler.
+ * A check watches a run from outside, with knowledge that no node has, and reports violated invariants. All its methods
+ * are called between events, never inside a handler.
  */
 import type { Notice, StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
@@ -27,21 +27,21 @@ export type CheckName =
 
 export interface CheckContext {
   readonly kernel: Kernel;
-  /** Every node that ever was, by number. */
+  /** Every node that has existed in the run, by number. */
   readonly nodes: readonly SimNode[];
   readonly history: History;
-  /** Stored data was damaged behind the books' back: rows may differ from what the versions say. */
+  /** Whether stored data was corrupted without the ledger knowing, so that rows may differ from their versions. */
   readonly rotted: boolean;
-  /** A hostile peer has spoken: what members say of one another may have been made up. */
+  /** Whether a hostile peer has been active, so that membership rumors may be forged. */
   readonly hostile: boolean;
-  /** Whether a fault keeps some of what one of them sends from the other. */
+  /** Whether a fault blocks some of the traffic between the two nodes. */
   apart(a: number, b: number): boolean;
-  /** The first report of each check and node counts; `null`: of the run as a whole. */
+  /** Only the first report per check and node is kept. `node` is null for the run as a whole. */
   report(check: CheckName, node: number | null, detail: string): void;
 }
 
 export interface Check {
-  /** @param again it was a version of the node's former author before */
+  /** @param again whether this rewrites a version of the node's former author */
   committed?(node: SimNode, chunks: readonly Chunk[], again: boolean): void;
   stored?(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed?(node: SimNode, notice: Notice): void;
@@ -51,8 +51,8 @@ export interface Check {
   dying?(node: SimNode, fate: DiskFate | "left"): void;
   booted?(node: SimNode): void;
   checkpointed?(node: SimNode): void;
-  /** From time to time while the run goes on. */
+  /** Called periodically during the run. */
   sample?(): void;
-  /** Once everything has healed and the cluster has come to rest, or its time is over. */
+  /** Called at the end: all faults are lifted, and the cluster has settled or timed out. */
   atEnd?(): void;
 }

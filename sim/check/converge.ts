@@ -1,6 +1,6 @@
 /**
- * After healing every live node holds the same: values, merge metadata (state hash and the digest
- * of each table), and the same versions. Of regional tables that holds within each region.
+ * Checks that after healing all live nodes hold the same values, merge metadata (state hash and table digests) and
+ * versions. Regional tables are compared within each region.
  */
 import { idOf } from "../../core/crdt/schema.ts";
 import type { Store } from "../../core/node/store.ts";

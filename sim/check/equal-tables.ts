@@ -1,7 +1,9 @@
 /**
- * What people read in the files of nodes: nodes with equal schemas and equal versions show equal tables,
- * down to the storage class of each value, generated columns included, and list equal conflicts; a
- * process that ends takes nothing with it that was in its tables; and SQLite finds its file sound.
+ * Checks the nodes' SQLite files as a user would read them:
+ * - Nodes with equal schemas and versions have equal tables and conflicts, down to each value's storage class and
+ *   including generated columns.
+ * - A restart on an intact disk leaves the tables unchanged.
+ * - SQLite finds no damage in the file.
  */
 import type { SimNode } from "../host/node.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
@@ -16,7 +18,7 @@ interface Seen {
 
 export class EqualTables implements Check {
   readonly #context: CheckContext;
-  /** By node that is down: its tables when it ended. */
+  /** For each node that is down, its tables at the time it stopped. */
   readonly #before = new Map<number, { schema: string; look: FileLook }>();
 
   constructor(context: CheckContext) {
@@ -24,7 +26,7 @@ export class EqualTables implements Check {
   }
 
   dying(node: SimNode, fate: DiskFate | "left"): void {
-    const look = fate === "kept" || fate === "left" ? this.#look(node) : null;
+    const look = fate === "kept" || fate === "left" ? this.#readFile(node) : null;
     if (look === null) this.#before.delete(node.n);
     else this.#before.set(node.n, { schema: node.schema.join("\0"), look });
   }
@@ -32,9 +34,9 @@ export class EqualTables implements Check {
   booted(node: SimNode): void {
     const before = this.#before.get(node.n);
     this.#before.delete(node.n);
-    // Other schema files may bring columns, and versions that waited for them.
+    // Changed schema files may add columns and release quarantined versions.
     if (before === undefined || before.schema !== node.schema.join("\0")) return;
-    const look = this.#look(node);
+    const look = this.#readFile(node);
     const difference = look === null ? null : firstDifference(before.look, look);
     if (difference !== null) {
       this.#context.report(
@@ -45,7 +47,7 @@ export class EqualTables implements Check {
     }
   }
 
-  /** Two nodes that should be equal at this moment, if there are any. */
+  /** Compares one pair of nodes that should be equal right now, if there is one. */
   sample(): void {
     const seen = new Map<string, SimNode>();
     for (const node of this.#context.nodes) {
@@ -54,7 +56,7 @@ export class EqualTables implements Check {
       const twin = seen.get(state);
       seen.set(state, node);
       if (twin === undefined) continue;
-      this.#compare(this.#seen(twin), this.#seen(node));
+      this.#compare(this.#observe(twin), this.#observe(node));
       return;
     }
   }
@@ -64,7 +66,7 @@ export class EqualTables implements Check {
     for (const node of this.#context.nodes) {
       if (!isComparable(node)) continue;
       const state = stateOf(node);
-      const own = this.#seen(node);
+      const own = this.#observe(node);
       if (own?.look.damage.length) {
         this.#context.report("equal-tables", node.n, `SQLite finds ${own.look.damage.join("; ")}`);
       }
@@ -85,12 +87,12 @@ export class EqualTables implements Check {
     );
   }
 
-  #seen(node: SimNode): Seen | null {
-    const look = this.#look(node);
+  #observe(node: SimNode): Seen | null {
+    const look = this.#readFile(node);
     return look === null ? null : { node: node.n, look };
   }
 
-  #look(node: SimNode): FileLook | null {
+  #readFile(node: SimNode): FileLook | null {
     const { store } = node;
     if (store === null || !takesSql(store)) return null;
     try {
@@ -103,19 +105,19 @@ export class EqualTables implements Check {
 }
 
 /**
- * While versions wait for a schema that knows them, a node that came late may lack rows that these have
- * overwritten, and another still show them.
+ * Nodes with quarantined versions are not comparable: a late joiner may lack rows that those versions overwrote, while
+ * another node still shows them.
  */
 function isComparable({ live, store }: SimNode): boolean {
   return live && store !== null && !(store.quarantined > 0);
 }
 
-/** Equal where tables must be. */
+/** A key that is equal for two nodes whose tables must be equal. */
 function stateOf({ store, schema }: SimNode): string {
   return JSON.stringify([schema, sortedHoldings(store?.holdings() ?? [])]);
 }
 
-/** Null: they show the same. */
+/** Describes the first difference between two files; null if there is none. */
 export function firstDifference(one: FileLook, other: FileLook): string | null {
   for (const part of ["tables", "searches"] as const) {
     for (const [table, rows] of one[part]) {

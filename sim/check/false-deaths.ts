@@ -1,6 +1,6 @@
 /**
- * Nobody holds a member for dead who runs and whom it could reach: what the cuts, crashes and
- * standstills of a run excuse is not counted. Only in scenarios that say how often it may be.
+ * Checks that no node declares a running, reachable member down. Cases explained by a cut, crash or pause are not
+ * counted. Runs only in scenarios that say how many false deaths they allow.
  */
 import type { Notice } from "../../core/node/event.ts";
 import type { SimNode } from "../host/node.ts";
@@ -21,9 +21,9 @@ export class FalseDeaths implements Check {
     const { about, nodeId, epoch } = notice;
     const { nodes } = this.#context;
     const subject = nodes.find((node) => node.address === about && node.nodeId === nodeId);
-    // The death of an earlier life is no news of this one.
+    // A report about an earlier epoch says nothing about the current process.
     if (subject === undefined || subject.epoch !== epoch || subject === observer) return;
-    if (!well(subject) || !well(observer)) return;
+    if (!isHealthy(subject) || !isHealthy(observer)) return;
     if (this.#context.apart(observer.n, subject.n)) return;
     this.count++;
     if (this.count <= this.#allowed) return;
@@ -32,6 +32,6 @@ export class FalseDeaths implements Check {
   }
 }
 
-function well(node: SimNode): boolean {
+function isHealthy(node: SimNode): boolean {
   return node.live && node.life === "running" && !node.blocked;
 }

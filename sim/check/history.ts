@@ -1,4 +1,4 @@
-/** Every version that was ever committed in a run, with its full content: what nodes are judged by. */
+/** Every version committed in a run, with its full content: the reference that nodes are checked against. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
@@ -14,7 +14,7 @@ export interface VersionRecord {
   readonly hlc: Hlc;
   readonly chunks: readonly Chunk[];
   readonly rows: readonly RowChange[];
-  /** The row of each of `rows`. */
+  /** The write history of each entry in `rows`. */
   readonly written: readonly WrittenRow[];
   readonly node: number;
   readonly atUs: number;
@@ -24,9 +24,9 @@ export interface VersionRecord {
 export interface Write {
   readonly version: VersionRecord;
   readonly row: RowChange;
-  /** Neither of an older life nor stamped below anything that was written of the row before. */
+  /** Whether no earlier write of the row has a larger causal length or a later stamp. */
   readonly onTop: boolean;
-  /** The largest causal length of this one and of all before it. */
+  /** The largest causal length among this write and all earlier ones. */
   readonly longest: number;
 }
 
@@ -37,12 +37,12 @@ export interface WrittenRow {
   readonly table: string;
   /** In the order of commit. */
   readonly writes: Write[];
-  /** Of those that wrote it, the one with the latest stamp; null before the first. */
+  /** The version with the latest stamp that wrote the row; null before the first write. */
   latest: VersionRecord | null;
 }
 
 export class History {
-  /** The last round of collection that has begun an era. */
+  /** The last tombstone collection round that started an era. */
   era = 0;
   /** In the order of commit. */
   readonly all: VersionRecord[] = [];
@@ -50,7 +50,7 @@ export class History {
   readonly #byActor = new Map<ActorId, (VersionRecord | undefined)[]>();
   readonly #rows = new Map<string, WrittenRow>();
 
-  /** Returns the earlier version of the same number, if there is one: then nothing is recorded. */
+  /** Records a version. If its number was used before, records nothing and returns the earlier version. */
   record(node: number, atUs: number, chunks: readonly Chunk[]): VersionRecord | null {
     const first = chunks[0];
     assert(first !== undefined, "a version has a chunk");
@@ -74,8 +74,8 @@ export class History {
   }
 
   /**
-   * All members may forget rows that are dead since these versions: what was written of such a row says
-   * nothing of one that is inserted later.
+   * Drops the history of rows that the `stable` versions deleted. All members may forget such rows, so their old writes
+   * have no bearing on a later insert.
    */
   collected({ era, stable }: Collection): void {
     if (era <= this.era) return;
@@ -115,7 +115,7 @@ export class History {
   }
 }
 
-/** Larger (stamp, actor). */
+/** Whether `a` has the larger (stamp, actor). */
 export function laterThan(a: VersionRecord, b: VersionRecord): boolean {
   if (a.hlc.ms !== b.hlc.ms) return a.hlc.ms > b.hlc.ms;
   if (a.hlc.counter !== b.hlc.counter) return a.hlc.counter > b.hlc.counter;
@@ -143,7 +143,7 @@ export function rowName(table: string, key: readonly Value[]): string {
   return JSON.stringify([table, ...key.map(tagValue)]);
 }
 
-/** Names made before, by table and key: a pure memo, since the same few rows are named all the time. */
+/** Memoizes row names by table and key, since the same few rows come up all the time. */
 const names = new Map<string, Map<string, string>>();
 const maxNames = 16_384;
 let namesKept = 0;

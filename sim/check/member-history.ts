@@ -1,7 +1,6 @@
 /**
- * How each node's opinion of each member may change: identities and incarnations never go back;
- * nobody who is down or left comes back to life without a higher incarnation; a running node is
- * never down or left in its own eyes.
+ * Checks how each node's view of each member changes: identities and incarnations never go back; a member that is down
+ * or left only comes back with a higher incarnation; a running node never considers itself down or left.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { MemberState, Notice } from "../../core/node/event.ts";

@@ -1,11 +1,11 @@
 /**
- * Membership accurate and complete after healing: every live node knows every live node as alive,
- * by its present identity, and nobody else as alive or suspect.
+ * Checks that membership is accurate and complete after healing: every live node lists every live node as alive, under
+ * its current identity, and no other node as alive or suspect.
  */
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "./check.ts";
 
-/** Past this size the lists of this many nodes are compared in full, and the rest by their digests. */
+/** At most this many member lists are compared in full; a list with a digest already seen is skipped. */
 const observersCompared = 64;
 
 export class MembershipCheck implements Check {
@@ -34,7 +34,7 @@ export function membershipProblems(nodes: readonly SimNode[], atMost = Infinity)
   const problems: Problem[] = [];
   for (const [i, observer] of live.entries()) {
     const digest = observer.replica?.membership.digest ?? 0;
-    // Equal digests are equal lists: one of each is enough.
+    // Equal digests mean equal lists, so one list per digest is enough.
     if (digests.has(digest)) continue;
     digests.add(digest);
     if (i >= observersCompared && digests.size > observersCompared) continue;
@@ -59,7 +59,7 @@ function problemOf(observer: SimNode, nodes: readonly SimNode[]): string | null 
         return `knows an old identity of ${subject.name}: epoch ${member.epoch}, not ${subject.epoch}`;
       }
     } else if ((state === "alive" || state === "suspect") && member?.nodeId === subject.nodeId) {
-      // Another node may have its address: then it is that one which is meant.
+      // The node id must match too, because another node may share the address.
       return `holds ${subject.name}, which is ${subject.life}, for ${state}`;
     }
   }

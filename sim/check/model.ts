@@ -1,7 +1,6 @@
 /**
- * The merge rules once more, as plainly as they can be said: the state of a row is a function of
- * the set of versions that wrote it. Slow, and with no code of the stores in it, so that a fault
- * in their merge cannot hide here too.
+ * A reference model of the merge rules, as simple as possible: a row's state is a function of the set of versions that
+ * wrote it. Slow, and shares no code with the stores, so a bug in their merge cannot hide here too.
  */
 import { normalise } from "../../core/crdt/affinity.ts";
 import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
@@ -11,10 +10,10 @@ import { tagValue } from "../../core/trace/tagged-value.ts";
 import type { CellWrite } from "../../core/wire/changes.ts";
 import { laterThan, rowName, type VersionRecord, type Write, type WrittenRow } from "./history.ts";
 
-/** Living rows: their names with their values in column order. */
+/** Rows that exist, by row name, with their values in column order. */
 export type Rows = ReadonlyMap<string, readonly Value[]>;
 
-/** What the versions which `isHeld` tells of merge to. */
+/** The rows that result from merging the versions for which `isHeld` is true. */
 export function modelRows(
   tables: readonly TableSchema[],
   written: Iterable<WrittenRow>,
@@ -31,7 +30,7 @@ export function modelRows(
   return rows;
 }
 
-/** What a store shows. */
+/** A store's rows, in the same form as the model's. */
 export function storedRows(
   tables: readonly TableSchema[],
   rowsOf: (table: string) => Iterable<readonly Value[]>,
@@ -46,11 +45,11 @@ export function storedRows(
   return rows;
 }
 
-/** Equal to the last bit: what is spelled alike is the same. */
+/** Whether two rows are exactly equal, judged by their values' tagged JSON. */
 export function sameRow(a: readonly Value[], b: readonly Value[]): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) {
-    // Mostly it is the very value, which spares spelling it.
+    // Most values are identical, which saves serializing them.
     if (a[i] !== b[i] && valueText(a[i] as Value) !== valueText(b[i] as Value)) return false;
   }
   return true;
@@ -74,14 +73,14 @@ function modelRow(
   const plain = table.dataColumns.every((i) => table.columns[i]?.policy === "lww");
   for (let i = writes.length - 1; i >= 0; i--) {
     const write = writes[i] as Write;
-    // Whatever came before is of older lives.
+    // All earlier writes have a smaller causal length.
     if (write.longest < causalLength) break;
     if (write.row.causalLength < causalLength || !isHeld(write.version)) continue;
-    // An older life does not count beside a later one.
+    // A larger causal length discards the writes collected so far.
     if (write.row.causalLength > causalLength) life.length = 0;
     causalLength = write.row.causalLength;
     life.push(write);
-    // Whatever came before is stamped below this one, which wrote every column.
+    // This write set every column, and all earlier writes have lower stamps.
     if (plain && write.onTop && hasAll(table, write)) break;
   }
   if (causalLength % 2 === 0) return null;
@@ -94,7 +93,7 @@ function modelRow(
   return values;
 }
 
-/** A schema may have other columns than the one under which it was written. */
+/** Whether a write sets every data column. The current schema may differ from the one it was written under. */
 function hasAll({ dataColumns, columns }: TableSchema, { row: { cells } }: Write): boolean {
   if (cells.length !== dataColumns.length) return false;
   return dataColumns.every((i, at) => {
@@ -125,7 +124,7 @@ function modelCell(
       best = { version, value: cell.value };
     }
   }
-  // Two operators may have given it two types.
+  // Concurrent schema changes may have given the column different types.
   const base = best === null ? schema.defaultValue : normalise(best.value, schema.affinity);
   if (totals === null) return base;
   let sum = BigInt(base as number | bigint);

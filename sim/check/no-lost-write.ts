@@ -1,7 +1,6 @@
 /**
- * No acknowledged write is lost. A version that no node's disk holds any more is excused only when
- * its last copy went with a torn or lost disk; then it counts as lost with the disk. What a node
- * took with it when it left is on its disk still.
+ * Checks that no acknowledged write is lost. A version that is on no disk is excused only if its last copy was on a
+ * torn or lost disk; it then counts as `lostWithDisk`. The disk of a node that has left still counts.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
@@ -15,7 +14,7 @@ export class NoLostWrite implements Check {
   lost = 0;
   lostWithDisk = 0;
   readonly #context: CheckContext;
-  /** Per node, what it holds since its last checkpoint: what a power loss takes. */
+  /** Per node, the versions stored since its last checkpoint, which a power loss would take. */
   readonly #unsafe: VersionRange[][] = [];
   /** Per node that is down, what its disk holds. */
   readonly #onDisk: (VersionSet | null)[] = [];
@@ -45,7 +44,7 @@ export class NoLostWrite implements Check {
   }
 
   booted(node: SimNode): void {
-    // A process that crashed comes back to all of its data, but that made no more of it safe.
+    // `#unsafe` is kept: a crashed process gets all its data back, but that data is still not checkpointed.
     this.#onDisk[node.n] = null;
   }
 

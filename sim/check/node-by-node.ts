@@ -1,8 +1,8 @@
-/** A check that looks at each node by itself: at some of them in turns while the run goes on, at all in the end. */
+/** Base for checks that examine each node on its own: a few in rotation during the run, and all at the end. */
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "./check.ts";
 
-/** Larger clusters are looked at in turns. */
+/** Larger clusters are covered over several samples. */
 const nodesPerSample = 16;
 
 export abstract class NodeByNode implements Check {

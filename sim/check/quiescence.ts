@@ -1,11 +1,10 @@
 /**
- * After convergence traffic falls to its idle level and stays there: no data moves, no state
- * changes, and what keeps members and digests fresh stays below a bound that grows with neither
- * the cluster nor what happened before.
+ * Checks that after convergence traffic falls to its idle level and stays there: no data moves, no state changes, and
+ * membership and digest traffic stay below a bound that depends on neither cluster size nor history.
  */
 import type { Traffic } from "../traffic.ts";
 
-/** One look at the counters. */
+/** A reading of the traffic counters. */
 export interface TrafficMark {
   readonly atUs: number;
   readonly messages: readonly number[];
@@ -32,9 +31,9 @@ export interface IdleLevel {
 }
 
 /**
- * Membership: a ping and an ack a period carry some 80 bytes a second; lost packets, rumors of
- * the last events and the digests of anti-entropy may multiply it. In messages that is two a period
- * and seldom five; a rumor that never ends would be told fifteen times a second. Data: digests alone.
+ * Membership: one ping and one ack per period take about 80 bytes a second; lost packets, rumors of recent events and
+ * anti-entropy digests may multiply that. In messages it is two per period, rarely five, whereas a rumor that never
+ * dies would be sent fifteen times a second. Data: digests only.
  */
 export const idleLevels: Readonly<Record<"lan" | "wan" | "fast", IdleLevel>> = {
   lan: { swimBytes: 600, swimMessages: 10, dataBytes: 600 },
@@ -42,7 +41,7 @@ export const idleLevels: Readonly<Record<"lan" | "wan" | "fast", IdleLevel>> = {
   fast: { swimBytes: 1500, swimMessages: 25, dataBytes: 600 },
 };
 
-/** What was not idle between two looks, or null. */
+/** Describes how the traffic between two readings was not idle; null if it was. */
 export function restless(
   before: TrafficMark,
   after: TrafficMark,

@@ -1,12 +1,12 @@
 /**
- * Regional tables: nodes of one region hold the same there, and of no other region anything; and who is to be in
- * another region has moved there, unless nobody stays who has what it would let go of.
+ * Checks regional tables: the nodes of a region hold the same rows, and none of another region. A node assigned to
+ * another region must have moved there, unless no node stays behind to keep the rows it would drop.
  */
 import type { ActorHoldings } from "../../core/node/store.ts";
 import { isOfRegion, markOf } from "../../core/node/region.ts";
 import type { SimNode } from "../host/node.ts";
 
-/** Null where nothing is wrong. */
+/** Describes the first problem; null if there is none. */
 export function regionalProblem(nodes: readonly SimNode[]): string | null {
   const live = nodes.filter(({ live: isLive, store }) => isLive && store !== null);
   const seen = new Map<string, { readonly name: string; readonly state: string }>();
@@ -32,7 +32,7 @@ function stateOf({ store, replica }: SimNode): string | null {
   return `${summary.rows} rows (${summary.hash}, ${books?.hi}/${books?.lo})`;
 }
 
-/** What a node holds that all others are to hold, too. */
+/** The node's holdings that every node must share, that is, without its region's actors. */
 export function heldByAll({ store }: SimNode): readonly ActorHoldings[] {
   const holdings = store?.holdings() ?? [];
   if (store?.summary().regional === undefined) return holdings;

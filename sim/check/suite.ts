@@ -1,4 +1,4 @@
-/** The checks of a run, in the order in which they are told what happened. */
+/** The checks of a run, in the order in which they receive events. */
 import { Bookkeeping } from "./bookkeeping.ts";
 import { Bounds } from "./bounds.ts";
 import { CausalOrder } from "./causal-order.ts";
@@ -15,11 +15,11 @@ import { WholeVersions } from "./whole-versions.ts";
 
 export interface Suite {
   readonly checks: readonly Check[];
-  /** Null when it is not among the checks. */
+  /** Null if `no-lost-write` is not among the checks. */
   readonly lostWrites: NoLostWrite | null;
 }
 
-/** `wanted`: all by default. `no-crash` and `quiescence` are the run's own. */
+/** `wanted` defaults to all checks. The run itself checks `no-crash` and `quiescence`. */
 export function createSuite(
   context: CheckContext,
   expected: Scenario["expect"],

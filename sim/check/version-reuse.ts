@@ -1,6 +1,6 @@
 /**
- * No version number is used for two transactions, neither by its author nor under way: what a node
- * stores under a number is what was committed under it, byte for byte.
+ * Checks that no version number is used for two transactions, by its author or in transit: what a node stores under a
+ * number is what was committed under it, byte for byte.
  */
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
@@ -14,7 +14,7 @@ export class VersionReuse implements Check {
     this.#context = context;
   }
 
-  /** Called after the history was told: a number used twice is the earlier version's there. */
+  /** Called after `History.record`, which keeps the earlier version if a number is used twice. */
   committed(node: SimNode, chunks: readonly Chunk[]): void {
     const first = chunks[0] as Chunk;
     const known = this.#context.history.get(first.actor, first.version);

@@ -1,8 +1,7 @@
 /**
- * Whole versions only: what a node shows is exactly what the full contents of the versions that it
- * counts as held merge to (`model.ts`), no more and no less. Looked at from time to time on one
- * node after another, on every node at the end, and at the moments at which it is most at risk:
- * when markers are counted as held, and when a disk was opened again.
+ * Checks that versions are applied whole: a node's rows are exactly the merge (`model.ts`) of the full contents of the
+ * versions it counts as held. Runs on one node per sample, on every node at the end, and at the riskiest moments: when
+ * markers are counted as held, and when a disk is reopened.
  */
 import type { StoreRequest } from "../../core/node/event.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
@@ -11,15 +10,15 @@ import type { Check, CheckContext } from "./check.ts";
 import type { VersionRecord } from "./history.ts";
 import { modelRows, type Rows, rowText, sameRow, storedRows } from "./model.ts";
 
-/** Looks beyond the regular ones, and the number of versions past which a look costs too much for more. */
+/** The most extra checks per run, and the history size above which extra checks cost too much. */
 const maxCloseLooks = 100;
 const maxVersionsLookedAt = 5000;
 
 export class WholeVersions implements Check {
   readonly #context: CheckContext;
   #next = 0;
-  #closeLooks = 0;
-  /** The state hash last found right for given holdings: equal nodes are not worked out again. */
+  #extraChecks = 0;
+  /** The last state hash verified, with its holdings, so that an equal node is not recomputed. */
   #known: { holdings: string; hash: string } | null = null;
 
   constructor(context: CheckContext) {
@@ -31,35 +30,35 @@ export class WholeVersions implements Check {
     for (let i = 0; i < nodes.length; i++) {
       const node = nodes[this.#next++ % nodes.length] as SimNode;
       if (node.store === null) continue;
-      this.#judge(node);
+      this.#checkNode(node);
       return;
     }
   }
 
   stored(node: SimNode, request: StoreRequest): void {
-    if (request.type === "receive" && request.overwritten.length > 0) this.#lookClosely(node);
+    if (request.type === "receive" && request.overwritten.length > 0) this.#extraCheck(node);
   }
 
   booted(node: SimNode): void {
-    this.#lookClosely(node);
+    this.#extraCheck(node);
   }
 
   atEnd(): void {
-    for (const node of this.#context.nodes) if (node.store !== null) this.#judge(node);
+    for (const node of this.#context.nodes) if (node.store !== null) this.#checkNode(node);
   }
 
-  #lookClosely(node: SimNode): void {
-    if (node.store === null || this.#closeLooks >= maxCloseLooks) return;
+  #extraCheck(node: SimNode): void {
+    if (node.store === null || this.#extraChecks >= maxCloseLooks) return;
     if (this.#context.history.all.length > maxVersionsLookedAt) return;
-    this.#closeLooks++;
-    this.#judge(node);
+    this.#extraChecks++;
+    this.#checkNode(node);
   }
 
-  #judge(node: SimNode): void {
+  #checkNode(node: SimNode): void {
     const { store } = node;
-    // Versions that wait for a schema are held, and shown by nobody.
+    // Quarantined versions count as held, but do not show in the tables.
     if (store === null || store.quarantined > 0 || this.#context.rotted) return;
-    // It was left behind, and does not know yet.
+    // Skips a node that a tombstone collection has left behind and that does not know it yet.
     const { era, agreed } = store.collection;
     const { history } = this.#context;
     if (era < history.era && agreed?.round !== history.era) return;

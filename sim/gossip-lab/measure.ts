@@ -1,6 +1,6 @@
 /**
- * How well the broadcast of a cluster works, on the simulator: copies a node and message, and the
- * time from a commit to its being applied at the last node. What `npm run bench gossip` prints.
+ * Measures broadcast on the simulator: copies received per node and message, and the time from a commit until the last
+ * node applies it. `npm run bench gossip` prints the results.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -21,10 +21,10 @@ export interface BroadcastOptions {
   readonly latencyMs: LatencySpec;
   readonly profile: "lan" | "wan";
   readonly loss: number;
-  /** Nodes that write, taken in turns; all when left out. */
+  /** How many nodes write; each message's writer is drawn at random from them. All nodes by default. */
   readonly sources?: number;
   readonly messages: number;
-  /** Between two messages. */
+  /** The interval between messages. */
   readonly everyMs: number;
   /** Characters of text in each row written. */
   readonly valueBytes: number;
@@ -41,13 +41,13 @@ export interface BroadcastFigures {
   readonly eachMs: { readonly p50: number; readonly p99: number };
   /** Share of (node, message) that came by broadcast rather than by sync. */
   readonly byBroadcast: number;
-  /** Share that came at all. */
+  /** Share of (node, message) that arrived by either route. */
   readonly delivered: number;
   /** Bytes of the broadcast plane per node and message. */
   readonly bytes: number;
 }
 
-/** Time for what is late, and for sync to bring what broadcast missed. */
+/** Extra time at the end for late messages, and for sync to fetch what broadcast missed. */
 const afterMs = 5000;
 
 export function measureBroadcast(options: BroadcastOptions): BroadcastFigures {

@@ -1,7 +1,7 @@
-/** The store is made safe against power loss this often while it changes. */
+/** The interval between checkpoints, which make the store safe against power loss, while the data is changing. */
 const everyUs = 500_000;
 
-/** When node `n` saves next. Beats differ between nodes, so that torn disks differ too. */
+/** The time of node `n`'s next checkpoint. Nodes are staggered, so that torn disks lose different data. */
 export function nextBeatUs(n: number, nowUs: number): number {
   const phaseUs = (n * 73_000) % everyUs;
   return phaseUs + (Math.floor((nowUs - phaseUs) / everyUs) + 1) * everyUs;

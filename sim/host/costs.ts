@@ -1,7 +1,6 @@
 /**
- * How long a simulated node is busy with what it does, in microseconds of virtual time, before
- * `slow` multiplies it. Round figures of a server of today; they matter by making nodes queue, not
- * by their digits.
+ * How long each kind of work keeps a simulated node busy, in microseconds of virtual time, before a `slow` fault
+ * multiplies it. Round figures for a current server: they only need to make work queue up, not to be exact.
  */
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";

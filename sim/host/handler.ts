@@ -1,6 +1,6 @@
 /**
- * What a handler is called with. One runs at a time, whatever the node, and leaves `out` and
- * `answers` empty: what every call fills anew is the same for all nodes, and so at hand.
+ * The arguments of a handler call, shared by all nodes and refilled for each call. That is safe because only one
+ * handler runs at a time, and it leaves `out` and `answers` empty.
  */
 import { assert } from "../../core/base/assert.ts";
 import { type Address, address } from "../../core/base/ids.ts";
@@ -19,7 +19,7 @@ interface TimerEvent {
   token: number;
 }
 
-/** When a handler runs: its node's wall clock is read only for who asks, which few do. */
+/** The time of a handler call. The wall clock is read lazily, since few handlers need it. */
 class HandlerNow implements Now {
   monoMs = 0;
   #nowUs = 0;

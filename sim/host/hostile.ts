@@ -1,7 +1,6 @@
 /**
- * A member gone bad: beside its own traffic it sends garbage, torn and damaged copies of true
- * messages, on every plane. Nobody who receives them may crash, grow past its bounds, or believe
- * them for good.
+ * A hostile member: besides its normal traffic it sends garbage and truncated or corrupted copies of real messages, on
+ * every plane. A receiver must not crash, exceed its bounds, or be misled permanently.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { messageKinds } from "../../core/wire/kinds.ts";
@@ -36,7 +35,7 @@ export class Hostile {
     this.#node.sender.recent = null;
   }
 
-  /** Its next message is due. */
+  /** Sends one forged message and schedules the next. */
   strike(): void {
     if (this.#stopped) return;
     this.#schedule();
@@ -70,9 +69,9 @@ export class Hostile {
       this.#node.sender.recent?.filter((effect) => effect.plane === names[plane]) ?? [];
     const model = recent[rng.below(Math.max(1, recent.length))]?.bytes;
     if (model === undefined || model.length < 3 || rng.below(4) === 0) return this.#garbage();
-    // Half a message.
+    // Truncates the message.
     if (plane !== 0 || rng.below(2) === 0) return model.slice(0, 2 + rng.below(model.length - 2));
-    // Membership carries claims, not data: any bit of it may be turned.
+    // Membership messages carry claims, not data, so any bit may be flipped.
     const bytes = model.slice();
     for (let flips = 1 + rng.below(3); flips > 0; flips--) {
       const at = rng.below(bytes.length);
@@ -81,7 +80,7 @@ export class Hostile {
     return bytes;
   }
 
-  /** Random bytes, half of them behind an honest envelope. */
+  /** Random bytes, half the time behind a valid envelope. */
   #garbage(): Uint8Array {
     const rng = this.#rng;
     const bytes = new Uint8Array(1 + rng.below(maxGarbageBytes));

@@ -1,8 +1,7 @@
 /**
- * One simulated machine: a replica, its store and disk, its clocks, and the process around them
- * that is busy, slow, paused, blocked, or dead. Arrived packets are handled before due timers, one
- * round after another, as an event loop does it; so a process that was frozen first hears what it
- * missed and only then believes its timers.
+ * One simulated machine: a replica, its store, disk and clocks, and the process around them, which can be busy, slow,
+ * paused, blocked or dead. Like an event loop, each round handles arrived packets before due timers, so a process that
+ * was frozen reads the messages it missed before its timeouts fire.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId, Address, NodeId } from "../../core/base/ids.ts";
@@ -37,7 +36,7 @@ import { type Item, Signal, Waiting } from "./waiting.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { World } from "./world-port.ts";
 
-/** Tombstones that go with one checkpoint. */
+/** Tombstones removed per checkpoint. */
 const forgottenAtOnce = 16;
 
 export type Life = "running" | "paused" | "crashed" | "left";
@@ -45,7 +44,7 @@ export type Life = "running" | "paused" | "crashed" | "left";
 export class SimNode {
   readonly n: number;
   readonly name: string;
-  /** Where it is to be; its identity says whose regional tables it has. */
+  /** The configured region. `identity.region` is the region whose regional tables the node holds now. */
   region: string;
   readonly address: Address;
   readonly disk: Disk;
@@ -55,19 +54,19 @@ export class SimNode {
   life: Life = "crashed";
   leaving = false;
   slowFactor = 1;
-  /** Whether its disk may be a copy of another's; it stays until that is cleared up. */
+  /** Whether the disk may be a copy of another node's. Survives restarts until the doubt is resolved. */
   doubt: AuthorDoubt = "none";
   replica: Replica | null = null;
   store: SimStore | null = null;
-  /** Its schema files as they are now; what it runs with, but while it is down. */
+  /** The node's current schema files. A running node has loaded them; a node that is down loads them at boot. */
   schema: readonly string[];
   actor: ActorId;
   nodeId: NodeId;
   epoch = 0;
   summary: StoreSummary = emptySummary;
-  /** Members that it knew when it went down, as its disk has them. */
+  /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];
-  // The node's data state in the trace (`world.ts`).
+  // Throttles the node's `state` lines in the trace (`world.ts`).
   stateToldUs = -Infinity;
   statePending = false;
   regionTold: string | null = null;
@@ -79,9 +78,9 @@ export class SimNode {
   readonly #rng: Rng;
   readonly #waiting = new Waiting();
   readonly #busyUntilUs: number[];
-  /** How much waits in `#waiting`: mostly nothing, and then nobody need look there. */
+  /** The number of items in `#waiting`. Usually 0, which saves looking at the queues. */
   #queued = 0;
-  /** Transactions that wait until it is known whether the node may write as its author; null: it may. */
+  /** Transactions held until it is known whether the node may write as its author. Null if it may. */
   #held: Task[] | null = null;
   #freshAuthors = 0;
   #freeScheduled = false;
@@ -113,7 +112,7 @@ export class SimNode {
     this.sender = new Sender(world, this);
   }
 
-  /** Up and not on its way out: one of those that must converge. */
+  /** Whether the node is up and not leaving. Only such nodes must converge. */
   get live(): boolean {
     return (this.life === "running" || this.life === "paused") && !this.leaving;
   }
@@ -133,7 +132,7 @@ export class SimNode {
     };
   }
 
-  /** Opens the disk and takes the identity of a new life; `begin` sets it going. */
+  /** Opens the disk and takes a new identity. `begin` then starts the replica. */
   boots(profile: ReplicaProfile, shared: SharedByReplicas): void {
     assert(this.replica === null, "a node boots when it is down");
     const wallMs = this.clock.read(this.#kernel.nowUs);
@@ -165,13 +164,13 @@ export class SimNode {
     this.#busyUntilUs[this.n] = this.#kernel.nowUs;
     this.#freeScheduled = false;
     this.#held = this.doubt === "none" ? null : [];
-    // What a crash left unsaved is saved with the next beat.
+    // The next checkpoint saves whatever a crash left unsaved.
     this.#scheduleCheckpoint();
     const rng = this.#rng.fork(`replica/${this.boot}`);
     this.replica = replicaOf(this, opened.store, replicaConfig(profile), rng, shared);
   }
 
-  /** Takes the schema files that it has now; the world tells of what its store made of them. */
+  /** Migrates the store to the current schema files. The world then passes the new summary to the replica. */
   reload(): void {
     try {
       migrate(this, this.clock.read(this.#kernel.nowUs));
@@ -180,15 +179,15 @@ export class SimNode {
     }
   }
 
-  /** `known`: members that it is told of beforehand; `seeds`: whom it asks. */
+  /** Starts the replica. `known`: members it knows from the start; `seeds`: bootstrap addresses. */
   begin(seeds: readonly Address[], known: readonly Identity[]): void {
     if (known.length > 0) {
       this.#prepareNow();
       this.#replicaRunning().membership.seedMembers(now, known, out);
-      this.#carryOut();
+      this.#runEffects();
     }
     this.#handle({ type: "start", seeds, known: this.#remembered }, cost.timerUs);
-    this.#work();
+    this.#drainQueue();
   }
 
   crash(fate: DiskFate): void {
@@ -200,7 +199,7 @@ export class SimNode {
     this.disk.crash(fate);
   }
 
-  /** Ends the process; the next one begins with an image of another's disk. */
+  /** Ends the process; the next boot starts from `image`, a copy of another node's disk. */
   adopt(image: Disk): void {
     this.life = "crashed";
     this.#stop();
@@ -208,7 +207,7 @@ export class SimNode {
     this.disk.adopt(image);
   }
 
-  /** Ends the process in order, after it has left. */
+  /** Shuts the process down cleanly after it has left the cluster. */
   stop(): void {
     this.life = "left";
     this.leaving = false;
@@ -242,7 +241,7 @@ export class SimNode {
     assert(this.life === "paused", "a paused node is resumed");
     this.life = "running";
     this.#waiting.beginRound();
-    this.#work();
+    this.#drainQueue();
   }
 
   block(): void {
@@ -251,7 +250,7 @@ export class SimNode {
 
   unblock(): void {
     this.sender.unblock(this.#kernel.nowUs);
-    this.#work();
+    this.#drainQueue();
   }
 
   leave(): void {
@@ -268,14 +267,14 @@ export class SimNode {
     }
     if (this.#waiting.addPacket(packet)) {
       this.#queued++;
-      this.#work(true);
+      this.#drainQueue(true);
     } else this.#world.network.lose(packet, "overflow");
   }
 
   signal(event: Event): void {
     this.#waiting.addSignal(event);
     this.#queued++;
-    this.#work();
+    this.#drainQueue();
   }
 
   timerDue(token: number): void {
@@ -285,20 +284,20 @@ export class SimNode {
     }
     this.#waiting.addTimer(token);
     this.#queued++;
-    this.#work(true);
+    this.#drainQueue(true);
   }
 
-  /** The handler that kept it busy is done. */
+  /** Called when the node's busy time is over. */
   free(): void {
     this.#freeScheduled = false;
-    this.#work(true);
+    this.#drainQueue(true);
   }
 
-  /** False when it is down or too many wait already. */
+  /** Queues a transaction. Returns false if the node is down or the queue is full. */
   submit(task: Task): boolean {
     if (this.replica === null || !this.#waiting.addTask(task)) return false;
     this.#queued++;
-    this.#work();
+    this.#drainQueue();
     return true;
   }
 
@@ -309,7 +308,7 @@ export class SimNode {
       return;
     }
     try {
-      // Some tombstones at a time.
+      // Removes tombstones in small batches.
       if (this.store?.forgetDead(forgottenAtOnce) === true) this.#scheduleCheckpoint();
       if (this.replica !== null) this.#releaseDue();
       this.store?.checkpoint();
@@ -321,7 +320,7 @@ export class SimNode {
     this.#world.checkpointed(this);
   }
 
-  /** The data changed: it will be made safe at the next beat. */
+  /** Call when the data has changed: makes sure that a checkpoint is scheduled. */
   dirtied(): void {
     if (!this.#checkpointScheduled) this.#scheduleCheckpoint();
   }
@@ -341,10 +340,10 @@ export class SimNode {
   }
 
   /**
-   * Takes up waiting work while there is any and nothing keeps the process busy. `last`: the
-   * caller is done with this moment, so time may pass until the process is free again.
+   * Handles queued work until there is none or the process is busy. `last`: the caller has nothing more to do at this
+   * instant, so the clock may skip ahead to when the process is free.
    */
-  #work(last = false): void {
+  #drainQueue(last = false): void {
     const { blocked } = this.sender;
     while (this.life === "running") {
       const busyUntilUs = this.#busyUntilUs[this.n] as number;
@@ -358,15 +357,15 @@ export class SimNode {
       const item = this.#waiting.next(blocked);
       if (item === undefined) return;
       this.#queued--;
-      this.#takeUp(item);
+      this.#handleItem(item);
     }
   }
 
-  #takeUp(item: Item): void {
+  #handleItem(item: Item): void {
     if (typeof item === "number") {
       this.#fire(item);
     } else if (item instanceof Packet) {
-      // It has waited: a cut that came meanwhile still keeps it out.
+      // A cut that started while the packet was queued still drops it.
       const why = this.#world.network.cutFor(item);
       if (why === null) this.#receive(item);
       else this.#world.network.lose(item, why);
@@ -417,7 +416,7 @@ export class SimNode {
     else this.#handle({ type: "committed", chunks, summary }, spent);
   }
 
-  /** What canary tables have held back for long enough. */
+  /** Applies the canary table versions whose delay is over. */
   #releaseDue(): void {
     const { store } = this;
     const wallMs = this.clock.read(this.#kernel.nowUs);
@@ -430,17 +429,19 @@ export class SimNode {
     this.signal({ type: "committed", chunks: [], summary: released.summary });
   }
 
-  /** An operator changes the schema of the cluster here. @returns false when he cannot */
+  /** Changes the cluster's schema from this node, as an operator would. @returns false if nothing was changed */
   alter(edit: SchemaEdit): boolean {
-    return this.#order((store, wallMs) => store.alter(wallMs, edit));
+    return this.#runOperatorCommand((store, wallMs) => store.alter(wallMs, edit));
   }
 
-  /** An operator has this node apply changes first, and all others so many seconds later; 0: at once again. */
+  /** Makes this node apply canary changes first, and all others `seconds` later. 0 turns the delay off. */
   orderCanary(seconds: number): boolean {
-    return this.#order((store, wallMs) => store.orderCanary(wallMs, this.name, seconds));
+    return this.#runOperatorCommand((store, wallMs) =>
+      store.orderCanary(wallMs, this.name, seconds),
+    );
   }
 
-  #order(run: (store: SimStore, wallMs: number) => CommitOutcome): boolean {
+  #runOperatorCommand(run: (store: SimStore, wallMs: number) => CommitOutcome): boolean {
     const { store } = this;
     if (store === null || this.life !== "running" || this.#held !== null) return false;
     let outcome: CommitOutcome;
@@ -486,17 +487,17 @@ export class SimNode {
     return this.replica;
   }
 
-  /** One event, and the answers of the store that it leads to. */
+  /** Handles one event and the store responses that it leads to. */
   #handle(event: Event, costUs: number): void {
     this.#spend(costUs);
     try {
       this.#prepareNow();
       this.#replicaRunning().handle(now, event, out);
-      this.#carryOut();
-      // Answers may lead to further requests; each is handled after what was asked before it.
+      this.#runEffects();
+      // Responses may lead to further requests; all are handled in request order.
       for (let i = 0; i < answers.length; i++) {
         this.#replicaRunning().handle(now, answers[i] as Event, out);
-        this.#carryOut();
+        this.#runEffects();
       }
       emptyList(answers);
     } catch (error) {
@@ -504,7 +505,7 @@ export class SimNode {
     }
   }
 
-  #carryOut(): void {
+  #runEffects(): void {
     for (let i = 0; i < out.length; i++) {
       const effect = out[i] as Effect;
       switch (effect.type) {
@@ -525,11 +526,11 @@ export class SimNode {
           this.#runStore(effect);
           break;
         case "author":
-          this.#mayWrite(effect.fresh);
+          this.#allowWrites(effect.fresh);
           break;
         case "outdated":
         case "outlier":
-          // Nothing is acknowledged any more.
+          // Holds new transactions, so that no more writes are acknowledged.
           this.#held ??= [];
           if (effect.type === "outlier") this.#world.outdated(this, effect.peer, "outlier");
           else this.#world.outdated(this, effect.peers[0] as Address, "forgotten");
@@ -545,19 +546,19 @@ export class SimNode {
     emptyList(out);
   }
 
-  /** Others hold what it has of its region: it lets go of that, unless it has written more by now. */
+  /** Other nodes now hold this node's regional data: drops it and moves, unless the node has written more since. */
   #moveRegion(upTo: number): void {
     const { store, region } = this;
     if (store === null || this.#held !== null) return;
     if (store.region === region || !store.mayLeaveRegion(now.wallMs, upTo)) return;
-    this.#renew(store);
+    this.#renewActor(store);
     store.enterRegion(region);
     const summary = store.summary();
     answers.push({ type: "author", actor: this.actor, region, summary });
     this.#world.moved(this, summary);
   }
 
-  #renew(store: SimStore): void {
+  #renewActor(store: SimStore): void {
     const { actor: former } = this;
     do {
       const name = `fresh/${this.boot}/${this.#freshAuthors++}`;
@@ -566,11 +567,11 @@ export class SimNode {
     store.renew(this.actor);
   }
 
-  /** @param fresh another author is to be taken first */
-  #mayWrite(fresh: FreshAuthor | null): void {
+  /** Lets the node write, and requeues the held transactions. @param fresh if set, switch to a new author first */
+  #allowWrites(fresh: FreshAuthor | null): void {
     const { store, actor: former } = this;
     if (fresh !== null && store !== null) {
-      this.#renew(store);
+      this.#renewActor(store);
       this.#world.renamed(this);
       answers.push({ type: "author", actor: this.actor });
       for (const again of writeAgain(store, former, fresh.sinceMs, now.wallMs)) {
@@ -593,7 +594,7 @@ export class SimNode {
     const { request } = effect;
     const { followed } = store;
     const response = runStore(store, now.wallMs, request);
-    // First, as the answer says what the store holds with the schema that it has by now.
+    // Reports the schema change first, because the response already reflects the new schema.
     if (store.followed !== followed) tellSchema(this.#replicaRunning(), store);
     this.#spend(cost.storeCost(request, response));
     this.#world.stored(this, request, response);

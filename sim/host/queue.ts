@@ -1,6 +1,6 @@
 import { emptyList } from "../../core/base/room.ts";
 
-/** First in, first out, without moving what is in it. */
+/** A FIFO queue whose `shift` advances an index instead of moving the items. */
 export class Queue<T> {
   #items: (T | undefined)[] = [];
   #head = 0;

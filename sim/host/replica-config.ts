@@ -4,7 +4,7 @@ import type { Directory } from "../../core/swim/directory.ts";
 import type { ChunkPool } from "../../core/sync/chunk-pool.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 
-/** What all replicas of a run have between them. */
+/** Objects shared by all replicas of a run. */
 export interface SharedByReplicas {
   readonly directory: Directory;
   readonly chunks: ChunkPool;

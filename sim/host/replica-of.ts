@@ -1,4 +1,4 @@
-/** The replica of a simulated process that has opened its disk, and what it is told of the store's schema. */
+/** Creates the replica of a simulated process that has opened its disk, and keeps it informed of schema changes. */
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { ReplicaConfig } from "../../core/node/config.ts";
@@ -28,20 +28,20 @@ export function replicaOf(
     moves: store.region !== node.region,
     ...shared,
   });
-  // Nobody asks a simulated node whether it is ready.
+  // Simulated nodes have no readiness check, so catch-up ends at once.
   replica.catchUp.end();
   if (store.quarantined > 0) tellSchema(replica, store);
   return replica;
 }
 
-/** The schema files of a running node have changed. */
+/** Migrates a running node's store to its changed schema files. */
 export function migrate({ store, replica, schema }: SimNode, wallMs: number): void {
   assert(store !== null && replica !== null, "a running node reads its schema anew");
   store.migrate(wallMs, schema);
   tellSchema(replica, store);
 }
 
-/** It is another than before. */
+/** Notifies the replica that the store's schema has changed. */
 export function tellSchema(replica: Replica, { tables, quarantined }: SimStore): void {
   replica.schemaChanged(schemaHash(tables), quarantined > 0);
 }

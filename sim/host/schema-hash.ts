@@ -1,4 +1,6 @@
-/** 16 hex digits that stand for the replicated tables of a store: rows are compared only between equal ones. */
+/**
+ * A hash of a store's replicated tables, as 16 hex digits. Nodes compare rows only if their schema hashes are equal.
+ */
 import { oneLine } from "../../core/crdt/sql-tokens.ts";
 import { Hasher, hexOfLanes } from "../../core/crdt/state-hash.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
@@ -11,7 +13,7 @@ export function schemaHash(tables: readonly TableSchema[]): string {
     for (const column of table.columns) {
       hasher.text(`${column.name} ${column.affinity} ${column.policy} ${column.notNull}`);
       hasher.value(column.defaultValue satisfies Value);
-      // Merges do not depend on it, but a node without it inserts other rows.
+      // Merging ignores a default expression, but a node without it inserts different rows.
       if (column.defaultExpression !== undefined) hasher.text(oneLine(column.defaultExpression));
     }
   }

@@ -1,12 +1,12 @@
-/** A node's way out: hands messages to the network, holds them back while its I/O is blocked. */
+/** A node's outgoing messages: hands them to the network, or holds them while the node's I/O is blocked. */
 import type { Effect } from "../../core/node/event.ts";
 import { planeIndex } from "../network/packet.ts";
 import type { SimNode } from "./node.ts";
 import type { World } from "./world-port.ts";
 
-/** Sends held back while the network is blocked; the newest are dropped. */
+/** The most sends held while I/O is blocked; further ones are dropped. */
 const maxHeld = 10_000;
-/** Messages that a hostile peer has at hand to damage. */
+/** How many recent messages are kept for a hostile peer to corrupt. */
 const maxRecent = 64;
 
 export type SendEffect = Extract<Effect, { type: "send" }>;
@@ -24,7 +24,7 @@ export class Sender {
     this.#node = node;
   }
 
-  /** `departUs`: when the handler that sends is done. */
+  /** `departUs`: when the sending handler finishes. */
   send(effect: SendEffect, departUs: number): void {
     if (this.recent !== null) this.#remember(effect, this.recent);
     if (this.blocked) this.#hold(effect);
@@ -38,7 +38,7 @@ export class Sender {
     for (const effect of held) this.#handOver(effect, nowUs);
   }
 
-  /** The process is gone, and with it what it had not sent. */
+  /** Discards unsent messages when the process ends. */
   clear(): void {
     this.blocked = false;
     this.recent = null;
@@ -48,7 +48,7 @@ export class Sender {
   #handOver(effect: SendEffect, departUs: number): void {
     const to = this.#world.receiverOf(effect.to, this.#node);
     if (to < 0) {
-      // An address that was never anybody's: a hostile peer's invention.
+      // No node ever had this address: a hostile peer made it up.
       if (effect.reliable) this.#world.nobodyAt(this.#node, effect.to, effect.plane);
       return;
     }

@@ -1,21 +1,21 @@
 /**
- * What waits for a busy, paused or blocked process: packets and other news of the network, due
- * timers, transactions. Taken up in rounds as by an event loop: first the input that had come
- * when the round began, then what was due; so neither starves the other.
+ * The queues of a busy, paused or blocked process: packets and signals, due timers, transactions. Handled in rounds,
+ * like an event loop: first the input that had arrived when the round began, then the timers and transactions, so
+ * neither starves the other.
  */
 import type { Event } from "../../core/node/event.ts";
 import { Packet } from "../network/packet.ts";
 import type { Task } from "./task.ts";
 import { Queue } from "./queue.ts";
 
-/** Datagrams that wait for the process; more are dropped, as by a full socket buffer. */
+/** The most datagrams queued; more are dropped, as by a full socket buffer. */
 const maxDatagrams = 4096;
-/** All input that waits; a peer that sends more on a stream loses its connection. */
+/** The most input items queued; a peer that sends more on a stream loses its connection. */
 const maxInput = 65_536;
-/** Timers and transactions that wait; more transactions fail. */
+/** The most timers and transactions queued; further transactions fail. */
 const maxDue = 10_000;
 
-/** What the network tells a process beside messages, and the operator's orders. */
+/** An input other than a message: a notification from the network, or an operator's command. */
 export class Signal {
   readonly event: Event;
 
@@ -30,19 +30,19 @@ export type Item = Packet | Signal | number | Task;
 export class Waiting {
   readonly #input = new Queue<Packet | Signal>();
   readonly #due = new Queue<number | Task>();
-  // Lengths of both, at hand: idle nodes are asked about them for every message.
+  // Cached lengths of both queues: they are read for every message, even on idle nodes.
   #inputs = 0;
   #dues = 0;
   #datagrams = 0;
   #inputLeft = 0;
   #dueLeft = 0;
 
-  /** Nothing that could be taken up now. */
+  /** Whether nothing can be handled now. */
   isIdle(blocked: boolean): boolean {
     return this.#dues === 0 && (blocked || this.#inputs === 0);
   }
 
-  /** False when there is no room for the packet. */
+  /** Returns false if the queue is full. */
   addPacket(packet: Packet): boolean {
     if (this.#inputs >= maxInput) return false;
     if (!packet.reliable) {
@@ -64,7 +64,7 @@ export class Waiting {
     this.#dues++;
   }
 
-  /** False when too much waits already. */
+  /** Returns false if the queue is full. */
   addTask(task: Task): boolean {
     if (this.#dues >= maxDue) return false;
     this.#due.push(task);
@@ -72,7 +72,7 @@ export class Waiting {
     return true;
   }
 
-  /** The next round begins afresh: what has arrived comes first. */
+  /** Starts a new round, so that arrived input comes first. */
   beginRound(): void {
     this.#inputLeft = 0;
     this.#dueLeft = 0;
@@ -99,7 +99,7 @@ export class Waiting {
     return this.#due.shift();
   }
 
-  /** Empties it, telling of each item that somebody waits for. */
+  /** Empties the queues, calling `each` for every item. */
   clear(each: (item: Item) => void): void {
     for (let item = this.#input.shift(); item !== undefined; item = this.#input.shift()) each(item);
     for (let item = this.#due.shift(); item !== undefined; item = this.#due.shift()) each(item);

@@ -1,4 +1,4 @@
-/** A node's wall clock: off by a skew, drifting, and jumping when it is told to. Timers do not look at it. */
+/** A node's wall clock, with skew, drift and injected jumps. Timers do not use it. */
 
 /** When every run begins, by a true clock: 1 January 2026, UTC. */
 const epochWallMs = 1_767_225_600_000;
@@ -12,7 +12,7 @@ export class WallClock {
     this.#driftPpm = driftPpm;
   }
 
-  /** Milliseconds since 1970 as this node believes them; never before 1970. */
+  /** Milliseconds since 1970 by this node's clock; never negative. */
   read(nowUs: number): number {
     const ms = epochWallMs + this.#offsetMs + nowUs / 1000 + (nowUs * this.#driftPpm) / 1e9;
     return ms > 0 ? ms : 0;

@@ -1,4 +1,4 @@
-/** What a simulated node needs of, and tells, the world that it is in. */
+/** The interface through which a simulated node queries the world and reports to it. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Notice, Plane, StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk, StoreSummary } from "../../core/node/store.ts";
@@ -12,26 +12,26 @@ import type { Task } from "./task.ts";
 export interface World {
   readonly kernel: Kernel;
   readonly network: Network;
-  /** By node: until when its process is busy. Side by side, since every message asks for one of them. */
+  /** By node: until when its process is busy. One flat array, because every message reads an entry. */
   readonly busyUntilUs: number[];
   /** −1 when no node has the address. */
   numberOf(address: Address): number;
   addressOf(node: number): Address;
-  /** Where a message to this address goes: of several nodes that have it, to one or another. −1: nowhere. */
+  /** The node that receives a message to this address, chosen at random if several share it; −1 if there is none. */
   receiverOf(address: Address, from: SimNode): number;
-  /** A node takes a message up. */
+  /** A node starts handling a message. */
   received(packet: Packet): void;
-  /** A reliable message was sent where no node is. */
+  /** A reliable message was sent to an address that no node has. */
   nobodyAt(node: SimNode, to: Address, plane: Plane): void;
-  /** A node writes as another author from now on. */
+  /** A node has switched to a new author. */
   renamed(node: SimNode): void;
-  /** A version of its former author is one of its present author, too. */
+  /** A node has rewritten a version of its former author under its current author. */
   writtenAgain(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void;
   /** A transaction is durable; `chunks` is empty when it changed nothing. */
   committed(node: SimNode, task: Task, chunks: readonly Chunk[], summary: StoreSummary): void;
   /** The node has changed the schema of the cluster. */
   altered(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void;
-  /** It has let go of what its former region shares. */
+  /** The node has moved to another region and dropped the former region's rows. */
   moved(node: SimNode, summary: StoreSummary): void;
   writeFailed(node: SimNode): void;
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;

@@ -1,6 +1,6 @@
 /**
- * Which links the faults in force cut or make worse. Two nodes are apart if any of the partitions separates them. Partitions
- * are kept as they are, not as pairs of nodes: of those, ten thousand nodes have too many.
+ * Tracks which links the active faults cut or degrade. Two nodes are apart if any partition separates them. Partitions
+ * are stored as groups, because ten thousand nodes have too many pairs.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -16,14 +16,14 @@ interface Partition {
 export interface LinkFault {
   readonly loss: number;
   readonly cut: boolean;
-  /** Replaces the network's delay; null leaves it. */
+  /** Replaces the network's delay; null keeps it. */
   readonly delayUs: ((rng: Rng) => number) | null;
 }
 
 export type CutReason = "partition" | "cut";
 
 export class Cuts {
-  /** False when no fault touches the network, which spares every other look-up. */
+  /** Whether any network fault is active. If not, callers skip all other lookups. */
   active = false;
   #partitions: Partition[] = [];
   readonly #links = new Map<number, { id: number; fault: LinkFault }[]>();
@@ -72,7 +72,7 @@ export class Cuts {
     assert(!this.active, "every cut was lifted");
   }
 
-  /** Why nothing goes from `from` to `to` at this moment, or null. */
+  /** Why traffic from `from` to `to` is blocked right now; null if it is not. */
   between(from: number, to: number): CutReason | null {
     for (const { groupOf, oneway } of this.#partitions) {
       if (from >= groupOf.length || to >= groupOf.length) continue;
@@ -85,7 +85,7 @@ export class Cuts {
     return null;
   }
 
-  /** Whether a fault cuts, or worsens, either way between the two. */
+  /** Whether a fault cuts or degrades the link between the two nodes, in either direction. */
   apart(a: number, b: number): boolean {
     if (!this.active) return false;
     if (this.#links.has(pairOf(a, b)) || this.#links.has(pairOf(b, a))) return true;

@@ -10,7 +10,7 @@ import { regionKilometres } from "./regions.ts";
 export interface LatencyModel {
   /** One message's delay from node `from` to node `to`. */
   sampleUs(from: number, to: number, rng: Rng): number;
-  /** The delay to reckon with between the two: a median. */
+  /** The median delay between the two nodes. */
   typicalUs(from: number, to: number): number;
 }
 
@@ -19,7 +19,7 @@ export type LatencySpec =
   | { readonly median: number; readonly p99: number }
   | { readonly geo: "world" };
 
-/** `regionOf` maps a node's number to its region's index; only the geographic model asks. */
+/** `regionOf` maps a node's number to its region's index; only the geographic model uses it. */
 export function createLatencyModel(
   spec: LatencySpec,
   regionOf: (node: number) => number,
@@ -101,7 +101,7 @@ function powersOf(ratio: number): (x: number) => number {
 
 const geoBaseUs = 4000;
 const geoKmPerMs = 75;
-/** Up to 0.2 ms and a twentieth of the way on top: queues along the path. */
+/** Jitter from queues along the path: up to 0.2 ms plus a twentieth of the base delay. */
 const geoJitterUs = 200;
 
 function geographic(regionOf: (node: number) => number): LatencyModel {

@@ -1,15 +1,15 @@
 /**
- * Directed links between nodes, made when they are first used: their connections (one for each plane), their queue, and when
- * they next report their round trip. A link is a number, and its state a record of 64 bytes in one array, because every
- * message needs it twice and a large cluster has a million links.
+ * Directed links between nodes, created on first use. Each has one connection per plane, a send queue, and the time of
+ * its next round-trip report. A link is an index and its state a 64-byte record in one array, because every message
+ * reads it twice and a large cluster has a million links.
  */
 import { assert } from "../../core/base/assert.ts";
 
 const maxNodes = 16_384;
 const recordNumbers = 8;
-// Places in a record. The first two are of plane 0; those of the others follow.
+// Offsets in a record. `lastArrival` and `connection` are those of plane 0; the other planes follow each.
 const lastArrival = 0;
-/** Twice the number of the connection, and one more while it is being given up. */
+/** The connection's generation times two, plus one while the timeout of a broken connection is pending. */
 const connection = 3;
 const freeAt = 6;
 const nextRtt = 7;
@@ -18,9 +18,9 @@ const firstLinks = 64;
 export class Links {
   #count = 0;
   #records = new Float64Array(firstLinks * recordNumbers);
-  /** By link: what `pairOf` gives. */
+  /** By link: its `pairOf` key. */
   #pairs = new Int32Array(firstLinks);
-  /** Open addressing by pair: the link and one more; 0: free. At most half full. */
+  /** Hash table by pair, with open addressing. Holds link + 1, or 0 for a free slot. At most half full. */
   #table = new Int32Array(firstLinks * 2);
 
   /** The link from `from` to `to`. */
@@ -44,12 +44,15 @@ export class Links {
     return (this.#pairs[link] as number) % maxNodes;
   }
 
-  /** The number of the plane's present connection. */
+  /** The generation of the plane's current connection. */
   generation(link: number, plane: number): number {
     return (this.#records[link * recordNumbers + connection + plane] as number) >> 1;
   }
 
-  /** Another connection takes the place of the present one, which will be given up: true unless the one before it still is. */
+  /**
+   * Breaks the current connection and starts a new generation. Returns false if an earlier break's timeout is still
+   * pending.
+   */
   break(link: number, plane: number): boolean {
     const at = link * recordNumbers + connection + plane;
     const before = this.#records[at] as number;
@@ -63,7 +66,9 @@ export class Links {
     this.#records[at] = (this.#records[at] as number) - 1;
   }
 
-  /** Puts an arrival at `atUs`, or after the latest one of the plane. Returns when. */
+  /**
+   * Returns the arrival time: `atUs`, or the plane's latest arrival if that is later, so that messages stay in order.
+   */
   arriveInOrder(link: number, plane: number, atUs: number): number {
     const at = link * recordNumbers + lastArrival + plane;
     const last = this.#records[at] as number;
@@ -93,11 +98,11 @@ export class Links {
     if (this.#count === this.#pairs.length) this.#grow();
     const link = this.#count++;
     this.#pairs[link] = pair;
-    this.#enter(link);
+    this.#insertIntoTable(link);
     return link;
   }
 
-  #enter(link: number): void {
+  #insertIntoTable(link: number): void {
     const mask = this.#table.length - 1;
     let slot = slotOf(this.#pairs[link] as number, mask);
     while (this.#table[slot] !== 0) slot = (slot + 1) & mask;
@@ -113,11 +118,11 @@ export class Links {
     records.set(this.#records);
     this.#records = records;
     this.#table = new Int32Array(links * 2);
-    for (let link = 0; link < this.#count; link++) this.#enter(link);
+    for (let link = 0; link < this.#count; link++) this.#insertIntoTable(link);
   }
 }
 
-/** A pair of nodes as one small integer, to be a key. */
+/** Encodes a pair of nodes as one small integer key. */
 export function pairOf(from: number, to: number): number {
   return from * maxNodes + to;
 }

@@ -1,8 +1,8 @@
 /**
- * The simulated network. Datagrams may be lost, doubled, damaged, and overtake one another.
- * Reliable messages arrive whole and in order per link and plane, loss being delay; a partition or
- * a crash breaks their connection, and the sender is told after a time-out. Nothing arrives across
- * a cut that is in force when it is sent or when it would arrive.
+ * The simulated network. Datagrams may be lost, duplicated, corrupted and reordered. Reliable messages arrive whole and
+ * in order per link and plane, and packet loss only delays them; a partition or a crash breaks their connection, and
+ * the sender is notified after a timeout. A message is dropped if its link is cut when it is sent or when it would
+ * arrive.
  */
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";
@@ -22,9 +22,9 @@ export interface NetworkConfig {
   readonly bytesPerSec: number;
 }
 
-/** What the network asks of, and tells, those who own the nodes. */
+/** The interface through which the network queries the owner of the nodes and reports to it. */
 export interface NetworkPort {
-  /** The number of the node's present life, or −1 while it is down. */
+  /** The node's current boot number, or −1 while it is down. */
   bootOf(node: number): number;
   sent(packet: Packet): void;
   arrived(packet: Packet): void;
@@ -42,11 +42,11 @@ const maxRetransmissionWaitUs = 2_000_000;
 const idleTimeoutUs = 10_000_000;
 /** A stream's bytes travel in packets of this size, each of which may be lost. */
 const packetBytes = 1200;
-/** What a link's queue holds; more datagrams are dropped. A router's buffer. */
+/** The size of a link's queue, like a router's buffer; further datagrams are dropped. */
 const maxQueuedDatagramBytes = 256 * 1024;
 /** What may wait to be sent on a stream before its connection counts as stuck. */
 const maxQueuedStreamBytes = 64 * 1024 * 1024;
-/** How often a connection tells its round trip. */
+/** How often a connection reports its round-trip time. */
 const rttEveryUs = 5_000_000;
 
 export class Network {
@@ -57,10 +57,10 @@ export class Network {
   readonly #latency: LatencyModel;
   readonly #port: NetworkPort;
   readonly #rng: Rng;
-  /** Per sender, so that a node taken away shifts nothing at the others. */
+  /** One stream per sender, so that removing a node does not change the draws of the others. */
   readonly #rngs: Rng[] = [];
   readonly #links = new Links();
-  /** The chance that a stream message of so many packets needs a retransmission. */
+  /** By number of packets: the chance that a stream message needs a retransmission. */
   readonly #retransmitChance: number[] = [0];
 
   constructor(
@@ -109,7 +109,7 @@ export class Network {
     else this.#sendDatagram(packet, depart);
   }
 
-  /** A packet's time has come. */
+  /** Delivers or drops a packet that is due. */
   arrive(packet: Packet): void {
     const port = this.#port;
     const why = this.cutFor(packet);
@@ -117,7 +117,7 @@ export class Network {
       this.lose(packet, why);
       return;
     }
-    // Packets are authenticated (RFC 9001, section 5.3): one that was damaged is thrown away below us.
+    // Packets are authenticated (RFC 9001, section 5.3), so the transport discards a corrupted one.
     if (packet.corrupt) {
       port.dropped(packet, "corrupt");
       return;
@@ -127,11 +127,11 @@ export class Network {
       this.lose(packet, "dead");
       return;
     }
-    if (packet.reliable && !this.#carried(packet, boot)) return;
+    if (packet.reliable && !this.#checkConnection(packet, boot)) return;
     port.arrived(packet);
   }
 
-  /** Why a packet cannot get through at this moment. Acknowledgements come back the other way: a stream needs both. */
+  /** Why a packet cannot get through right now, or null. A stream needs both directions, for its acknowledgements. */
   cutFor(packet: Packet): CutReason | null {
     if (!this.cuts.active) return null;
     const { from, to } = packet;
@@ -147,14 +147,14 @@ export class Network {
     }
   }
 
-  /** Whether the connection that a reliable packet was sent on still stands. */
-  #carried(packet: Packet, boot: number): boolean {
+  /** Whether a reliable packet's connection is still up; drops the packet if not. Also schedules round-trip reports. */
+  #checkConnection(packet: Packet, boot: number): boolean {
     const { link } = packet;
     if (this.#links.generation(link, packet.plane) !== packet.generation) {
       this.#port.dropped(packet, "cut");
       return false;
     }
-    // The receiver of this connection is gone; or the sender is, and with it who would retransmit.
+    // The receiver has restarted, or the sender died before it could retransmit.
     const orphaned = packet.retransmitted && this.#port.bootOf(packet.from) !== packet.fromBoot;
     if (boot !== packet.toBoot || orphaned) {
       this.lose(packet, "dead");
@@ -244,10 +244,10 @@ export class Network {
     this.#kernel.schedule(at, evArrive, to, 0, 0, packet);
   }
 
-  /** Extra delay by lost packets of a stream message; −1 if the connection gives up. */
+  /** The extra delay that packet loss adds to a stream message; −1 if the connection gives up. */
   #retransmissionUs(packet: Packet, loss: number, rng: Rng): number {
     const packets = Math.ceil(packet.bytes.length / packetBytes);
-    if (rng.unit() >= this.#chance(packets, loss)) return 0;
+    if (rng.unit() >= this.#chanceOfLoss(packets, loss)) return 0;
     let waitUs = 2 * this.#latency.typicalUs(packet.from, packet.to) + ackDelayUs;
     for (let totalUs = waitUs; totalUs <= idleTimeoutUs; totalUs += waitUs) {
       if (rng.unit() >= loss) return totalUs;
@@ -256,8 +256,8 @@ export class Network {
     return -1;
   }
 
-  /** 1 − (1 − loss)^packets; the network's own loss from a table. */
-  #chance(packets: number, loss: number): number {
+  /** 1 − (1 − loss)^packets. Cached for the network's base loss rate. */
+  #chanceOfLoss(packets: number, loss: number): number {
     const own = loss === this.#config.loss;
     const known = own ? this.#retransmitChance[packets] : undefined;
     if (known !== undefined) return known;
@@ -267,7 +267,7 @@ export class Network {
     return 1 - passes;
   }
 
-  /** When the packet has left a link of limited bandwidth, or −1 if the queue before it is too long. */
+  /** When the packet has been sent on a link of limited bandwidth, or −1 if the queue ahead of it is too long. */
   #transmit(packet: Packet, departUs: number, maxQueued: number): number {
     const bytesPerSec = this.#config.bytesPerSec;
     const link = this.#links.find(packet.from, packet.to);
@@ -286,7 +286,7 @@ export class Network {
     return this.#latency.sampleUs(from, to, rng);
   }
 
-  /** What is under way on the connection is lost, and its sender learns of it in a while. */
+  /** Breaks a connection: messages in flight are lost, and the sender is notified after a timeout. */
   #break(link: number, plane: number, senderBoot: number): void {
     if (!this.#links.break(link, plane)) return;
     this.#kernel.schedule(
@@ -299,7 +299,7 @@ export class Network {
     );
   }
 
-  /** A reliable message went where nobody is, or nobody listens. */
+  /** Fails a reliable message to a node that does not exist or is not listening. */
   sendNowhere(from: number, to: number, plane: number): void {
     this.#break(this.#links.find(from, to), plane, this.#port.bootOf(from));
   }

@@ -19,12 +19,15 @@ export class Packet {
   /** The sender's boot, and the receiver's (−1: it was down). */
   readonly fromBoot: number;
   readonly toBoot: number;
-  /** A reliable message's link (−1: none), and which of its connections carries it; a broken one loses all that it carried. */
+  /**
+   * A reliable message's link (−1: none) and the generation of its connection. A broken connection loses all its
+   * messages.
+   */
   link = -1;
   generation = 0;
-  /** It needed the sender's help after its first try. */
+  /** Whether the sender had to retransmit it. */
   retransmitted = false;
-  /** Bits were flipped on the way. */
+  /** Whether bits were flipped in transit. */
   corrupt = false;
 
   constructor(

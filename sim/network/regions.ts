@@ -4,7 +4,7 @@
  * latitude and longitude on a sphere of 6,371 km, because sines differ between engine versions.
  */
 
-/** In the order in which nodes without a region of their own are spread over them. */
+/** Nodes without a configured region are assigned to these in order. */
 export const regionNames: readonly string[] = [
   "iad",
   "fra",

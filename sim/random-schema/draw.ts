@@ -21,7 +21,7 @@ export class Draw {
     return items[this.#rng.below(items.length)] as T;
   }
 
-  /** Some of the items, in their order; each with the same chance. */
+  /** A random subset of the items, in order; each is included with a chance of `percent`. */
   some<T>(items: readonly T[], percent: number): T[] {
     return items.filter(() => this.chance(percent));
   }

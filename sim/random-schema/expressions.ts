@@ -1,7 +1,7 @@
-/** Expressions as people write them into generated columns, indexes, checks, triggers and updates. */
+/** Random, realistic SQL expressions for generated columns, indexes, checks, triggers and updates. */
 import type { Draw } from "./draw.ts";
 
-/** Over names of columns. Some fail for some values, as `abs` does for the smallest integer. */
+/** An expression over the given columns. Some fail for certain values, as `abs` does for the smallest integer. */
 export function anyExpression(draw: Draw, names: readonly string[]): string {
   const a = draw.one(names);
   const b = draw.one(names);
@@ -30,7 +30,7 @@ export function anyExpression(draw: Draw, names: readonly string[]): string {
   ]);
 }
 
-/** What most rows fulfil. */
+/** A condition that most rows satisfy. */
 export function anyCondition(draw: Draw, names: readonly string[]): string {
   const a = draw.one(names);
   const b = draw.one(names);

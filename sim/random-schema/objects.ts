@@ -12,7 +12,7 @@ import {
 import { sentence } from "./tables.ts";
 import { anyValue } from "./values.ts";
 
-/** @param isFirst the table has no rows: those of a local one may break a UNIQUE index that comes later. */
+/** @param isFirst whether the table is still empty. Later, a local table's rows might violate a new UNIQUE index. */
 export function makeIndex(
   draw: Draw,
   name: string,
@@ -37,7 +37,7 @@ export function makeIndex(
   return { name, sql, insertable: null, unique: { table: table.name, target } };
 }
 
-/** A view, and for some of them a trigger that takes what is inserted into it. */
+/** A view, sometimes with an INSTEAD OF INSERT trigger. */
 export function makeView(
   draw: Draw,
   name: string,
@@ -72,8 +72,8 @@ export function makeView(
 }
 
 /**
- * A virtual table over the rows of a table with an INTEGER PRIMARY KEY; none where it has no column for one.
- * Nor where foreign-key actions may change a row while it changes: SQLite tells triggers of the last change first.
+ * An FTS5 or R-tree table over a table with an INTEGER PRIMARY KEY. Returns nothing if no column is suitable, or if
+ * foreign-key actions may change a row in the middle of another change: SQLite fires the later change's triggers first.
  */
 export function makeSearch(draw: Draw, name: string, table: TableShape): ObjectShape[] {
   const [key, second] = keyOf(table);
@@ -107,7 +107,7 @@ export function makeSearch(draw: Draw, name: string, table: TableShape): ObjectS
   ];
 }
 
-/** @param now an expression for the present time. */
+/** @param now an SQL expression for the current time. */
 export function makeTrigger(
   draw: Draw,
   name: string,
@@ -128,7 +128,7 @@ export function makeTrigger(
   const c = column.name;
   switch (draw.between(0, 6)) {
     case 0: {
-      // The time of the last change, as every tutorial has it.
+      // The usual "updated at" trigger.
       const guard = draw.chance(90) ? ` WHEN NEW.${c} IS OLD.${c} AND NEW.${c} IS NOT ${now}` : "";
       const body = `UPDATE ${table.name} SET ${c} = ${now} WHERE ${self};`;
       return make(`AFTER UPDATE ON ${table.name}${guard}`, body);
@@ -164,7 +164,7 @@ export function makeTrigger(
   }
 }
 
-/** Writes something of the row into another table, as an audit does. */
+/** An audit-style insert of the row's values into another table. */
 function logRow(draw: Draw, row: string, table: TableShape, other: TableShape): string {
   const columns = storedOf(other).filter((column) => column.isRequired || draw.chance(50));
   const list = columns.length > 0 ? columns : storedOf(other).slice(0, 1);

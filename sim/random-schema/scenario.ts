@@ -1,8 +1,7 @@
 /**
- * The built-in scenario `random-schemas`: every seed has tables, indexes, views and triggers of its own,
- * schema files that change and reach the nodes at different times, and transactions as people write them.
- * All of it is spelled out in the scenario, so that a failing run shrinks and can be read; only the faults
- * of network and disks are left to the nemesis.
+ * The built-in scenario `random-schemas`. Each seed gets its own tables, indexes, views and triggers, schema changes
+ * that reach the nodes at different times, and realistic transactions. All of that is explicit in the scenario, so a
+ * failing run can be shrunk and read; only network and disk faults are left to the nemesis.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -21,9 +20,9 @@ export const randomSchemas = {
   minNodes: 1,
 } as const;
 
-/** Short, since what a seed finds is in its schema: many small runs find more than few long ones. */
+/** Short, because the bugs a seed finds depend on its schema: many short runs find more than a few long ones. */
 const durationMs = 2000;
-/** First everybody gets some rows, so that later writes meet. */
+/** A fault-free start in which all nodes get some rows, so that later writes conflict. */
 const quietMs = 300;
 const everyMs = 30;
 
@@ -77,7 +76,9 @@ interface Change {
   readonly stage: number;
 }
 
-/** Each stage comes to some nodes, one after another, before the next one does; the last comes to all at the end of the faults. */
+/**
+ * Each stage reaches some nodes, one by one, before the next stage starts. The last reaches all when the faults end.
+ */
 function planChanges(draw: Draw, stages: number, nodes: number): Change[] {
   const changes: Change[] = [];
   const span = (durationMs - quietMs) / stages;
@@ -87,7 +88,7 @@ function planChanges(draw: Draw, stages: number, nodes: number): Change[] {
       Array.from({ length: nodes }, (_, n) => n),
       70,
     );
-    // The newest schema is somewhere, or nobody would get it.
+    // At least one node must get the stage, or it would never be deployed.
     if (reached.length === 0) reached.push(draw.between(0, nodes - 1));
     for (const node of reached) {
       changes.push({ atMs: Math.floor(fromMs + draw.between(0, 99) * 0.01 * span), node, stage });

@@ -1,8 +1,8 @@
-/** What the generators know of the tables that they made. */
+/** The generators' description of the tables that they created. */
 import type { Taking } from "./values.ts";
 
 export interface ColumnShape extends Taking {
-  /** As it stands in SQL, quoted where it must be. */
+  /** As written in SQL, quoted if necessary. */
   readonly name: string;
   /** Its definition, name included. */
   readonly sql: string;
@@ -22,23 +22,23 @@ export interface TableShape {
   readonly was?: string;
   readonly isLocal: boolean;
   readonly columns: readonly ColumnShape[];
-  /** PRIMARY KEY, UNIQUE, CHECK and FOREIGN KEY behind the columns. */
+  /** Table constraints after the columns: PRIMARY KEY, UNIQUE, CHECK and FOREIGN KEY. */
   readonly constraints: readonly string[];
   /** What follows the closing parenthesis. */
   readonly options: string;
 }
 
-/** Something that hangs on a table and may be dropped and made anew: an index, a view, a trigger. */
+/** An object that depends on a table and can be dropped and recreated: an index, a view or a trigger. */
 export interface ObjectShape {
   readonly name: string;
   readonly sql: string;
-  /** Of a view that takes inserts: its columns. */
+  /** For a view that accepts inserts: its columns. */
   readonly insertable: readonly ColumnShape[] | null;
-  /** Of a UNIQUE index: its table, and what stands behind ON CONFLICT for it. */
+  /** For a UNIQUE index: its table and its ON CONFLICT target. */
   readonly unique?: { readonly table: string; readonly target: string };
-  /** Of a virtual table and its triggers: the table whose rows it finds. */
+  /** For a virtual table and its triggers: the table that it indexes. */
   readonly searches?: string;
-  /** Of a trigger that inserts a row where another is deleted: the table of the new one. */
+  /** For a delete trigger that inserts a row: the table that it inserts into. */
   readonly bornOfDelete?: string;
 }
 
@@ -47,7 +47,7 @@ export interface SchemaShape {
   readonly objects: readonly ObjectShape[];
 }
 
-/** One definition a line, which is what shrinking takes away. */
+/** One definition per line, because shrinking removes whole lines. */
 export function tableSql(table: TableShape): string {
   const { name, was, isLocal, columns, constraints, options } = table;
   const former = was === undefined ? "" : ` /* patina: was ${was} */`;

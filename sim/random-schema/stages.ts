@@ -1,4 +1,4 @@
-/** A random schema and what becomes of it: each stage can follow the one before on a node that has rows. */
+/** Generates a random schema in stages. A node that has rows can migrate from each stage to the next. */
 import type { Draw } from "./draw.ts";
 import { makeIndex, makeSearch, makeTrigger, makeView } from "./objects.ts";
 import { hasReference, type ObjectShape, type SchemaShape, type TableShape } from "./shape.ts";
@@ -10,7 +10,7 @@ export interface StageOptions {
   readonly stages: number;
   /** An SQL expression for the present time. */
   readonly now: string;
-  /** Stands at the end of all names, so that schemas can be used side by side; empty by default. */
+  /** Appended to all names, so that several schemas can coexist; empty by default. */
   readonly suffix?: string;
 }
 
@@ -34,7 +34,7 @@ export function makeStages(draw: Draw, { stages, now, suffix = "" }: StageOption
       objects.push(...makeSearch(draw, `x${number++}${suffix}`, table));
     }
   }
-  made.push({ tables: [...tables], objects: withoutLastWord(tables, objects) });
+  made.push({ tables: [...tables], objects: withoutUnsyncableSearches(tables, objects) });
   while (made.length < stages) {
     for (let i = 0; i < tables.length; i++) {
       tables[i] = changeDefault(draw, tables[i] as TableShape);
@@ -54,16 +54,16 @@ export function makeStages(draw: Draw, { stages, now, suffix = "" }: StageOption
     const left = objects.filter((object) => !gone.has(groupOf(object)));
     objects.splice(0, objects.length, ...left);
     grow(objects, draw.between(0, 2));
-    made.push({ tables: [...tables], objects: withoutLastWord(tables, objects) });
+    made.push({ tables: [...tables], objects: withoutUnsyncableSearches(tables, objects) });
   }
   return made;
 }
 
 /**
- * Takes away virtual tables that plain SQLite does not keep level with their rows: where a foreign key changes
- * a row while it changes, or a trigger inserts a row again while it is deleted, SQLite tells of the first change last.
+ * Removes virtual tables that even plain SQLite cannot keep in sync with their rows. If a foreign key changes a row
+ * during an update, or a trigger re-inserts a row during its delete, SQLite fires the first change's triggers last.
  */
-function withoutLastWord(
+function withoutUnsyncableSearches(
   tables: readonly TableShape[],
   objects: readonly ObjectShape[],
 ): ObjectShape[] {
@@ -74,7 +74,7 @@ function withoutLastWord(
   return objects.filter(({ searches }) => searches === undefined || isTold(searches));
 }
 
-/** A view or a virtual table, and the triggers that are made for it, go together. */
+/** Groups a view or virtual table with its triggers, so that they are dropped together. */
 function groupOf({ name }: ObjectShape): string {
   return name.replace(/_(add|set|end)$/, "");
 }
@@ -88,7 +88,7 @@ function makeObject(
 ): ObjectShape[] {
   const at = draw.between(0, tables.length - 1);
   const table = tables[at] as TableShape;
-  // Triggers that set off one another in a circle end every statement.
+  // Mostly avoids trigger cycles, which make every statement fail.
   const other = draw.chance(95) ? (tables[at + 1] ?? table) : draw.one(tables);
   const kind = draw.between(0, 10);
   if (kind < 4) return [makeIndex(draw, name, table, isFirst)];

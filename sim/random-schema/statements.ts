@@ -1,11 +1,11 @@
-/** Random transactions as people write them, over the tables and views of a random schema. */
+/** Random, realistic transactions on the tables and views of a random schema. */
 import type { Draw } from "./draw.ts";
 import { anyCondition, anyExpression } from "./expressions.ts";
 import { type ColumnShape, keyOf, type SchemaShape, storedOf, type TableShape } from "./shape.ts";
 import { anyValue, keyValue } from "./values.ts";
 
 const or = ["", "", " OR REPLACE", " OR IGNORE", " OR ABORT", " OR FAIL", " OR ROLLBACK"];
-/** Mostly over keys that are taken. */
+/** Weighted towards OR REPLACE, because most inserts hit an existing key. */
 const orOfInsert = ["", " OR FAIL", " OR ROLLBACK", ...Array(5).fill(" OR REPLACE"), " OR IGNORE"];
 
 export function makeTransaction(draw: Draw, schema: SchemaShape): string[] {
@@ -20,7 +20,7 @@ export function makeTransaction(draw: Draw, schema: SchemaShape): string[] {
   return statements;
 }
 
-/** Rows to begin with: in each table some. */
+/** Inserts a few initial rows into each table. */
 export function firstRows(draw: Draw, schema: SchemaShape): string[] {
   return schema.tables.flatMap((table) =>
     [1, 2, 3].map(() => insertInto(draw, table.name, storedOf(table), "INSERT OR IGNORE")),
@@ -53,7 +53,7 @@ function namesOf(columns: readonly ColumnShape[]): string {
   return columns.map(({ name }) => name).join(", ");
 }
 
-/** What ON CONFLICT may name of its UNIQUE indexes. */
+/** The ON CONFLICT targets of the table's UNIQUE indexes. */
 function uniquesOf({ objects }: SchemaShape, { name }: TableShape): string[] {
   return objects.flatMap(({ unique }) => (unique?.table === name ? [unique.target] : []));
 }
@@ -100,7 +100,8 @@ function insertSelect(draw: Draw, table: TableShape, from: TableShape): string {
   });
   const names = from.columns.map(({ name }) => name);
   const select = `SELECT ${values.join(", ")} FROM ${from.name} WHERE ${anyCondition(draw, names)}`;
-  // SQLite reads on for ever where a trigger adds to what is being read; nothing interrupts a simulated node.
+  // Needs the LIMIT: SQLite never finishes if a trigger adds to the table being read, and nothing interrupts a
+  // simulated node.
   return `INSERT${draw.one(orOfInsert)} INTO ${table.name} (${namesOf(columns)}) ${select} LIMIT 9`;
 }
 

@@ -1,11 +1,11 @@
-/** Random tables with everything that a replicated one may have (`docs/schema.md`), and local ones. */
+/** Generates random replicated tables, using every feature they may have (`docs/schema.md`), and local tables. */
 import type { Affinity } from "../../core/crdt/schema.ts";
 import type { Draw } from "./draw.ts";
 import { anyCondition, anyExpression } from "./expressions.ts";
 import type { ColumnShape, TableShape } from "./shape.ts";
 import { anyDefault, defaultValue } from "./values.ts";
 
-/** A table before it has columns beside its key: others may refer to it already. */
+/** A table's name, options and key, chosen before its other columns so that foreign keys can already refer to it. */
 export interface TablePlan {
   readonly name: string;
   readonly isLocal: boolean;
@@ -44,7 +44,7 @@ const names = ["a", "b", "c", "d", "e", "f", '"select"', '"the ""x"""', "É", "g
 export function planTable(draw: Draw, name: string, mayBeLocal: boolean): TablePlan {
   const isLocal = draw.chance(10) && mayBeLocal;
   const isStrict = draw.chance(20);
-  // What most tables have.
+  // The most common key.
   if (draw.chance(35)) {
     const key = [{ name: "id", type: "INTEGER" }];
     return { name, isLocal, isStrict, withoutRowid: false, key };
@@ -70,7 +70,7 @@ function affinityOfType(type: string): Affinity {
   return "numeric";
 }
 
-/** @param all every table that it may refer to, itself included. */
+/** @param all the tables that its foreign keys may refer to, including itself. */
 export function makeTable(draw: Draw, plan: TablePlan, all: readonly TablePlan[]): TableShape {
   const { isStrict, withoutRowid, key } = plan;
   const single = key.length === 1 && draw.chance(70);
@@ -79,11 +79,11 @@ export function makeTable(draw: Draw, plan: TablePlan, all: readonly TablePlan[]
     const affinity = affinityOfType(type);
     const hasDefault = draw.chance(25);
     const made = hasDefault ? ` DEFAULT ${anyDefault(draw, affinity)}` : "";
-    // A default says so too.
+    // A key column with a default need not declare NOT NULL.
     const notNull = hasDefault && draw.chance(50) ? "" : " NOT NULL";
     const sql = `${name} ${type}${single ? " PRIMARY KEY" : ""}${notNull}${made}`;
     return {
-      ...madeOf(plan, name, affinity),
+      ...optionalColumn(plan, name, affinity),
       sql,
       isKey: true,
       isNotNull: true,
@@ -124,7 +124,10 @@ export function makeTable(draw: Draw, plan: TablePlan, all: readonly TablePlan[]
   };
 }
 
-/** @param isAdded to a table that has rows: what ALTER TABLE takes (sqlite.org/lang_altertable.html). */
+/**
+ * @param isAdded whether it is added to a table with rows, and so must suit ALTER TABLE
+ *   (sqlite.org/lang_altertable.html).
+ */
 export function makeColumn(
   draw: Draw,
   plan: TablePlan,
@@ -144,7 +147,7 @@ export function makeColumn(
 function plainColumn(draw: Draw, plan: TablePlan, name: string, isAdded: boolean): ColumnShape {
   const affinity = draw.one(affinities);
   const type = draw.one((plan.isStrict ? strictTypes : types)[affinity]);
-  const base = madeOf(plan, name, affinity);
+  const base = optionalColumn(plan, name, affinity);
   const policy = draw.chance(25) ? draw.one(["counter", "max", "min"]) : "";
   if (policy !== "" && !plan.isLocal) {
     const word = plan.isStrict ? ` /* patina: ${policy} */` : ` ${policy.toUpperCase()}`;
@@ -160,7 +163,7 @@ function plainColumn(draw: Draw, plan: TablePlan, name: string, isAdded: boolean
   const notNull = draw.chance(30);
   const hasDefault = (notNull && isAdded) || draw.chance(35);
   if (notNull) words.push("NOT NULL");
-  // Rows that are there need the same value on all nodes.
+  // Existing rows must get the same value on all nodes.
   const makeDefault = notNull && isAdded ? defaultValue : anyDefault;
   if (hasDefault) words.push(`DEFAULT ${makeDefault(draw, affinity)}`);
   if (draw.chance(12) && !isAdded) words.push("UNIQUE");
@@ -172,7 +175,7 @@ function plainColumn(draw: Draw, plan: TablePlan, name: string, isAdded: boolean
   return { ...base, sql: sentence(words), isNotNull: notNull, isRequired };
 }
 
-/** A table that exists, with another default of some column on which no row depends. */
+/** Sometimes adds or removes `DEFAULT CURRENT_TIMESTAMP` on a nullable text column, which affects no existing row. */
 export function changeDefault(draw: Draw, table: TableShape): TableShape {
   const changing = " DEFAULT CURRENT_TIMESTAMP";
   const at = table.columns.findIndex((column) => {
@@ -197,7 +200,7 @@ function generatedColumn(
 ): ColumnShape {
   const type = plan.isStrict ? "ANY" : draw.one(["TEXT", "INTEGER", "REAL", ""]);
   const kind = isAdded ? "VIRTUAL" : draw.one(["STORED", "VIRTUAL", ""]);
-  // Rows of a local table cannot stand aside for a type that they do not have.
+  // Rows of a local table cannot stand aside, so an added column must accept any type.
   const mayRefuse = plan.isStrict && !(isAdded && plan.isLocal);
   const exact = mayRefuse && draw.chance(30) ? draw.one(["INT", "TEXT"]) : type;
   const notNull = !isAdded && draw.chance(40) ? "NOT NULL" : "";
@@ -209,10 +212,10 @@ function generatedColumn(
     `(${anyExpression(draw, stored)})`,
     kind,
   ]);
-  return { ...madeOf(plan, name, "blob"), sql, isGenerated: true };
+  return { ...optionalColumn(plan, name, "blob"), sql, isGenerated: true };
 }
 
-/** To a table with a key of one column; it may be the table itself, and two may refer to each other. */
+/** A foreign key to a table with a one-column key. A table may refer to itself, and two tables to each other. */
 function reference(draw: Draw, plan: TablePlan, name: string, parent: TablePlan): ColumnShape {
   const [key] = parent.key;
   const parentType = key?.type ?? "TEXT";
@@ -221,11 +224,11 @@ function reference(draw: Draw, plan: TablePlan, name: string, parent: TablePlan)
   const to = draw.chance(50) ? ` (${key?.name ?? "id"})` : "";
   const sql = `${name} ${type} REFERENCES ${parent.name}${to}${actions(draw)}`;
   const target = { table: parent.name, key: key?.name ?? "id" };
-  return { ...madeOf(plan, name, affinity), sql, parent: target };
+  return { ...optionalColumn(plan, name, affinity), sql, parent: target };
 }
 
-/** A column that may be left out and may be NULL. */
-function madeOf({ isStrict }: TablePlan, name: string, affinity: Affinity) {
+/** The shape of an optional, nullable column. */
+function optionalColumn({ isStrict }: TablePlan, name: string, affinity: Affinity) {
   const never = { isKey: false, isGenerated: false, isNotNull: false, isRequired: false };
   return { name, affinity, isStrict, ...never };
 }

@@ -1,8 +1,8 @@
-/** SQL literals for columns: mostly what belongs there, now and then what nobody thought of. */
+/** Random SQL literals for columns: mostly ordinary values, sometimes edge cases. */
 import type { Affinity } from "../../core/crdt/schema.ts";
 import type { Draw } from "./draw.ts";
 
-/** Few, so that rows meet: in keys, in UNIQUE columns and in references. */
+/** Only a few values, so that rows collide in keys and UNIQUE columns, and references match. */
 const ordinary: Readonly<Record<Affinity, readonly string[]>> = {
   integer: ["0", "1", "2", "3", "4", "-1", "7"],
   text: ["'a'", "'b'", "'c'", "'d'", "'B'", "'a b'", "''"],
@@ -11,7 +11,7 @@ const ordinary: Readonly<Record<Affinity, readonly string[]>> = {
   blob: ["x'01'", "'a'", "x'0100'", "x''", "1"],
 };
 
-/** What breaks expressions, types and orders: limits of integers and reals, text that looks like numbers, text that is none. */
+/** Edge cases for expressions, types and ordering: extreme integers and reals, numeric-looking text, invalid text. */
 const odd: readonly string[] = [
   "NULL",
   "9007199254740993",
@@ -41,14 +41,14 @@ const odd: readonly string[] = [
   "TRUE",
 ];
 
-/** Of a column, what decides which values it takes. */
+/** The properties of a column that determine which values it accepts. */
 export interface Taking {
   readonly affinity: Affinity;
   readonly isStrict: boolean;
   readonly isNotNull: boolean;
 }
 
-/** A value that belongs into a key: of few, so that nodes write the same rows. */
+/** A key value from a small set, so that nodes write the same rows. */
 export function keyValue(draw: Draw, { affinity, isStrict }: Taking): string {
   return draw.chance(isStrict ? 1 : 3) ? draw.one(odd) : fitting(draw, affinity, isStrict, 3);
 }
@@ -65,7 +65,7 @@ function fitting(draw: Draw, affinity: Affinity, isStrict: boolean, most: number
   return draw.one(values.slice(0, most));
 }
 
-/** What a column of this affinity keeps whatever its table, the same for each row: as its DEFAULT, in a STRICT table too. */
+/** A constant DEFAULT that a column of this affinity accepts in any table, even a STRICT one. */
 export function defaultValue(draw: Draw, affinity: Affinity): string {
   const literals: Readonly<Record<Affinity, readonly string[]>> = {
     integer: ["0", "1", "-1", "9007199254740993", "(1 + 1)"],
@@ -77,7 +77,7 @@ export function defaultValue(draw: Draw, affinity: Affinity): string {
   return draw.one(literals[affinity]);
 }
 
-/** What stands behind DEFAULT: a literal, or an expression that gives something else for each row. */
+/** Any DEFAULT: a constant, or an expression whose value differs from row to row. */
 export function anyDefault(draw: Draw, affinity: Affinity): string {
   if (draw.chance(50)) return defaultValue(draw, affinity);
   const expressions: Readonly<Record<Affinity, readonly string[]>> = {

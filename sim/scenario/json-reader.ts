@@ -1,6 +1,6 @@
 /**
- * Reads checked values out of parsed JSON. What is wrong is thrown as a `ScenarioError` that names
- * the key's path and the mend; `parse.ts` turns it into a tagged value, so it never leaves this folder.
+ * Reads validated values from parsed JSON. Invalid input throws a `ScenarioError` with the key's path and how to fix
+ * it. `parse.ts` turns that into an error result, so the exception never leaves this folder.
  */
 import { nearest } from "../../core/base/nearest.ts";
 
@@ -19,7 +19,7 @@ export function show(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 57)}…` : text;
 }
 
-/** An object none of whose keys is unknown. */
+/** Reads an object, rejecting any key not in `keys`. */
 export function readObject(value: unknown, path: string, keys: readonly string[]): JsonObject {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new ScenarioError(path, `must be an object, not ${show(value)}`);

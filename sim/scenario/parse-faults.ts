@@ -1,4 +1,4 @@
-/** The `faults` of a scenario file, each by itself; `timeline.ts` checks that they fit together. */
+/** Parses each entry of a scenario file's `faults`; `timeline.ts` checks that they are consistent with each other. */
 import {
   at,
   readArray,
@@ -24,7 +24,7 @@ export interface FaultContext {
   readonly network: NetworkSpec;
 }
 
-/** The keys of each kind, beside `kind`. */
+/** The keys that each kind allows besides `kind`. */
 const keysOf: Readonly<Record<Fault["kind"], readonly string[]>> = {
   partition: ["atMs", "groups", "oneway", "untilMs"],
   link: ["atMs", "from", "to", "loss", "latencyMs", "cut", "untilMs"],
@@ -50,7 +50,7 @@ const keysOf: Readonly<Record<Fault["kind"], readonly string[]>> = {
 
 const faultKinds = Object.keys(keysOf) as Fault["kind"][];
 
-/** How many of the entries are joins, told before they are checked: node numbers depend on it. */
+/** Counts the joins before validation, because they determine which node numbers are valid. */
 export function countJoins(json: unknown): number {
   if (!Array.isArray(json)) return 0;
   return json.filter((item) => (item as { kind?: unknown } | null)?.kind === "join").length;
@@ -150,7 +150,7 @@ function readFault(json: unknown, path: string, context: FaultContext, next: num
         kind,
         atMs,
         node: node(),
-        // Stamps have 48 bits of milliseconds: three thousand years stay far inside.
+        // Stamps have 48 bits of milliseconds, so a jump of three thousand years fits easily.
         jumpMs: readNumber(
           required(o["jumpMs"], at(path, "jumpMs")),
           at(path, "jumpMs"),

@@ -16,7 +16,7 @@ import { nearest } from "../../core/base/nearest.ts";
 import type { NetworkSpec, NodeSpec } from "./scenario.ts";
 import { maxNodes } from "./scenario.ts";
 
-/** An hour: longer delays say that another unit was meant. */
+/** One hour: a longer delay is probably in the wrong unit. */
 const maxLatencyMs = 3_600_000;
 
 export function readNetwork(json: unknown): NetworkSpec {

@@ -1,4 +1,6 @@
-/** The schema of a scenario: `CREATE` statements, of which the simulator itself knows replicated tables alone. */
+/**
+ * Parses a scenario's schema, a list of `CREATE` statements. The simulator itself only understands replicated tables.
+ */
 import { parseSchema } from "../../core/crdt/parse-schema.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import { readArray, readString, ScenarioError } from "./json-reader.ts";
@@ -17,12 +19,15 @@ export function readSchema(json: unknown, path: string): ReadSchema {
   return { schema, tables: parsed.tables };
 }
 
-/** The replicated tables of a schema that was read before. */
+/** The replicated tables of an already validated schema. */
 export function tablesOf(schema: readonly string[]): readonly TableSchema[] {
   return readSchema(schema, "schema").tables;
 }
 
-/** Indexes, views, triggers, virtual and local tables, each an entry of its own: only a store that takes SQL has them. */
+/**
+ * Whether a statement creates an index, view, trigger, virtual table or local table. Only SQL stores support these, and
+ * each must be its own entry.
+ */
 export function isForSql(sql: string): boolean {
   return (
     /^\s*CREATE\s+(UNIQUE\s+)?(INDEX|VIEW|TRIGGER|VIRTUAL)\b/i.test(sql) ||

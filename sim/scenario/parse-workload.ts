@@ -41,11 +41,11 @@ const randomKeys = [
 
 export function readWorkload(json: unknown, context: WorkloadContext): Workload[] {
   return readArray(json ?? [], "workload").map((item, i) =>
-    readOne(item, `workload[${i}]`, context),
+    readEntry(item, `workload[${i}]`, context),
   );
 }
 
-function readOne(json: unknown, path: string, context: WorkloadContext): Workload {
+function readEntry(json: unknown, path: string, context: WorkloadContext): Workload {
   const any = readObject(json, path, [...randomKeys, "atMs", "node", "ops", "statements"]);
   const kind = readOneOf(required(any["kind"], at(path, "kind")), at(path, "kind"), [
     "random",
@@ -60,7 +60,7 @@ function readOne(json: unknown, path: string, context: WorkloadContext): Workloa
       const ops = readArray(required(o["ops"], at(path, "ops")), at(path, "ops"));
       return {
         kind,
-        ...readWhere(o, path, context),
+        ...readTimeAndNode(o, path, context),
         ops: ops.map((op, i) => readOp(op, `${path}.ops[${i}]`, context.tables)),
       };
     }
@@ -68,7 +68,7 @@ function readOne(json: unknown, path: string, context: WorkloadContext): Workloa
       const o = readObject(json, path, ["kind", "atMs", "node", "statements"]);
       return {
         kind,
-        ...readWhere(o, path, context),
+        ...readTimeAndNode(o, path, context),
         statements: readArray(
           required(o["statements"], at(path, "statements")),
           at(path, "statements"),
@@ -78,7 +78,7 @@ function readOne(json: unknown, path: string, context: WorkloadContext): Workloa
   }
 }
 
-function readWhere(
+function readTimeAndNode(
   o: Readonly<Record<string, unknown>>,
   path: string,
   context: WorkloadContext,
@@ -177,7 +177,7 @@ function readTable(json: unknown, path: string, tables: readonly TableSchema[]):
   throw new ScenarioError(path, `there is no table ${show(name)}; ${hint}`);
 }
 
-/** What each operation is followed by. */
+/** The arguments of each operation. */
 const opForms = {
   insert: "table, row",
   upsert: "table, row",
@@ -225,7 +225,7 @@ function readFill(list: readonly unknown[], path: string, table: TableSchema): O
   return ["fill", table.name, from, to, row as Record<string, unknown>];
 }
 
-/** The row of a fill for one number: `$i` in text, and `{"$":"i"}` as a number. */
+/** Row `i` of a fill: substitutes the number for `$i` in strings and for the value `{"$":"i"}`. */
 export function fillRow(row: unknown, i: number): unknown {
   if (typeof row !== "object" || row === null) return row;
   const filled: Record<string, unknown> = {};

@@ -1,4 +1,4 @@
-/** From a scenario file to a scenario, or to one line that names file, key and mend. */
+/** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
 import { oddSignIn } from "../../core/base/odd-signs.ts";
 import {
   at,

@@ -13,7 +13,7 @@ export interface Scenario {
   readonly summary: string;
   readonly nodes: readonly NodeSpec[];
   readonly durationMs: number;
-  /** `CREATE` statements; all but replicated tables are for stores that take SQL. */
+  /** `CREATE` statements. Anything but a replicated table applies only to SQL stores. */
   readonly schema: readonly string[];
   readonly network: NetworkSpec;
   readonly clocks: { readonly skewMsMax: number; readonly driftPpmMax: number };
@@ -22,21 +22,21 @@ export interface Scenario {
   readonly expect: {
     readonly convergeWithinMs: number;
     readonly violations: number;
-    /** How often a node may hold another for dead that runs and can be reached; not there: it is not looked at. */
+    /** How many times a node may declare a running, reachable node down. Not checked if absent. */
     readonly falseDeaths?: number;
   };
   /** Timing of membership: `core/swim`'s profiles. */
   readonly profile: "lan" | "wan" | "fast";
   readonly broadcast: "tree" | "flood";
-  /** `cold`: nodes know only whom to ask. `warm`: every node knows every other from the beginning. */
+  /** `cold`: nodes know only their seeds. `warm`: every node knows every other from the start. */
   readonly start: "cold" | "warm";
-  /** The numbers of the nodes through which all join; not there: every node names others, up to five. */
+  /** The numbers of the nodes through which all others join. If absent, each node gets its own list of seeds. */
   readonly seeds?: readonly number[];
-  /** Every so often the members agree on the tombstones that may be forgotten; not there: never. */
+  /** How often the members agree on which tombstones to collect. If absent, they never do. */
   readonly collect?: CollectSpec;
-  /** Members do as where versions are signed, and one may lie; not there: no. */
+  /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
-  /** The seed for runs that are given none; a shrunk scenario carries the one it fails with. */
+  /** The default seed for runs. A shrunk scenario carries the seed with which it fails. */
   readonly seed: string | null;
 }
 
@@ -47,7 +47,7 @@ export interface NodeSpec {
 
 export interface CollectSpec {
   readonly everyMs: number;
-  /** A member that is down for longer holds that up no more. */
+  /** A member that is down for longer than this no longer blocks collection. */
   readonly forgetAfterMs: number;
 }
 
@@ -60,7 +60,7 @@ export interface NetworkSpec {
   readonly bandwidthBytesPerSec: number | null;
 }
 
-/** A value as the file has it. */
+/** A row as written in the scenario file. */
 export type RowJson = Readonly<Record<string, TaggedValue>>;
 export type Row = Readonly<Record<string, Value>>;
 
@@ -106,7 +106,7 @@ export type Workload =
 
 export type DiskFate = "kept" | "torn" | "lost";
 
-/** What the nemesis may begin. */
+/** The fault kinds that the nemesis can start. */
 export const nemesisKinds = [
   "partition",
   "link",
@@ -123,7 +123,7 @@ export const nemesisKinds = [
   "canary",
 ] as const;
 
-/** What it begins where nothing is said. */
+/** The kinds that the nemesis uses by default. */
 export const usualKinds = nemesisKinds.filter(
   (kind) => kind !== "alter" && kind !== "move" && kind !== "canary",
 );
@@ -136,7 +136,7 @@ export type Fault =
       readonly atMs: number;
       readonly groups: readonly (readonly number[])[];
       readonly oneway: boolean;
-      /** It ends by itself at this time; null: by `heal` or the end of the run. */
+      /** When the partition ends. If null, it lasts until a `heal` or the end of the faults. */
       readonly untilMs: number | null;
     }
   | {
@@ -157,7 +157,7 @@ export type Fault =
       readonly disk: DiskFate;
     }
   | { readonly kind: "restart"; readonly atMs: number; readonly node: number }
-  /** The process ends, and the next one is to be in another region. */
+  /** The process stops and restarts, configured for another region. */
   | {
       readonly kind: "move";
       readonly atMs: number;
@@ -182,16 +182,16 @@ export type Fault =
       readonly atMs: number;
       readonly name: string;
       readonly region: string;
-      /** The node asked for the cluster; null: any. */
+      /** The node to bootstrap from; null for the default seeds. */
       readonly bootstrap: number | null;
-      /** The node whose address it takes, by mistake; null: it has its own. */
+      /** The node whose address the joiner takes by misconfiguration; null for its own address. */
       readonly address: number | null;
-      /** The node of whose disk it has an image, taken at that moment; left out: its disk is empty. */
+      /** The node whose disk the joiner copies at that moment. If absent, its disk is empty. */
       readonly copyOf?: number;
-      /** It cannot tell that from its machine: only from the others. */
+      /** The joiner cannot detect locally that its disk is a copy, and can only learn it from its peers. */
       readonly unnoticed?: true;
     }
-  /** The node sends garbage and damaged copies of true messages, beside its own, until `toMs`. */
+  /** Until `toMs`, the node sends garbage and corrupted copies of real messages besides its normal traffic. */
   | {
       readonly kind: "hostile";
       readonly atMs: number;
@@ -199,28 +199,30 @@ export type Fault =
       readonly node: number;
       readonly ratePerSec: number;
     }
-  /** The node gets other schema files. One that is down reads them when it starts. */
+  /** The node gets new schema files. If it is down, it reads them at its next start. */
   | {
       readonly kind: "schema";
       readonly atMs: number;
       readonly node: number;
       readonly schema: readonly string[];
     }
-  /** An operator at the node changes the schema of the whole cluster: change `change` of `schema-edits.ts`. */
+  /** An operator changes the cluster's schema from this node, using edit number `change` of `schema-edits.ts`. */
   | {
       readonly kind: "alter";
       readonly atMs: number;
       readonly node: number;
       readonly change: number;
     }
-  /** An operator has the node apply changes of a table first, and all others so many seconds later; 0: at once again. */
+  /**
+   * An operator makes this node apply a table's changes first, and all others `seconds` later. 0 turns the delay off.
+   */
   | {
       readonly kind: "canary";
       readonly atMs: number;
       readonly node: number;
       readonly seconds: number;
     }
-  /** One stored cell of the node changes its value with no trace in the books. */
+  /** One stored cell on the node changes its value, without the ledger knowing. */
   | { readonly kind: "bitrot"; readonly atMs: number; readonly node: number }
   | {
       readonly kind: "random";
@@ -236,5 +238,5 @@ export const defaultSchema: readonly string[] = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)",
 ];
 
-/** Pairs of nodes are keyed in one small integer (`network/network.ts`). */
+/** Limited because a pair of nodes is encoded in one small integer (`network/links.ts`). */
 export const maxNodes = 16_000;

@@ -1,4 +1,6 @@
-/** Whether the faults of a scenario fit together in time: nobody crashes who is down already, and so on. */
+/**
+ * Checks that a scenario's faults are consistent over time: for example, that no node crashes while it is already down.
+ */
 import { unreachable } from "../../core/base/assert.ts";
 import { ScenarioError } from "./json-reader.ts";
 import type { Fault, Workload } from "./scenario.ts";
@@ -6,14 +8,14 @@ import type { Fault, Workload } from "./scenario.ts";
 type Life = "running" | "crashed" | "paused" | "left";
 
 interface NodeLife {
-  /** When it begins to exist. */
+  /** When the node joins; 0 for an initial node. */
   readonly fromMs: number;
   life: Life;
   blocked: boolean;
   hostileUntilMs: number;
-  /** The entry by which it joins at another's address; −1: it has its own. */
+  /** The index of the join that gives it another node's address; −1 if it has its own. */
   readonly twinBy: number;
-  /** The entry that brought `life` about, for the message. */
+  /** The index of the fault that last set `life`, for error messages. */
   by: number;
 }
 
@@ -54,7 +56,7 @@ export function checkTimeline(
   });
 }
 
-/** Two nodes at one address never agree on who it is: the second must be gone when the run is judged. */
+/** Two nodes at one address never agree on who owns it, so the second must leave before the final checks. */
 function checkTwins(faults: readonly Fault[], nodes: readonly NodeLife[]): void {
   const random = faults.findIndex(({ kind }) => kind === "random");
   nodes.forEach(({ life, twinBy }, n) => {
@@ -130,7 +132,7 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
   const { life } = node;
   switch (fault.kind) {
     case "crash":
-      // A node may crash on its way out; if it is gone by then, nothing happens.
+      // A node may crash while leaving; if it has already left, nothing happens.
       if (life === "crashed") refuse("is crashed already; restart it first");
       node.blocked = false;
       become("crashed");

@@ -1,4 +1,4 @@
-/** The built-in scenarios: what `patina sim --list` names. Each is a scenario file that depends on the number of nodes. */
+/** The built-in scenarios that `patina sim --list` shows. Each builds a scenario file for a given number of nodes. */
 import { assert } from "../../core/base/assert.ts";
 import { nearest } from "../../core/base/nearest.ts";
 import { parseScenario } from "../scenario/parse.ts";
@@ -16,10 +16,10 @@ export interface BuiltIn {
   readonly name: string;
   /** One sentence. */
   readonly summary: string;
-  /** How many nodes by default, and at the least. */
+  /** The default and the minimum number of nodes. */
   readonly nodes: number;
   readonly minNodes: number;
-  /** The scenario file for so many nodes, without name and summary. */
+  /** The scenario file for this number of nodes, without name and summary. */
   build(nodes: number): Readonly<Record<string, unknown>>;
 }
 
@@ -46,7 +46,7 @@ export function suggestScenario(name: string): string | null {
   );
 }
 
-/** The scenario resolved. @throws RangeError for too few nodes. */
+/** Builds and parses a built-in scenario. @throws RangeError for too few nodes. */
 export function buildScenario(builtIn: BuiltIn, nodes = builtIn.nodes): Scenario {
   if (!Number.isInteger(nodes) || nodes < builtIn.minNodes) {
     throw new RangeError(`${builtIn.name} takes at least ${builtIn.minNodes} nodes, not ${nodes}`);

@@ -1,4 +1,4 @@
-/** Wall clocks that lie. */
+/** Scenarios with skewed, drifting and jumping wall clocks. */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, writes } from "./parts.ts";
 

@@ -38,7 +38,7 @@ export const crashScenarios: readonly BuiltIn[] = [
       faults: [
         { kind: "leave", atMs: 8000, node: 0 },
         { kind: "restart", atMs: 12_000, node: 0 },
-        // Without its disk it knows nobody: those who name it find it.
+        // Without its disk the seed knows no members; the others must find it through their seed list.
         { kind: "crash", atMs: 20_000, node: 0, disk: "lost" },
         { kind: "restart", atMs: 35_000, node: 0 },
         { kind: "leave", atMs: 45_000, node: 0 },
@@ -60,7 +60,7 @@ export const crashScenarios: readonly BuiltIn[] = [
       workload: [writes(60_000, 60)],
       faults: [
         { kind: "join", atMs: 8000, copyOf: 0 },
-        // On the other side of a cut, and alone.
+        // One copy is partitioned from its original, the other from every node.
         { kind: "join", atMs: 16_000, copyOf: 1 },
         { kind: "join", atMs: 16_000, copyOf: 2 },
         {

@@ -1,9 +1,9 @@
-/** Faults that the seed draws: of every kind, alone and together with what operators and members do. */
+/** Scenarios with random faults of every kind, alone or combined with schema changes and tombstone collection. */
 import { nemesisKinds } from "../scenario/scenario.ts";
 import type { BuiltIn } from "./built-in.ts";
 import { writes } from "./parts.ts";
 
-/** Where all of them take place. */
+/** The network, clocks and expectations that these scenarios share. */
 const troubled = {
   network: { latencyMs: { min: 1, max: 20 }, loss: 0.02, duplicate: 0.01, corrupt: 0.005 },
   clocks: { skewMsMax: 500, driftPpmMax: 200 },

@@ -1,4 +1,4 @@
-/** Networks that come apart. */
+/** Scenarios with network partitions. */
 import type { BuiltIn } from "./built-in.ts";
 import { halves, ordinaryNetwork, range, writes } from "./parts.ts";
 

@@ -1,4 +1,4 @@
-/** Regional tables: each region has rows of its own, and a node that moves has those of where it is. */
+/** Scenarios with regional tables: each region has its own rows, and a node that moves gets those of its new region. */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range, writes } from "./parts.ts";
 
@@ -38,7 +38,7 @@ export const regionScenarios: readonly BuiltIn[] = [
         { kind: "restart", atMs: 16_000, node: 4 },
         { kind: "move", atMs: 20_000, node: 1, region: "nrt" },
         { kind: "move", atMs: 26_000, node: 0, region: "ams" },
-        // All that are in one region at that time are to leave it.
+        // All nodes then in `nrt` are told to leave it at once.
         ...range(0, nodes).flatMap((node) =>
           node === 1 || node % places.length === 2
             ? [{ kind: "move", atMs: 32_000, node, region: "ams" }]
@@ -67,7 +67,7 @@ export const regionScenarios: readonly BuiltIn[] = [
           everyMs: 1000,
           kinds: ["move", "partition", "link", "crash", "pause", "block", "clock", "leave", "join"],
         },
-        // Many are on their way at once.
+        // Many nodes move at the same time.
         { kind: "random", fromMs: 15_000, toMs: 16_500, everyMs: 60, kinds: ["move"] },
       ],
     }),

@@ -1,11 +1,11 @@
-/** A run told as a scenario without chance in it: every write and every fault that happened, at its time. */
+/** Turns a run into an explicit scenario that lists every write and fault that happened, with its time. */
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { Run } from "../run.ts";
 import type { OpJson, RowJson, Scenario, Workload } from "../scenario/scenario.ts";
 
-/** `run` was recorded. */
+/** `run` must have been created with `record`. */
 export function explicitScenario(run: Run): Scenario {
   const { scenario } = run;
   const writes: Workload[] = run.ranTasks.map(({ atUs, node, ops }) => ({

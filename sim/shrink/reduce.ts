@@ -1,6 +1,9 @@
-/** Delta debugging (Zeller and Hildebrandt, IEEE TSE 2002): the smallest part of a list that still does it, by removing ever smaller pieces. */
+/**
+ * Delta debugging (Zeller and Hildebrandt, IEEE TSE 2002): finds a minimal sublist that still fails, by removing ever
+ * smaller pieces.
+ */
 
-/** `still` says whether a shorter list does it too; it may be asked any number of times. */
+/** `still` returns whether a shorter list still fails; it may be called any number of times. */
 export function reduceList<T>(
   items: readonly T[],
   still: (fewer: readonly T[]) => boolean,

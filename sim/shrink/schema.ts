@@ -1,9 +1,9 @@
-/** Smaller schemas: without some of their objects, or some of the lines of their tables, in all files alike. */
+/** Shrinks a schema by removing objects, or lines of table definitions, from all of a scenario's schemas at once. */
 import type { Scenario } from "../scenario/scenario.ts";
 
 type Edit = (sql: string) => string | null;
 
-/** What each `CREATE` statement makes, as its first words say. */
+/** The objects in the schemas, each identified by the first words of its `CREATE` statement. */
 export function objectsOf(scenario: Scenario): string[] {
   return [...new Set(statementsOf(scenario).map(headOf))];
 }
@@ -12,7 +12,7 @@ export function withObjects(scenario: Scenario, heads: readonly string[]): Scena
   return edited(scenario, (sql) => (heads.includes(headOf(sql)) ? sql : null));
 }
 
-/** Definitions that stand on a line of their own, each after its table. */
+/** The column and constraint definitions that have a line of their own, each prefixed with its table. */
 export function linesOf(scenario: Scenario): string[] {
   return [...new Set(statementsOf(scenario).flatMap((sql) => bodyOf(sql).map(nameLine(sql))))];
 }

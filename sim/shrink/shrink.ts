@@ -1,6 +1,6 @@
 /**
- * Makes a small scenario out of a failing run. First every random write and fault is spelled out. Then nodes, faults,
- * writes, and the network's loss, duplication and damage are taken away, as long as the same check still fails.
+ * Shrinks a failing run to a small scenario. First makes every random write and fault explicit. Then removes nodes,
+ * faults, writes, and the network's loss, duplication and corruption, as long as the same check still fails.
  */
 import type { CheckName } from "../check/check.ts";
 import { createRun, type RunOptions } from "../run.ts";
@@ -16,7 +16,7 @@ export interface ShrinkOptions {
   /** The seed with which the scenario fails. */
   readonly seed: string;
   readonly storeFactory?: RunOptions["storeFactory"];
-  /** Runs spent at the most. */
+  /** The most runs to try. */
   readonly maxRuns?: number;
   readonly progress?: (progress: ShrinkProgress) => void;
 }
@@ -42,9 +42,9 @@ export interface Shrunk {
 }
 
 const defaultMaxRuns = 400;
-/** Runs are looked into this often, to stop a failing one at once. */
+/** How often a run is checked for violations, so that a failing one stops early. */
 const sliceUs = 1_000_000;
-/** Past the violation that much of the scenario's time is kept. */
+/** How much of the scenario is kept after the violation. */
 const tailMs = 100;
 
 export function sizeOf(scenario: Scenario): ScenarioSize {
@@ -85,14 +85,14 @@ interface Failure {
   readonly explicit: Scenario;
 }
 
-function shapeOf(detail: string): string {
+function maskNumbers(detail: string): string {
   return detail.replace(/[0-9a-f]{6,}|\d+/g, "#");
 }
 
 class Search {
   best!: Scenario;
   check: CheckName = "converge";
-  /** What the violation says, without its numbers. */
+  /** The violation's message, with its numbers masked. */
   wanted = "";
   runs = 0;
   readonly #options: ShrinkOptions;
@@ -116,11 +116,11 @@ class Search {
     const violation = run.world.violations[0];
     if (violation === undefined) return null;
     const { check, atMs, detail } = violation;
-    return { check, atMs, detail: shapeOf(detail), explicit: explicitScenario(run) };
+    return { check, atMs, detail: maskNumbers(detail), explicit: explicitScenario(run) };
   }
 
-  /** Whether a candidate is valid and fails the same check. */
-  #tries(candidate: Scenario): boolean {
+  /** Runs a candidate and returns whether it fails the same check. */
+  #stillFails(candidate: Scenario): boolean {
     if (this.left <= 0) return false;
     this.runs++;
     this.#options.progress?.({ runs: this.runs, size: sizeOf(this.best) });
@@ -130,24 +130,24 @@ class Search {
     });
     for (let untilUs = sliceUs; ; untilUs += sliceUs) {
       const done = run.step(untilUs);
-      if (run.world.violations.some((violation) => this.#isSame(violation))) return true;
+      if (run.world.violations.some((violation) => this.#isSameViolation(violation))) return true;
       if (done) return false;
     }
   }
 
-  /** Handlers may throw for many reasons, and each scenario made smaller may be one more. */
-  #isSame({ check, detail }: Violation): boolean {
-    return check === this.check && (check !== "no-crash" || shapeOf(detail) === this.wanted);
+  /** For `no-crash` the message must match too: a shrunk scenario may make a handler throw for a different reason. */
+  #isSameViolation({ check, detail }: Violation): boolean {
+    return check === this.check && (check !== "no-crash" || maskNumbers(detail) === this.wanted);
   }
 
   take(candidate: Scenario): boolean {
     const whole = withoutOrphans(candidate);
-    if (whole === null || !this.#tries(whole)) return false;
+    if (whole === null || !this.#stillFails(whole)) return false;
     this.best = whole;
     return true;
   }
 
-  /** Nothing after the violation matters. */
+  /** Cuts the scenario off shortly after the violation. */
   shorten(atMs: number): void {
     const { best } = this;
     const endMs = Math.ceil(Math.min(best.durationMs, atMs + tailMs));
@@ -223,7 +223,7 @@ class Search {
   }
 }
 
-/** Takes out what lost its sense when something before it went: the restart of a node that no longer crashes. */
+/** Removes faults made invalid by an earlier removal, such as the restart of a node that no longer crashes. */
 function withoutOrphans(scenario: Scenario): Scenario | null {
   let whole = scenario;
   for (;;) {

@@ -1,7 +1,7 @@
-/** A scenario with one node less: those after it move up, and what was about it goes. */
+/** Removes one node from a scenario, along with its faults and writes, and renumbers the later nodes. */
 import type { Fault, Scenario, Workload } from "../scenario/scenario.ts";
 
-/** Null where the scenario would have no node, or no seed, left. `node`: one of those at the start. */
+/** `node` must be an initial node. Null if no node or no seed would be left. */
 export function withoutNode(scenario: Scenario, node: number): Scenario | null {
   if (scenario.nodes.length <= 1) return null;
   const moved = (n: number): number => (n > node ? n - 1 : n);
@@ -41,7 +41,7 @@ function withoutNodeInFault(
       const groups = fault.groups
         .map((group) => group.filter((n) => n !== node).map(moved))
         .filter((group) => group.length > 0);
-      // A one-way cut is told by its first group.
+      // A one-way partition is defined by its first group.
       const firstGone = fault.oneway && fault.groups[0]?.every((n) => n === node) === true;
       return groups.length < 2 || firstGone ? null : { ...fault, groups };
     }

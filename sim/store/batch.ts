@@ -1,4 +1,4 @@
-/** The answer to one call of `receive`, as it comes together. */
+/** Builds the result of one call of `receive`. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { emptySummary } from "../../core/crdt/state-summary.ts";
 import type { ReceiveOutcome, StoreSummary, VersionOutcome } from "../../core/node/store.ts";
@@ -9,10 +9,10 @@ export class Batch implements ReceiveOutcome {
   late?: readonly VersionOutcome[];
   farFuture = 0;
   summary: StoreSummary = emptySummary;
-  // Private: an outcome is handed out as it is, and shows no more than its interface says.
+  // Private, because this object is returned as the outcome and must show only that interface's fields.
   #touched: PartialVersion[] | null = null;
 
-  /** Versions of which parts came, in order of the first. */
+  /** The partial versions that received chunks, in order of their first chunk. */
   get touched(): readonly PartialVersion[] {
     return this.#touched ?? [];
   }
@@ -21,13 +21,13 @@ export class Batch implements ReceiveOutcome {
     (this.#touched ??= []).push(partial);
   }
 
-  /** Mostly there is one outcome: as a literal it takes a third of the room that `push` would make. */
+  /** Adds an outcome. Usually there is only one, and an array literal takes a third of the memory that `push` would. */
   say(outcome: VersionOutcome): void {
     if (this.versions.length === 0) this.versions = [outcome];
     else this.versions.push(outcome);
   }
 
-  /** Of versions that came together with the schema for which they waited, it is told what has become of them. */
+  /** Reports versions released from quarantine: updates those that came in this batch, and lists the rest in `late`. */
   released(versions: readonly VersionOutcome[]): void {
     const late = new Set(versions);
     this.versions = this.versions.map((one) => {
@@ -41,7 +41,7 @@ export class Batch implements ReceiveOutcome {
     if (late.size > 0) this.late = [...late];
   }
 
-  /** Said once for a version, however many of its chunks come. */
+  /** Reports a version as already held, once for a run of its chunks. */
   known(actor: ActorId, version: number): void {
     const last = this.versions.at(-1);
     if (last?.actor === actor && last.version === version) return;

@@ -1,7 +1,6 @@
 /**
- * Which tombstones a store in memory has forgotten. Only the simulator asks for them again: it makes images of disks, and
- * the store that a power loss leaves behind, by merging all versions once more. Rows that these versions deleted must not
- * come back by that.
+ * The tombstones that a memory store has collected. Only the simulator needs this: it builds disk images, and the store
+ * left by a power loss, by merging all versions again, and that must not bring deleted rows back.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";
@@ -9,7 +8,7 @@ import type { VersionRange } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 
 interface Era {
-  /** Versions held when it began. Changes that later ones made to a forgotten row belong to one that was inserted again. */
+  /** The versions held when the era began. A later version's change to a forgotten row belongs to a re-inserted row. */
   readonly before: VersionSet;
   /** By row, the causal length of the tombstone that was forgotten. */
   readonly rows: Map<string, number>;

@@ -1,4 +1,4 @@
-/** What a store in memory holds back for canary tables (`core/crdt/canary.ts`). */
+/** Decides which versions a memory store holds back for canary tables (`core/crdt/canary.ts`). */
 import type { Hlc } from "../../core/clock/hlc.ts";
 import {
   type Canary,
@@ -16,13 +16,13 @@ import { isReal } from "../../core/crdt/value.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { MemoryState } from "./memory-state.ts";
 
-/** Why a version with such changes is held back; null: it is not. */
+/** Returns why a version with these changes is held back, or null if it is not. */
 export type WhyHeld = (changes: readonly PreparedChange[]) => string | null;
 
 export class MemoryCanaries {
-  /** What the node is called. */
+  /** The node's name. */
   name = "";
-  /** The wall clock, as the store was last told. */
+  /** The wall clock time last passed to the store. */
   nowMs = 0;
   #held: HeldTables = new Map();
 
@@ -31,7 +31,7 @@ export class MemoryCanaries {
     this.#held = heldBy(name, canariesIn(state));
   }
 
-  /** Of a version with this stamp, of another author; null: nothing is held back. */
+  /** The hold-back test for another author's version with this stamp; null if no table is held back. */
   whyHeld(hlc: Hlc): WhyHeld | null {
     const held = this.#held;
     if (held.size === 0) return null;
@@ -41,7 +41,7 @@ export class MemoryCanaries {
     };
   }
 
-  /** As `SimStore.orderCanary`. @param last stamp that the store knows. */
+  /** The operations for `SimStore.orderCanary`. @param last the latest stamp that the store knows */
   order(state: MemoryState, first: string, seconds: number, last: Hlc): readonly Op[] {
     const table = [...state.tables.keys()].findLast((name) => name !== schemaTable);
     const id = table === undefined ? undefined : state.tables.get(table)?.rules.id;

@@ -1,13 +1,13 @@
 /**
- * Disks of simulated nodes that hold stores in memory. A crash keeps the store, takes it back to
- * its last checkpoint, or loses it; the identity epoch is as safe as the node's identity itself.
+ * Simulated disks that hold memory stores. A crash keeps the store, rolls it back to its last checkpoint, or loses it.
+ * The identity epoch is lost only together with the node's identity.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";
 import type { Disk, StoreFactory } from "../store-factory.ts";
 import { MemoryStore, type MemoryStoreOptions } from "./memory-store.ts";
 
-/** Options of every store made, but for what an opening decides. */
+/** Options for every store created, except those that `open` supplies. */
 export type MemoryDiskOptions = Omit<MemoryStoreOptions, "actor" | "schema">;
 
 export function memoryStores(options: MemoryDiskOptions = {}): StoreFactory {
@@ -82,7 +82,7 @@ class MemoryDisk implements Disk {
   image(wallMs: number, lies = false): MemoryDisk {
     const disk = new MemoryDisk(this.#options);
     const held = this.#contents;
-    // It was lost, and so is the image of it empty.
+    // The image of a lost disk is empty.
     if (held !== null) {
       disk.#contents = { ...held, store: held.store.copy(wallMs, held.schema, lies) };
     }

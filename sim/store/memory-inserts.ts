@@ -1,4 +1,4 @@
-/** Which rows the own versions of a store in memory have inserted (`Store.ownInserts`). */
+/** Tracks which rows a memory store's own versions inserted (`Store.ownInserts`). */
 import type { ActorId } from "../../core/base/ids.ts";
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";

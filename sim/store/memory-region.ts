@@ -1,4 +1,7 @@
-/** Of which region the rows of regional tables are, and whether they take writes (`runtime/store/engine/stored-region.ts`). */
+/**
+ * The region that a store's regional rows belong to, and whether regional tables accept writes
+ * (`runtime/store/engine/stored-region.ts`).
+ */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import {
@@ -41,12 +44,12 @@ export class MemoryRegion {
     return regionalAuthor(actor, this.#mark);
   }
 
-  /** For a moment, since the node is about to leave. */
+  /** Briefly refuses writes to regional tables, because the node is about to leave the region. */
   close(wallMs: number): void {
     this.#closedUntilMs = wallMs + leavingMs;
   }
 
-  /** Whether these write regional tables. @throws OpError where they may not, or write others, too */
+  /** Whether `ops` write regional tables. @throws OpError if those are closed, or `ops` also write other tables */
   isWrittenBy({ tables }: MemoryState, wallMs: number, ops: readonly Op[]): boolean {
     const kinds = new Set(
       ops.map(([, table]) => tables.get(table)?.rules.schema.regional === true),

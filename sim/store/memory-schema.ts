@@ -1,4 +1,4 @@
-/** The cluster's schema (`core/crdt/schema-rows.ts`) in a store in memory: tables alone, which is all that it knows. */
+/** The cluster's schema (`core/crdt/schema-rows.ts`) in a memory store, which supports only tables. */
 import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { canaryKind } from "../../core/crdt/canary.ts";
 import { parseSchema } from "../../core/crdt/parse-schema.ts";
@@ -31,10 +31,10 @@ import type { MemoryState } from "./memory-state.ts";
 import { MemoryTable } from "./memory-table.ts";
 import { StoredVersion } from "./version-log.ts";
 
-/** Why a version of the cluster's schema waits where nobody has heard of one yet. */
+/** The quarantine reason of a schema version on a node that has no schema table yet. */
 export const whyWaiting = `no table ${schemaTable} here`;
 
-/** For the rows that say it. */
+/** Creates the table that holds the cluster's schema, if it is missing. */
 export function addSchemaTable(state: MemoryState): void {
   if (state.tables.has(schemaTable)) return;
   const [schema] = tablesIn([schemaTableSql]);
@@ -42,12 +42,12 @@ export function addSchemaTable(state: MemoryState): void {
   state.become([...state.tables.values(), table], new Set());
 }
 
-/** The digest of the rows; null: there are none. */
+/** The digest of the schema table; null if there is no such table. */
 export function schemaDigest(state: MemoryState): string | null {
   return state.tables.get(schemaTable)?.sum.hex() ?? null;
 }
 
-/** Brings the tables to what the rows say. @returns their statements */
+/** Rebuilds the tables to match the schema rows. @returns their `CREATE` statements */
 export function followSchema(state: MemoryState): readonly string[] {
   const rows = schemaRows(state);
   const gone = goneIn(rows);
@@ -58,7 +58,7 @@ export function followSchema(state: MemoryState): readonly string[] {
     const rules = new TableRules(schema);
     rules.gone = gone.columns.get(rules.id) ?? new Set();
     rules.isCommon = true;
-    return remade(
+    return rebuildTable(
       tables.find((table) => table.rules.id === rules.id),
       rules,
     );
@@ -160,7 +160,7 @@ function sentValueOf({ id, keyAffinities }: TableRules): SentValue {
   };
 }
 
-function remade(old: MemoryTable | undefined, rules: TableRules): MemoryTable {
+function rebuildTable(old: MemoryTable | undefined, rules: TableRules): MemoryTable {
   const table = new MemoryTable(rules);
   for (const row of old?.range("", "") ?? []) {
     transferRow(

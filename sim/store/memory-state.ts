@@ -1,4 +1,4 @@
-/** All replicated tables in memory: rows, their digests, and what is read from them. */
+/** All replicated tables in memory: their rows and digests, and the reads on them. */
 import { assert } from "../../core/base/assert.ts";
 import { keyBytes, keyText } from "../../core/crdt/key.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../core/crdt/merge.ts";
@@ -25,10 +25,10 @@ export type Applied =
   | { readonly type: "applied"; readonly won: number; readonly lost: number }
   | { readonly type: "quarantined"; readonly why: string };
 
-/** What a row takes in a message beside its key and cells, about. */
+/** Approximate size of a row in a message, besides its key and cells. */
 const rowOverheadBytes = 32;
 
-/** The stores of a simulated fleet share one schema: its rules are worked out once. */
+/** Caches the rules per schema, since the stores of a simulated cluster share one schema. */
 const known = new WeakMap<readonly string[], readonly TableRules[]>();
 
 /** @throws RangeError when the schema cannot be replicated. */
@@ -45,16 +45,16 @@ function rulesOf(schema: readonly string[]): readonly TableRules[] {
 export class MemoryState {
   /** Sorted by name. */
   tables: ReadonlyMap<string, MemoryTable> = new Map();
-  /** By what versions call them. */
+  /** By table id, the name that versions use. */
   #byId: ReadonlyMap<string, MemoryTable> = new Map();
   #rules: Rules = { tables: [], byId: new Map(), gone: new Set() };
   readonly #constraintsAllowed: boolean;
-  /** Of each table. */
+  /** One per table. */
   #sums: readonly StateSum[] = [];
-  /** Those of regional tables; null: there never were any. */
+  /** The sums of the regional tables; null if there never were any. */
   #regional: ReadonlySet<StateSum> | null = null;
-  /** Of the rows that are the cluster's schema. */
-  #ofSchema: StateSum | null = null;
+  /** The sum of the schema table. */
+  #schemaSum: StateSum | null = null;
   #summary = emptySummary;
   /** Null: no tombstone was ever forgotten. */
   forgotten: Forgotten | null = null;
@@ -63,13 +63,13 @@ export class MemoryState {
   constructor(schema: readonly string[], constraintsAllowed: boolean) {
     this.#constraintsAllowed = constraintsAllowed;
     const tables = this.#parse(schema);
-    this.#adopt(
+    this.#setTables(
       tables,
       tables.map((rules) => new MemoryTable(rules)),
     );
   }
 
-  /** Takes on tables and columns that are new. @throws RangeError as the constructor, or when something would be lost. */
+  /** Adds new tables and columns. @throws RangeError like the constructor, or if data would be lost. */
   migrate(schema: readonly string[]): void {
     const next = this.#parse(schema);
     const now = [...this.tables.values()].map((table) => table.rules.schema);
@@ -79,7 +79,7 @@ export class MemoryState {
     );
     if (why !== null) throw new RangeError(why);
     const before = this.#byId;
-    this.#adopt(
+    this.#setTables(
       next,
       next.map((rules) => before.get(rules.id)?.withRules(rules) ?? new MemoryTable(rules)),
     );
@@ -103,24 +103,24 @@ export class MemoryState {
     return tables;
   }
 
-  /** Has other tables from now on. @param gone those that were dropped. */
+  /** Replaces the set of tables. @param gone the ids of dropped tables */
   become(tables: readonly MemoryTable[], gone: ReadonlySet<string>): void {
     const sorted = tables.toSorted((a, b) => (a.rules.name < b.rules.name ? -1 : 1));
-    this.#adopt(
+    this.#setTables(
       sorted.map(({ rules }) => rules),
       sorted,
     );
     this.#rules = { ...this.#rules, gone };
   }
 
-  #adopt(rules: readonly TableRules[], tables: readonly MemoryTable[]): void {
+  #setTables(rules: readonly TableRules[], tables: readonly MemoryTable[]): void {
     this.tables = new Map(tables.map((table) => [table.rules.name, table]));
     this.#byId = new Map(tables.map((table) => [table.rules.id, table]));
     this.#sums = tables.map((table) => table.sum);
     const regional = tables.filter(({ rules: { schema } }) => schema.regional === true);
     if (regional.length > 0 || this.#regional !== null)
       this.#regional = new Set(regional.map(({ sum }) => sum));
-    this.#ofSchema = this.tables.get(schemaTable)?.sum ?? null;
+    this.#schemaSum = this.tables.get(schemaTable)?.sum ?? null;
     this.#rules = {
       tables: rules,
       byId: new Map(rules.map((table) => [table.id, table])),
@@ -128,12 +128,12 @@ export class MemoryState {
     };
   }
 
-  /** Some table is regional, or was. */
+  /** Whether any table is or ever was regional. */
   get hasRegional(): boolean {
     return this.#regional !== null;
   }
 
-  /** Regional tables begin anew, without rows. */
+  /** Empties the regional tables. */
   clearRegional(): void {
     const tables = [...this.tables.values()].map((table) => {
       return table.rules.schema.regional === true ? new MemoryTable(table.rules) : table;
@@ -145,11 +145,11 @@ export class MemoryState {
   #summaryWithRegions(regional: ReadonlySet<StateSum>): StoreSummary {
     const [all, own] = [new StateSum(), new StateSum()];
     for (const sum of this.#sums) (regional.has(sum) ? own : all).addSum(sum);
-    const rows = all.rows + own.rows - (this.#ofSchema?.rows ?? 0);
+    const rows = all.rows + own.rows - (this.#schemaSum?.rows ?? 0);
     return new RegionalSummary(all.a, all.b, rows, new StateSummary(own.a, own.b, own.rows));
   }
 
-  /** The same object again as long as nothing changes, but where there are regional tables. */
+  /** Returns the same object while nothing changes, unless there are regional tables. */
   summary(): StoreSummary {
     if (this.#regional !== null) return this.#summaryWithRegions(this.#regional);
     let hi = 0;
@@ -161,8 +161,8 @@ export class MemoryState {
       lo = (lo + sum.b) | 0;
       rows += sum.rows;
     }
-    // People count their own.
-    rows -= this.#ofSchema?.rows ?? 0;
+    // The row count covers user tables only.
+    rows -= this.#schemaSum?.rows ?? 0;
     const held = this.#summary;
     if (hi === held.hi && lo === held.lo && rows === held.rows) return held;
     this.#summary = new StateSummary(hi, lo, rows);
@@ -170,10 +170,11 @@ export class MemoryState {
   }
 
   /**
-   * Merges a whole version, or nothing of it. @throws WireError when the chunks are not a version.
-   * @param but changes of lives that another store has forgotten
-   * @param isRegional its author writes regional tables alone
-   * @param whyHeld says so of its changes, where some may be held back
+   * Merges a whole version, or none of it.
+   * @throws WireError if the chunks are not a valid version
+   * @param but skips changes to rows whose tombstones another store has forgotten
+   * @param isRegional whether the version's author writes only regional tables
+   * @param whyHeld tests whether its changes are held back; null if none can be
    */
   apply(
     origin: Origin,
@@ -232,18 +233,18 @@ export class MemoryState {
     const table = this.#byId.get(change.rules.id);
     assert(table !== undefined, "a prepared change is of a known table");
     const row = table.findOrAdd(change.keyText, change.key);
-    // What is said of a life that is over for everybody can only be of one that began anew.
+    // Every member has this tombstone, so a change at or below its causal length must belong to a re-inserted row.
     if (change.causalLength <= row.causalLength && this.#isStable(row)) this.#forget(table, row);
     return mergeChange(row, change, origin, table.sum);
   }
 
-  /** Whether a row's life begins with a change that is not merged yet. */
+  /** Whether a change, not yet merged, inserts its row. */
   begins({ rules, keyText: text, causalLength }: PreparedChange): boolean {
     const life = this.#byId.get(rules.id)?.find(text)?.causalLength ?? 0;
     return causalLength % 2 === 1 && causalLength > life;
   }
 
-  /** Of a tombstone that everybody has. */
+  /** Whether the row is a tombstone that every member has. */
   #isStable({ causalLength, sentinel }: Row): boolean {
     if (this.forgotten === null || sentinel === null || causalLength % 2 === 1) return false;
     return this.forgotten.isStable(sentinel.actor, sentinel.version);
@@ -256,7 +257,7 @@ export class MemoryState {
     row.causalLength = 0;
   }
 
-  /** Forgets up to `maxRows` such tombstones. @returns whether there are more. */
+  /** Forgets up to `maxRows` tombstones that every member has. @returns whether there are more */
   forgetDead(maxRows: number): boolean {
     let count = 0;
     for (const table of this.tables.values()) {
@@ -311,14 +312,14 @@ export class MemoryState {
     return { rows, next: null };
   }
 
-  /** Rows that are damaged, or of a table or column unknown here, are passed over. @returns how many changed. */
+  /** Skips rows that are corrupt or name an unknown table or column. @returns how many rows changed */
   mergeRows(rows: readonly RowState[], originOf: OriginOf): number {
     let changed = 0;
     for (const state of rows) {
       const table = this.#byId.get(state.table);
       if (table === undefined) continue;
       const isDead = state.causalLength % 2 === 0;
-      // It was forgotten here.
+      // Does not bring back a tombstone that this store may have forgotten.
       const mayBeForgotten = this.forgotten !== null && table.rules.schema.regional !== true;
       if (mayBeForgotten && isDead && table.find(keyText(state.key)) === undefined) continue;
       const find = (text: string, key: readonly Value[]) => {

@@ -1,7 +1,7 @@
 /**
- * The Store port in memory, complete: the store of simulations and the model that the SQLite store
- * is tested against. Each living piece of state points to the version that it stems from
- * (`Origin`), which counts them: a version without any is dropped at the next checkpoint.
+ * A complete in-memory implementation of the Store port: the store of simulations, and the model that the SQLite store
+ * is tested against. Each live piece of state points to the version that wrote it (`Origin`), which counts these
+ * references. A version with none is dropped at the next checkpoint.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -69,14 +69,14 @@ import { type PartialVersion, someLiving, StoredVersion, VersionLog } from "./ve
 export interface MemoryStoreOptions {
   readonly actor: ActorId;
   readonly schema: readonly string[];
-  /** Of whose regional tables it has the rows; "" by default. */
+  /** The region whose rows the regional tables hold; "" by default. */
   readonly region?: string;
   readonly driftMs?: number;
-  /** Payload at which a version is cut into chunks. */
+  /** The payload size at which a version is split into chunks. */
   readonly chunkBytes?: number;
   /**
-   * Stand for the constraints of the schema, which may declare some only if this is given. They
-   * hold for local transactions; what a merge breaks is listed by `brokenChecks()`.
+   * Predicates that stand in for the schema's constraints; without this option the schema may declare none. They are
+   * enforced on local transactions, and `brokenChecks()` lists the rows that a merge has broken.
    */
   readonly checks?: readonly Check[];
 }
@@ -88,19 +88,19 @@ export class MemoryStore implements Store {
   readonly #state: MemoryState;
   readonly #logs = new Map<ActorId, VersionLog>();
   #own: VersionLog;
-  /** Versions that had a last living piece overwritten, or never had one, since the last checkpoint. */
+  /** Versions that lost their last live piece, or never had one, since the last checkpoint. */
   readonly #dead: StoredVersion[] = [];
   readonly #quarantined: StoredVersion[] = [];
-  /** Of the tables that there are. */
+  /** The `CREATE` statements of the current tables. */
   #statements: readonly string[];
   #followed = 0;
   #schemaDigest: string | null = null;
-  /** Those with versions that a power loss may take. */
+  /** The logs with versions that a power loss would take. */
   readonly #unsafe: VersionLog[] = [];
   #collection: Collection = nothingCollected;
   readonly #inserts: MemoryInserts = new Map();
   readonly #region: MemoryRegion;
-  /** The store from which this one is rebuilt, while that lasts. What that has applied is not held back again. */
+  /** During a rebuild, the store being copied. Versions that it has applied are not held back again. */
   #source: MemoryStore | null = null;
   readonly #canaries = new MemoryCanaries();
 
@@ -149,24 +149,24 @@ export class MemoryStore implements Store {
   orderCanary(wallMs: number, first: string, seconds: number): CommitOutcome {
     addSchemaTable(this.#state);
     const { last } = this.#clock;
-    return this.#written(wallMs, this.#canaries.order(this.#state, first, seconds, last));
+    return this.#commitSchemaRows(wallMs, this.#canaries.order(this.#state, first, seconds, last));
   }
 
   releaseDue(wallMs: number): ReceiveOutcome | null {
     const batch = new Batch();
     this.#canaries.nowMs = wallMs;
-    if (this.holdsBack) this.#release(wallMs, batch);
+    if (this.holdsBack) this.#releaseQuarantined(wallMs, batch);
     if (batch.versions.length > 0) this.#followed++;
     return batch.versions.length > 0 ? batch.finish(this.summary()) : null;
   }
 
-  /** Gives the whole cluster another schema, made of the one that this node has. */
+  /** Changes the cluster's schema to `edit` of this node's schema. */
   alter(wallMs: number, edit: (statements: readonly string[]) => readonly string[]): CommitOutcome {
     const now = this.#statements;
     addSchemaTable(this.#state);
     const id = `${this.actor}/${(this.#logs.get(this.actor)?.head ?? 0) + 1}`;
     const { found, changed } = schemaChanges(this.#state, now, edit(now), id, wallMs);
-    if (found.length === 0) return this.#written(wallMs, changed);
+    if (found.length === 0) return this.#commitSchemaRows(wallMs, changed);
     const chunks = [found, changed].flatMap((ops, i) => {
       const changes = ops.map(changeOfOp);
       const stamp = this.#clock.tick(wallMs, i === 0 ? null : latestIn(this.#state, changes));
@@ -178,34 +178,34 @@ export class MemoryStore implements Store {
       return payloads.map((payload, index) => ({ ...version, index, count, hlc, payload }));
     });
     for (const chunk of chunks) this.#accept(wallMs, chunk, new Batch());
-    this.#follow(wallMs);
+    this.#followClusterSchema(wallMs);
     return { type: "committed", chunks, summary: this.summary() };
   }
 
-  /** Rows that the whole cluster follows, this store first. */
-  #written(wallMs: number, ops: readonly Op[]): CommitOutcome {
+  /** Commits rows of the schema table and applies them to this store at once. */
+  #commitSchemaRows(wallMs: number, ops: readonly Op[]): CommitOutcome {
     const outcome = this.commit(wallMs, ops);
     if (outcome.type === "failed") return outcome;
-    this.#follow(wallMs);
+    this.#followClusterSchema(wallMs);
     return { ...outcome, summary: this.summary() };
   }
 
-  /** Brings the schema to what the cluster's is by now, and applies what waited for it. */
-  #follow(wallMs: number, batch = new Batch()): void {
+  /** Updates the tables to the cluster's current schema, and applies the versions that waited for it. */
+  #followClusterSchema(wallMs: number, batch = new Batch()): void {
     addSchemaTable(this.#state);
     this.#followed++;
     const released = new Batch();
-    this.#release(wallMs, released);
+    this.#releaseQuarantined(wallMs, released);
     while (schemaDigest(this.#state) !== this.#schemaDigest) {
       this.#schemaDigest = schemaDigest(this.#state);
       this.#statements = followSchema(this.#state);
       this.#canaries.follow(this.#state);
-      this.#release(wallMs, released);
+      this.#releaseQuarantined(wallMs, released);
     }
     batch.released(released.versions);
   }
 
-  get #isBehind(): boolean {
+  get #isSchemaBehind(): boolean {
     if (this.#followed === 0 && !this.#quarantined.some((one) => one.quarantined === whyWaiting))
       return false;
     if (this.#quarantined.some((one) => one.quarantined === whyCopiesLack && !lacksCopies(one)))
@@ -261,7 +261,7 @@ export class MemoryStore implements Store {
     this.#region.enter(region);
   }
 
-  /** Everything that can fail does so before the clock or a version number moves. */
+  /** Anything that can fail runs before the clock or the version number advances. */
   #commitChanges(wallMs: number, own: VersionLog, changes: readonly NetChange[]): Chunk[] {
     const payloads = encodeChunks(
       changes.map((change) => change.sent),
@@ -319,7 +319,7 @@ export class MemoryStore implements Store {
       const { actor, version, count: of } = first;
       batch.versions.push({ type: "buffered", actor, version, have: have.count, of });
     }
-    if (this.#isBehind) this.#follow(wallMs, batch);
+    if (this.#isSchemaBehind) this.#followClusterSchema(wallMs, batch);
     return batch.finish(this.summary());
   }
 
@@ -346,7 +346,7 @@ export class MemoryStore implements Store {
     this.#complete(wallMs, log, whole, batch);
   }
 
-  /** Null when the chunk contradicts those held: nobody can tell which is right, so all are dropped. */
+  /** Buffers a chunk. If it contradicts the buffered chunks, drops them all and returns null: either could be wrong. */
   #buffer(log: VersionLog, chunk: Chunk, batch: Batch): PartialVersion | null {
     const { actor, version, index, count, hlc } = chunk;
     let partial = log.partials.get(version);
@@ -452,11 +452,11 @@ export class MemoryStore implements Store {
       return origin;
     };
     const changed = this.#state.mergeRows(rows, originOf);
-    if (this.#isBehind) this.#follow(wallMs);
+    if (this.#isSchemaBehind) this.#followClusterSchema(wallMs);
     return { changed, summary: this.summary() };
   }
 
-  /** The version here that has this stamp; if its content is gone, an origin of its own. */
+  /** The stored version with this stamp, or a new `Origin` if its content is not here. */
   #originOf({ actor, hlc }: Stamp): Origin {
     for (const stored of this.#logs.get(actor)?.versions.values() ?? []) {
       if (stored.quarantined === null && compareHlc(stored.hlc, hlc) === 0) return stored;
@@ -497,17 +497,17 @@ export class MemoryStore implements Store {
   }
 
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome {
-    // Once the cluster has a schema, files count no longer.
+    // Once the cluster has a schema, the schema files are ignored.
     if (this.#followed === 0) {
       this.#state.migrate(schema);
       this.#statements = schema;
     }
     const batch = new Batch();
-    this.#release(wallMs, batch);
+    this.#releaseQuarantined(wallMs, batch);
     return batch.finish(this.summary());
   }
 
-  #release(wallMs: number, batch: Batch): void {
+  #releaseQuarantined(wallMs: number, batch: Batch): void {
     const waiting = this.#quarantined.splice(0).sort(compareVersions);
     for (const stored of waiting) {
       const { actor, version, chunks } = stored;
@@ -524,7 +524,7 @@ export class MemoryStore implements Store {
     }
   }
 
-  /** One stored value changes, as failing hardware would change it. False when there is none to change. */
+  /** Corrupts one stored value, as failing hardware would. Returns false if there is none. */
   rot(): boolean {
     return rotOneCell(this.#state.tables.values());
   }
@@ -533,19 +533,19 @@ export class MemoryStore implements Store {
     return this.#state.rows(table);
   }
 
-  /** Living rows that a merge has left in breach of a check, by check, then by key. */
+  /** Rows that violate a check after a merge, ordered by check, then by key. */
   brokenChecks(): BrokenCheck[] {
     return brokenIn(this.#state.tables, this.#checks);
   }
 
-  /** Writes as this actor, which has written nothing yet, from now on. */
+  /** Switches to `actor`, which must be unused, for all further writes. */
   renew(actor: ActorId): void {
     assert(!this.#logs.has(actor), "a fresh actor has written nothing");
     this.#own = this.#logOf(actor);
     this.#inserts.set(actor, new Map());
   }
 
-  /** As `renew`, in an image of another node's store. */
+  /** Like `renew`, for an image of another node's store: also forgets that node's own inserts. */
   adopt(actor: ActorId): void {
     this.#inserts.clear();
     this.renew(actor);
@@ -556,16 +556,16 @@ export class MemoryStore implements Store {
    * actor, since commits that peers have seen may be lost.
    */
   afterPowerLoss(wallMs: number, actor: ActorId, schema: readonly string[]): MemoryStore {
-    return this.#rebuilt(wallMs, actor, schema, ({ unsafe }) => unsafe);
+    return this.#rebuild(wallMs, actor, schema, ({ unsafe }) => unsafe);
   }
 
   /**
-   * What an image of the disk has, taken now: all whole versions.
-   * @param lies it says of one that matters still that it is overwritten
+   * A copy of the store as a disk image would have it now: all complete versions.
+   * @param lies falsely mark one live version as overwritten
    */
   copy(wallMs: number, schema: readonly string[], lies = false): MemoryStore {
     const none = () => new IntervalSet();
-    const store = this.#rebuilt(
+    const store = this.#rebuild(
       wallMs,
       this.actor,
       schema,
@@ -576,7 +576,7 @@ export class MemoryStore implements Store {
     return store;
   }
 
-  #rebuilt(
+  #rebuild(
     wallMs: number,
     actor: ActorId,
     schema: readonly string[],

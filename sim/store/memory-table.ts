@@ -1,4 +1,4 @@
-/** The rows of one table in memory, living and dead, and their sum in the state hash. */
+/** The rows and tombstones of one table in memory, and their contribution to the state hash. */
 import { idOf } from "../../core/crdt/schema.ts";
 import { Row } from "../../core/crdt/row.ts";
 import { StateSum } from "../../core/crdt/state-hash.ts";
@@ -9,7 +9,7 @@ export class MemoryTable {
   readonly rules: TableRules;
   readonly sum = new StateSum();
   readonly #rows = new Map<string, Row>();
-  /** All rows in key order; null when a row was added since. */
+  /** All rows in key order, cached; null after a row is added or dropped. */
   #sorted: Row[] | null = null;
 
   constructor(rules: TableRules) {
@@ -29,7 +29,7 @@ export class MemoryTable {
     return row;
   }
 
-  /** A row of which nothing is remembered any more. */
+  /** Removes a row without leaving a tombstone. */
   drop(keyText: string): void {
     this.#rows.delete(keyText);
     this.#sorted = null;
@@ -44,7 +44,7 @@ export class MemoryTable {
     return first === 0 && end === sorted.length ? sorted : sorted.slice(first, end);
   }
 
-  /** The same rows under rules that have all columns of these. */
+  /** Moves the rows to a table with new rules, which must include all current columns. */
   withRules(rules: TableRules): MemoryTable {
     const next = new MemoryTable(rules);
     const from = next.rules.dataColumns.map((column) => this.rules.position(idOf(column)));

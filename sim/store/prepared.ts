@@ -1,7 +1,7 @@
 /**
- * What a chunk's payload says, resolved against a schema. The nodes of one simulation share their
- * chunks as objects and their schema, so each chunk is read for the first of them alone. A pure
- * memo: a chunk that is another object is read anew, whatever is in it.
+ * Caches a chunk's decoded changes, resolved against a schema. The nodes of a simulation share their chunk objects and
+ * their schema, so only the first node decodes each chunk. The key is the object's identity: an equal chunk in another
+ * object is decoded again.
  */
 import type { PreparedChange } from "../../core/crdt/merge.ts";
 import { prepareChange } from "../../core/crdt/prepare.ts";
@@ -9,14 +9,14 @@ import type { TableRules } from "../../core/crdt/table-rules.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { decodeChanges, type RowChange } from "../../core/wire/changes.ts";
 
-/** Direct-mapped; the newer chunk takes the place. */
+/** Direct-mapped: a newer chunk evicts the one in its slot. */
 const slots = 2048;
 
-/** Tables by what versions call them, and the rules of which they were made: the same array for stores of one schema. */
+/** A schema's table rules, also indexed by table id. Stores with the same schema share the `tables` array. */
 export interface Rules {
   readonly tables: readonly TableRules[];
   readonly byId: ReadonlyMap<string, TableRules>;
-  /** Dropped ones. */
+  /** The ids of dropped tables. */
   readonly gone: ReadonlySet<string>;
 }
 
@@ -40,7 +40,7 @@ export function preparedChanges(rules: Rules, chunk: Chunk): readonly PreparedCh
   return changes;
 }
 
-/** Lets go of all that is known: the chunks of a run that is over do not come again. */
+/** Clears the cache: a finished run's chunks never come again. */
 export function forgetPrepared(): void {
   known.fill(null);
 }
@@ -52,7 +52,7 @@ function prepareAll(rules: Rules, chunk: Chunk): readonly PreparedChange[] | str
     const change = prepareChange(rules.byId, rows[i] as RowChange, rules.gone);
     if (typeof change === "string") return change;
     if (change === null) continue;
-    // Mostly one alone: as a literal it takes a third of the room that `push` would make.
+    // Usually there is only one, and an array literal takes a third of the memory that `push` would.
     if (changes.length === 0) changes = [change];
     else changes.push(change);
   }

@@ -1,11 +1,11 @@
-/** Damage to stored data that no version accounts for, as failing hardware does it. */
+/** Simulates bit rot: changes stored data without any version accounting for it. */
 import type { Origin } from "../../core/crdt/origin.ts";
 import { setCell } from "../../core/crdt/row.ts";
 import type { ColumnSchema } from "../../core/crdt/schema.ts";
 import { valuesEqual, type Value } from "../../core/crdt/value.ts";
 import type { MemoryTable } from "./memory-table.ts";
 
-/** Changes the first living cell that somebody wrote and that the last write wins; false when there is none. */
+/** Corrupts the first written last-write-wins cell of a live row. Returns false if there is none. */
 export function rotOneCell(tables: Iterable<MemoryTable>): boolean {
   for (const table of tables) {
     const { rules, sum } = table;

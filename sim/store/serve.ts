@@ -1,11 +1,11 @@
-/** Picks the chunks that a peer asks for, newest version first, within a bound of bytes. */
+/** Picks the chunks that a peer asks for, newest version first, up to a byte limit. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Chunk, Served, VersionRange, Want } from "../../core/node/store.ts";
 import { chunkSize } from "../../core/wire/chunk.ts";
 import type { VersionLog } from "./version-log.ts";
 
-/** What a marker counts for against the bound. */
+/** How much a marker counts against the byte limit. */
 const markerBytes = 32;
 
 type ChunkRanges = readonly (readonly [from: number, to: number])[];
@@ -49,7 +49,7 @@ class Answer {
       const stored = log.versions.get(next) ?? log.partials.get(next);
       if (stored !== undefined) {
         const before = this.#chunks.length;
-        const left = this.#version(stored.chunks, want.chunks ?? allChunks);
+        const left = this.#addVersion(stored.chunks, want.chunks ?? allChunks);
         if (left !== null) {
           const begun = this.#chunks.length > before;
           return begun ? restOf(actor, from, next, left) : [{ ...want, to: next }];
@@ -70,8 +70,8 @@ class Answer {
     return [];
   }
 
-  /** The chunk ranges that did not fit; null when all did. */
-  #version(
+  /** Adds a version's requested chunks. Returns the ranges that did not fit, or null if all did. */
+  #addVersion(
     chunks: readonly Chunk[] | ReadonlyMap<number, Chunk>,
     ranges: ChunkRanges,
   ): ChunkRanges | null {
@@ -88,7 +88,7 @@ class Answer {
     return null;
   }
 
-  /** The first piece always fits, or an answer might never come. */
+  /** The first piece always fits; otherwise an oversized chunk could never be served. */
   #isFull(more: number): boolean {
     const empty = this.#chunks.length === 0 && this.#overwritten.length === 0;
     return !empty && this.#bytes + more > this.#maxBytes;

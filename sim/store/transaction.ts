@@ -1,6 +1,6 @@
 /**
- * A local transaction on rows in memory: the operations are carried out on copies, and what is
- * left in the end is the net effect. Nothing of the store changes before all of them succeeded.
+ * A local transaction on rows in memory. Operations work on copies of the rows, and the result is their net effect. The
+ * store is not changed until all of them have succeeded.
  */
 import { assert } from "../../core/base/assert.ts";
 import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
@@ -35,7 +35,7 @@ interface PendingRow {
   readonly key: readonly Value[];
   readonly before: Row | undefined;
   alive: boolean;
-  /** Its life began in this transaction. */
+  /** Whether this transaction inserted the row. */
   born: boolean;
   /** Data columns; shared with the row until something is written. */
   values: Value[];
@@ -49,7 +49,7 @@ export class Transaction {
   readonly #tables: ReadonlyMap<string, MemoryTable>;
   readonly #checks: readonly Check[];
   #rows: PendingRow[] = [];
-  /** Only for transactions of many rows; few are searched one by one. */
+  /** Built only for transactions with many rows; a few rows are searched linearly. */
   #index: Map<string, PendingRow> | null = null;
 
   constructor(tables: ReadonlyMap<string, MemoryTable>, checks: readonly Check[]) {
@@ -113,7 +113,7 @@ export class Transaction {
     if (row === null || !row.alive) return;
     this.#set(row, columns);
     if (!rules.keyColumns.some((column) => columns[column.name] !== undefined)) return;
-    // Another key: the row ends and one with all its columns begins.
+    // A key change deletes the row and inserts one with the same values under the new key.
     const names = rules.keyColumns.map((column) => column.name);
     const moved = Object.fromEntries(
       names.map((name, i) => [name, columns[name] === undefined ? row.key[i] : columns[name]]),
@@ -164,7 +164,7 @@ export class Transaction {
       born: false,
       values: alive ? before.values : noValues,
     };
-    // Mostly one alone: as a literal it takes a third of the room that `push` would make.
+    // Usually there is only one, and an array literal takes a third of the memory that `push` would.
     if (this.#rows.length === 0) this.#rows = [row];
     else this.#rows.push(row);
     this.#index?.set(indexKey(table, keyText), row);
@@ -226,8 +226,8 @@ function indexKey(table: MemoryTable, keyText: string): string {
 }
 
 /**
- * By table, since it always says the same: random work meets it all the time, and taking down the
- * stack, which nobody looks at, would cost more than the transaction.
+ * One cached duplicate-key error per table. Random workloads hit it constantly, and capturing a stack trace that nobody
+ * reads would cost more than the transaction.
  */
 const keysTaken = new WeakMap<TableRules, OpError>();
 
@@ -237,14 +237,14 @@ function keyTaken({ rules }: MemoryTable): OpError {
     const columns = rules.keyColumns.map((column) => `${rules.name}.${column.name}`);
     const what = `UNIQUE constraint failed: ${columns.join(", ")}`;
     error = new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what);
-    // What was taken down of the stack would keep the run alive that was the first to fail.
+    // The captured stack would keep the first run that hit this error from being garbage collected.
     error.stack = `${error.name}: ${what}`;
     keysTaken.set(rules, error);
   }
   return error;
 }
 
-/** A living row that a merge has left in breach of a check. */
+/** A row that violates a check after a merge. */
 export interface BrokenCheck {
   readonly check: string;
   readonly table: string;

@@ -1,4 +1,4 @@
-/** What a store in memory keeps of one actor's versions: contents, markers, parts. */
+/** A memory store's record of one actor's versions: their contents, markers and partial versions. */
 import { assert } from "../../core/base/assert.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -6,14 +6,14 @@ import type { Hlc } from "../../core/clock/hlc.ts";
 import { Origin } from "../../core/crdt/origin.ts";
 import type { ActorHoldings, Chunk, PartialHolding } from "../../core/node/store.ts";
 
-/** A version held whole, with its content: itself the origin of the state that stems from it. */
+/** A complete version with its content. Also the `Origin` of the state that it wrote. */
 export class StoredVersion extends Origin {
   readonly log: VersionLog;
   readonly chunks: readonly Chunk[];
   /** Why it is not applied; null when it is. */
   quarantined: string | null = null;
 
-  /** `dead`: where it puts itself when the last living piece of it is overwritten. */
+  /** `dead`: the list that the version adds itself to when its last live piece is overwritten. */
   constructor(
     log: VersionLog,
     hlc: Hlc,
@@ -33,7 +33,7 @@ export interface PartialVersion {
   readonly first: Chunk;
   readonly chunks: Map<number, Chunk>;
   readonly have: IntervalSet;
-  /** Already listed in the answer to the call that is under way. */
+  /** Whether it is already listed in the result of the current `receive`. */
   listed: boolean;
 }
 
@@ -41,9 +41,9 @@ export class VersionLog {
   readonly actor: ActorId;
   /** Held whole, as content or as marker. */
   readonly held = new IntervalSet();
-  /** Of those, the ones whose content is gone. */
+  /** The held versions whose content is gone. */
   readonly overwritten = new IntervalSet();
-  /** Held, in whatever way, since the last checkpoint: what a power loss may take. */
+  /** Versions that became held since the last checkpoint, which a power loss would take. */
   readonly unsafe = new IntervalSet();
   readonly versions = new Map<number, StoredVersion>();
   readonly partials = new Map<number, PartialVersion>();
@@ -67,7 +67,7 @@ export class VersionLog {
     if (this.partials.size > 0) this.partials.delete(version);
   }
 
-  /** Versions `from` to `to` that are not held count as held from now on, their content gone. */
+  /** Records the versions from `from` to `to` that are not yet held as markers: held, but without content. */
   mark(from: number, to: number): void {
     for (const [low, high] of this.held.gaps(from, to)) {
       this.overwritten.add(low, high);
@@ -100,7 +100,7 @@ export class VersionLog {
   }
 }
 
-/** One from which something of the state stems. */
+/** Any version that still has live state; null if there is none. */
 export function someLiving(logs: Iterable<VersionLog>): StoredVersion | null {
   for (const { versions } of logs) {
     for (const stored of versions.values()) if (stored.live > 0) return stored;

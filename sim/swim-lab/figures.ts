@@ -1,6 +1,6 @@
 /**
- * The experiments behind the table of `npm run bench swim`: one seed's worth each. Times are
- * seconds; −1 means that it did not come about before the experiment gave up.
+ * The experiments behind the table of `npm run bench swim`, each for one seed. Times are in seconds; −1 means that the
+ * experiment timed out first.
  */
 import { type SwimConfig, wanProfile } from "../../core/swim/config.ts";
 import { lanLatencyMs, SwimLab, wanLatencyMs } from "./lab.ts";
@@ -39,10 +39,10 @@ export function idle(o: FigureOptions): number {
 }
 
 export interface CrashFigure {
-  /** From the crash until the first, and until the last running node holds the member down. */
+  /** Time from the crash until the first running node, and the last, declares the member down. */
   readonly firstSec: number;
   readonly lastSec: number;
-  /** The longest of the crashed members' times from the first to the last that knew. */
+  /** The longest time, over the crashed members, from the first node declaring it down to the last. */
   readonly spreadSec: number;
   readonly falseDowns: number;
 }
@@ -91,7 +91,9 @@ export function crash(o: FigureOptions, share: number, wan = false): CrashFigure
   };
 }
 
-/** All nodes start within a second and know one seed; until every list is complete, from the first start. */
+/**
+ * All nodes start within a second with one seed. Returns the time from the first start until every list is complete.
+ */
 export function joinStorm(o: FigureOptions): number {
   const cluster = lab(o, { warm: false });
   const rng = cluster.rng.fork("storm");
@@ -105,15 +107,15 @@ export function joinStorm(o: FigureOptions): number {
 }
 
 export interface HealFigure {
-  /** From the heal until the first node holds a member of the other side alive, and until all agree. */
+  /** Time from the heal until the first node sees a member of the other side as alive, and until all agree. */
   readonly contactSec: number;
   readonly healedSec: number;
-  /** Deaths of running nodes told after the heal, and how long after it the last. */
+  /** How often a running node was declared down after the heal, and how long after the heal that last happened. */
   readonly falseDowns: number;
   readonly lastFalseDownMs: number;
 }
 
-/** Two halves are cut apart for so long. */
+/** Partitions the cluster into halves for `cutSec` seconds, then heals it. */
 export function halves(o: FigureOptions, cutSec = 120): HealFigure {
   const cluster = lab(o);
   const half = Math.floor(o.nodes / 2);
@@ -146,9 +148,9 @@ export function halves(o: FigureOptions, cutSec = 120): HealFigure {
 }
 
 export interface DeafFigure {
-  /** Deaths of healthy members told by healthy members. */
+  /** How often a healthy member declared another healthy member down. */
   readonly falseDowns: number;
-  /** Deaths of healthy members in the eyes of the deaf one. */
+  /** How often the deaf node declared a healthy member down. */
   readonly ownFalseDowns: number;
   readonly healedSec: number;
   readonly bytesPerSec: number;
@@ -184,7 +186,7 @@ export interface LossFigure {
   readonly suspicions: number;
 }
 
-/** A minute in which so many datagrams are lost. */
+/** Measures one minute in which the share `loss` of datagrams is lost. */
 export function lossy(o: FigureOptions, loss: number): LossFigure {
   const cluster = lab(o, { loss });
   let falseDowns = 0;

@@ -1,6 +1,6 @@
 /**
- * A cluster of memberships alone, on the simulator's virtual time and network: what the figures of
- * `npm run bench swim` are measured on, and what the scenarios of `test/unit/core/swim` are played on.
+ * A cluster that runs only the membership protocol, on the simulator's virtual time and network. Used by `npm run bench
+ * swim` and by the scenarios in `test/unit/core/swim`.
  */
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";
@@ -31,7 +31,7 @@ export interface LabOptions {
   readonly duplicate?: number;
   /** Check every change of every view; costs 13 bytes a pair of nodes. */
   readonly watch?: boolean;
-  /** Every node knows all others from the beginning (default), or is alone until told to join. */
+  /** Whether every node knows all others from the start (the default). Otherwise each is alone until told to join. */
   readonly warm?: boolean;
 }
 
@@ -41,7 +41,7 @@ export const wanLatencyMs = { min: 20, max: 150 };
 
 const evAct = 100;
 
-/** Datagrams that wait for a process that stands still: about what a socket buffer of 1 MiB holds. */
+/** The most datagrams queued for a paused or blocked process: about what a 1 MiB socket buffer holds. */
 const maxHeld = 8192;
 
 type Held = { readonly from: number; readonly bytes: Uint8Array } | { readonly token: number };
@@ -54,12 +54,12 @@ class LabNode {
   boot = -1;
   boots = 0;
   paused = false;
-  /** Whom it knows from an earlier life when it boots. */
+  /** The members that it remembers from an earlier process when it boots. */
   remembered: readonly Address[] = [];
   blocked = false;
-  /** Blocked, and whatever sends waits for its first message to leave. */
+  /** Whether, while blocked, an activity that sends stalls until its message has left. */
   stalls = false;
-  /** The activities, one bit each, whose message waits to leave. */
+  /** A bit mask of the activities stalled on a send. */
   stuck = 0;
   readonly heldMessages: Held[] = [];
   readonly heldTimers: Held[] = [];
@@ -72,8 +72,8 @@ class LabNode {
 }
 
 /**
- * A period and the time-out of its probe are one activity; each other timer is one. A suspicion that
- * runs out is none: it only puts a death in its own list and leaves the telling to others.
+ * The activity bit of a timer. The protocol period and its probe timeout share one; every other timer has its own. A
+ * suspicion timeout has none: it only marks the member down locally, and other activities spread the news.
  */
 function activityOf(token: number): number {
   const timer = timerOf(token);
@@ -100,7 +100,7 @@ export class SwimLab {
   readonly #warm: boolean;
   readonly #out: Effect[] = [];
   readonly #index = new Map<Address, number>();
-  // What every message asks of a node, side by side.
+  // Per-node fields that every message reads, in flat arrays.
   readonly #boots: number[] = [];
   readonly #addresses: Address[] = [];
   readonly #now = { monoMs: 0, wallMs: 0 };
@@ -200,7 +200,7 @@ export class SwimLab {
     this.boot(index, seeds, null);
   }
 
-  /** Its seeds are others now. */
+  /** Replaces the node's seeds. */
   reseed(index: number, seeds: readonly number[]): void {
     const addresses = seeds.map((seed) => this.node(seed).identity.address);
     this.#handle(this.node(index), (now, out, it) => it.reseed(now, addresses, out));
@@ -210,7 +210,7 @@ export class SwimLab {
     this.#handle(this.node(index), (now, out, membership) => membership.leave(now, out));
   }
 
-  /** The whole process stands still; what arrives waits. */
+  /** Freezes the whole process; arriving messages are queued. */
   pause(index: number): void {
     this.node(index).paused = true;
   }
@@ -223,8 +223,8 @@ export class SwimLab {
   }
 
   /**
-   * Network input and output stand still while timers run. `stalls`: as in a program with a thread
-   * for each activity, whose first message does not leave: only suspicions still run out.
+   * Blocks network I/O while timers keep running. `stalls` models a program with one thread per activity, where each
+   * thread hangs on its first send and only suspicions still time out.
    */
   block(index: number, stalls = false): void {
     const node = this.node(index);
@@ -232,19 +232,19 @@ export class SwimLab {
     node.stalls = stalls;
   }
 
-  /** `lateFirst`: activities that waited go on before what lies in the socket is read. */
+  /** `lateFirst`: the stalled activities continue before the queued messages are read. */
   unblock(index: number, lateFirst = false): void {
     const node = this.node(index);
     node.blocked = false;
     node.stalls = false;
     node.stuck = 0;
     const sends = node.heldSends.splice(0);
-    for (const effect of sends) this.#carryOut(node, effect);
+    for (const effect of sends) this.#runEffect(node, effect);
     if (lateFirst) this.#runHeldTimers(node);
     this.#drain(node);
   }
 
-  /** Returns the number by which `network.cuts.lift` ends it. */
+  /** Returns the id with which `network.cuts.lift` ends the partition. */
   partition(groups: readonly (readonly number[])[], oneway = false): number {
     const id = ++this.#faults;
     this.network.cuts.partition(id, groups, oneway);
@@ -265,7 +265,7 @@ export class SwimLab {
     this.kernel.advance(untilUs);
   }
 
-  /** Runs until `done`, looked at every `everyMs`; the time of the first look at which it was so, or −1 after `limitMs`. */
+  /** Polls `done` every `everyMs`. Returns the time at which it was first true, or −1 once `limitMs` has passed. */
   runUntilTrue(done: () => boolean, limitMs: number, everyMs = 50): number {
     for (let at = this.nowMs; at <= limitMs; at += everyMs) {
       this.runUntil(at);
@@ -322,7 +322,7 @@ export class SwimLab {
     }
   }
 
-  /** Does this timer belong to an activity that waits? */
+  /** Whether this timer belongs to a stalled activity. */
   #isStuck(node: LabNode, token: number): boolean {
     return (node.stuck & activityOf(token)) !== 0;
   }
@@ -389,11 +389,11 @@ export class SwimLab {
 
   #flush(node: LabNode): void {
     const out = this.#out;
-    for (let i = 0; i < out.length; i++) this.#carryOut(node, out[i] as Effect);
+    for (let i = 0; i < out.length; i++) this.#runEffect(node, out[i] as Effect);
     out.length = 0;
   }
 
-  #carryOut(node: LabNode, effect: Effect): void {
+  #runEffect(node: LabNode, effect: Effect): void {
     switch (effect.type) {
       case "send": {
         if (node.blocked) {

@@ -1,7 +1,7 @@
 /**
- * The experiment of the Lifeguard paper (Dadgar, Phillips, Currey, DSN 2018, section V): of 128
- * members some are slow now and then, their network input and output standing still for a while,
- * all at once, again and again. Nobody crashes, so every death told is a false one.
+ * The experiment of the Lifeguard paper (Dadgar, Phillips, Currey, DSN 2018, section V). Some of 128 members are
+ * intermittently slow: their network I/O blocks for a while, all at once, over and over. No member crashes, so every
+ * reported death is a false positive.
  */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { SwimLab } from "./lab.ts";
@@ -9,21 +9,23 @@ import { SwimLab } from "./lab.ts";
 export interface Anomaly {
   /** How many members are slow. */
   readonly members: number;
-  /** How long their network stands still, and how long it runs in between, ms. */
+  /** How long their network I/O is blocked, and how long it runs in between, in ms. */
   readonly blockedMs: number;
   readonly openMs: number;
 }
 
 export interface FalsePositives {
-  /** Deaths of healthy members told by healthy ones, and by any. */
+  /** How often a healthy member was declared down by a healthy member, and by any member. */
   readonly byHealthy: number;
   readonly byAny: number;
 }
 
 /**
- * What stands still with the network: `waits`, the messages of a program that runs on; `stalls`, also
- * each activity that sends, as the threads of a program do that write to a network, and on waking
- * what lies in the socket is handled first; `stallsLate`, the same, but the late threads act first.
+ * How blocked I/O affects the program:
+ * - `waits`: messages are queued, and the program keeps running.
+ * - `stalls`: each activity that sends also hangs, like a thread writing to the network. Afterwards, received messages
+ *   are handled first.
+ * - `stallsLate`: the same, but afterwards the stalled threads run first.
  */
 export type Io = "waits" | "stalls" | "stallsLate";
 

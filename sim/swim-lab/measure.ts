@@ -1,8 +1,8 @@
-/** Questions about the whole lab, answered from outside. */
+/** Checks from outside whether the lab's nodes agree on membership. */
 import type { Address } from "../../core/base/ids.ts";
 import type { SwimLab } from "./lab.ts";
 
-/** Every running node lists exactly the running nodes as alive, with the same incarnations and epochs. */
+/** Whether every running node lists exactly the running nodes as alive, with the same incarnations and epochs. */
 export function agreed(lab: SwimLab): boolean {
   let root = -1;
   let count = 0;
@@ -16,7 +16,7 @@ export function agreed(lab: SwimLab): boolean {
   return true;
 }
 
-/** What keeps the lab from agreement, a line for each of the first few. */
+/** Describes the first `max` disagreements, one per line. */
 export function disagreements(lab: SwimLab, max = 10): string[] {
   const lines: string[] = [];
   const expected = new Set<Address>();

@@ -1,7 +1,6 @@
 /**
- * Random trouble for a lab: faults of every kind begin and end, all drawn from one seed; then
- * everything is lifted. What must never happen is watched all the time, and afterwards all must
- * come to agree.
+ * Random faults for the lab: faults of every kind start and end, all drawn from one seed, and then all are lifted. The
+ * invariants are checked throughout, and afterwards all nodes must agree.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
@@ -22,7 +21,7 @@ export interface NemesisOptions {
 export interface NemesisResult {
   readonly faults: readonly string[];
   readonly violations: readonly string[];
-  /** Seconds from the end of the faults; −1 if they never agreed. */
+  /** Seconds from the end of the faults until all nodes agreed; −1 if they never did. */
   readonly calmAfterSec: number;
   readonly disagreements: readonly string[];
   readonly messages: number;
@@ -82,8 +81,8 @@ class Trouble {
     this.rng = lab.rng.fork("nemesis");
     this.#faults = [
       (node) => this.#crash(node),
-      (node) => this.#comeBack(node),
-      (node) => this.#comeBack(node),
+      (node) => this.#restartOne(node),
+      (node) => this.#restartOne(node),
       (node) => this.#pause(node),
       (node) => this.#block(node),
       (node) => this.#leave(node),
@@ -108,13 +107,13 @@ class Trouble {
       if (node.membership !== null && node.paused) this.#lab.resume(node.index);
       if (node.membership !== null && node.blocked) this.#lab.unblock(node.index);
     }
-    // Coming back takes a node out of the set.
+    // Iterates over a copy, because a restart removes the node from the set.
     const away = Array.from(this.#away);
-    for (const node of away) this.#comeBack(node);
+    for (const node of away) this.#restartOne(node);
     this.told.push(`${this.#lab.nowMs.toFixed(1)} all lifted`);
   }
 
-  #runs(node: number): boolean {
+  #isRunning(node: number): boolean {
     const { membership, paused, blocked } = this.#lab.node(node);
     return membership !== null && !paused && !blocked;
   }
@@ -129,14 +128,14 @@ class Trouble {
   }
 
   #leave(node: number): string | null {
-    if (!this.#runs(node) || this.#away.size * 2 > this.#lab.nodes.length) return null;
+    if (!this.#isRunning(node) || this.#away.size * 2 > this.#lab.nodes.length) return null;
     this.#lab.leave(node);
     this.#away.add(node);
     return `n${node} leaves`;
   }
 
-  /** With its disk or, one time in four, without. */
-  #comeBack(_node: number): string | null {
+  /** Restarts a node that is away; one time in four with an empty disk. */
+  #restartOne(_node: number): string | null {
     const [node] = this.#away;
     if (node === undefined || this.#lab.node(node).membership !== null) return null;
     this.#away.delete(node);

@@ -1,7 +1,7 @@
 /**
- * What is checked after every change of every view: incarnations never fall, nobody rises from the
- * dead without a higher incarnation or identity, no state follows another that it may not follow,
- * no running node takes itself for gone, and everything stays within its bounds.
+ * The invariants checked as the nodes' views change: incarnations never decrease, no dead member comes back without a
+ * higher incarnation or identity, all state transitions are legal, no running node considers itself gone, and all
+ * queues stay within their bounds.
  */
 import { compareIds, type NodeId } from "../../core/base/ids.ts";
 import type { MemberState, Notice } from "../../core/node/event.ts";
@@ -45,7 +45,7 @@ export class Watch {
     const views = this.#views[node];
     if (views === undefined) return;
     if (notice.type === "forgotten") {
-      // Kept: what follows must be a larger identity, or someone that was long gone.
+      // Only a member that is down or left may be forgotten. Any other view is kept for the next comparison.
       const view = views.get(this.#lab.indexOf(notice.about));
       if (view !== undefined && (view.state === "down" || view.state === "left")) {
         views.delete(this.#lab.indexOf(notice.about));
@@ -61,7 +61,7 @@ export class Watch {
     views.set(about, { nodeId, epoch, incarnation, state });
   }
 
-  /** Looks at every running node: it is alive in its own eyes, and its queues are within their bounds. */
+  /** Checks that every running node considers itself alive (or left, if leaving) and keeps its queues within bounds. */
   inspect(): void {
     for (const node of this.#lab.running()) {
       const { membership, index } = node;

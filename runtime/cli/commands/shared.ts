@@ -28,7 +28,7 @@ export function withExamples(command: Command, examples: readonly string[]): Com
   );
 }
 
-/** `json`: what the command prints with --json. */
+/** Adds `--json` and `--quiet`. `json` is the help text of `--json`. */
 export function common(command: Command, json: string): Command {
   return command
     .option("--json", json)
@@ -50,7 +50,7 @@ export async function terminal(flags: CommonFlags): Promise<Terminal> {
   return processTerminal({ quiet: flags.quiet === true });
 }
 
-/** A parser for an option's value. `option` begins the complaint. */
+/** A parser for a whole number within bounds. `option` is named in the error message. */
 export function wholeNumber(option: string, least: number, most: number): (text: string) => number {
   return (text) => {
     const n = /^\d+$/.test(text) ? Number(text) : Number.NaN;

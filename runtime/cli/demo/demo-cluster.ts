@@ -1,7 +1,7 @@
 /**
- * The second half of `patina demo`: a cluster of real processes on loopback, QUIC with certificates
- * made for the occasion and one SQLite file a node. It is written to through different nodes, one of
- * them is killed and comes back, and then all must hold the same rows.
+ * The second half of `patina demo`: a cluster of real processes on loopback, with QUIC, fresh certificates and one
+ * SQLite file per node. It writes through different nodes, kills and restarts one, and then checks that all hold the
+ * same rows.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,19 +24,19 @@ export interface ClusterNode {
   readonly hash: string;
 }
 
-/** Everything there is to tell about the cluster. */
+/** The results of the cluster demo. */
 export interface ClusterStory {
   readonly nodes: readonly ClusterNode[];
-  /** All hold the same rows, and as many as were acknowledged. */
+  /** Whether all nodes hold the same rows, and as many as were acknowledged. */
   readonly agreed: boolean;
   readonly acknowledged: number;
-  /** From the answer to a write to its being on all nodes, in ms. */
+  /** Time from a write's commit until all nodes have it, in ms. */
   readonly spreadMs: { readonly median: number; readonly max: number };
   readonly killed: {
     readonly name: string;
-    /** Rows that the others took meanwhile. */
+    /** Rows written to the other nodes while it was down. */
     readonly missed: number;
-    /** From its start until it held them, in ms. */
+    /** Time from its restart until it held those rows, in ms. */
     readonly caughtUpMs: number;
   };
   readonly dir: string;
@@ -55,7 +55,7 @@ const firstRows = 30;
 /** Written while one node is dead. */
 const missedRows = 50;
 const agreeWithinMs = 30_000;
-/** Says that a folder is one of these, so that nothing else is ever removed. */
+/** A file that marks a folder as a demo's, so that no other folder is ever removed. */
 const markerName = "patina-demo";
 
 export class DemoCluster {
@@ -74,7 +74,7 @@ export class DemoCluster {
     this.#terminal = terminal;
   }
 
-  /** Starts it, breaks it and proves that it holds together. @throws CliError */
+  /** Starts the cluster, writes to it, kills and restarts a node, and checks that all agree. @throws CliError */
   async prove(): Promise<ClusterStory> {
     await this.#prepare();
     await this.#startAll();
@@ -84,7 +84,7 @@ export class DemoCluster {
         `each was on all of them ${formatDuration(median(this.#spread))} after its answer (median)`,
     );
     const killed = await this.#killAndRestart();
-    const nodes = await this.#agree();
+    const nodes = await this.#waitForAgreement();
     const [first] = this.#nodes;
     const api = first?.api ?? "";
     const agreed = nodes.every(
@@ -102,7 +102,7 @@ export class DemoCluster {
     };
   }
 
-  /** Ends all processes in order. */
+  /** Stops all processes gracefully. */
   async stop(): Promise<void> {
     await Promise.all(
       this.#nodes.filter(({ running }) => running).map((node) => node.end("SIGTERM")),
@@ -148,7 +148,7 @@ export class DemoCluster {
     this.#terminal.progress("  starting…");
     const from = performance.now();
     this.#nodes.push(...(await Promise.all(this.#plans.map((plan) => this.#start(plan)))));
-    for (const node of this.#nodes) await this.#knowsAll(node);
+    for (const node of this.#nodes) await this.#waitForMembers(node);
     this.#say(
       `${plural(this.#count, "node")} started and found each other in ${formatDuration(performance.now() - from)}`,
     );
@@ -163,14 +163,14 @@ export class DemoCluster {
     }
   }
 
-  async #knowsAll(node: NodeProcess): Promise<void> {
-    await this.#until(`${node.name} to know all others`, async () => {
+  async #waitForMembers(node: NodeProcess): Promise<void> {
+    await this.#waitUntil(`${node.name} to know all others`, async () => {
       const { members } = await node.get<{ members: { alive: number } }>("/v1/status");
       return members.alive === this.#nodes.length;
     });
   }
 
-  /** Each row through the next node, answered when every other has it. */
+  /** Writes rows through the nodes in turn. If all nodes are up, each write waits until all have it. */
   async #write(count: number, through: readonly NodeProcess[]): Promise<void> {
     for (let i = 0; i < count; i++) {
       const node = through[i % through.length] as NodeProcess;
@@ -205,7 +205,7 @@ export class DemoCluster {
     const from = performance.now();
     const back = await this.#start(this.#plans[at] as NodePlan);
     this.#nodes[at] = back;
-    await this.#until(`${back.name} to catch up`, async () => {
+    await this.#waitUntil(`${back.name} to catch up`, async () => {
       const { db } = await back.get<{ db: { rows: number } }>("/v1/status");
       return db.rows === this.#written;
     });
@@ -214,8 +214,8 @@ export class DemoCluster {
     return { name: victim.name, missed: missedRows, caughtUpMs };
   }
 
-  /** The rows as SQL sees them, and the hash over rows and merge metadata. */
-  async #agree(): Promise<ClusterNode[]> {
+  /** Polls each node's row count and state hash until the hashes agree or time runs out. */
+  async #waitForAgreement(): Promise<ClusterNode[]> {
     const look = (): Promise<ClusterNode[]> =>
       Promise.all(
         this.#nodes.map(async (node) => {
@@ -234,7 +234,7 @@ export class DemoCluster {
     }
   }
 
-  async #until(what: string, holds: () => Promise<boolean>): Promise<void> {
+  async #waitUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
     const until = performance.now() + agreeWithinMs;
     this.#terminal.progress(`  waiting for ${what}…`);
     while (!(await holds())) {
@@ -254,7 +254,7 @@ function pause(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 25));
 }
 
-/** The proof, and what to do next. */
+/** The result table, and suggestions for what to try next. */
 export function clusterText(story: ClusterStory, once: boolean, terminal: Terminal): string[] {
   const { paint } = terminal;
   const { nodes, agreed, killed } = story;

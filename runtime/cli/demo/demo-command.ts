@@ -1,6 +1,6 @@
 /**
- * `patina demo`, also `npm start`: the partition experiment `split-heal` in the simulator, told
- * while it runs and drawn when it is over; then a cluster of real processes.
+ * `patina demo`, also `npm start`. Runs the partition experiment `split-heal` in the simulator, narrates it and draws
+ * it at the end. Then starts a cluster of real processes.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ export interface DemoFlags {
   readonly json?: true;
 }
 
-/** Everything there is to tell about a demo run. */
+/** The results of the simulated half of the demo. */
 export interface DemoStory {
   readonly scenario: Scenario;
   readonly result: RunResult;
@@ -38,14 +38,14 @@ export interface DemoStory {
   readonly command: string;
 }
 
-/** Nodes of the real cluster where nothing is said. */
+/** The default number of nodes in the real cluster. */
 const usualProcesses = 3;
-/** Between two looks at the nodes, in virtual time. */
+/** The sampling interval, in virtual time. */
 const lookEveryUs = 250_000;
 
 /** @throws CliError: exit 2 for a number of nodes that does not fit, a folder that cannot be written. */
 export async function demoCommand(flags: DemoFlags, terminal: Terminal): Promise<ExitCode> {
-  const story = simulatedHalf(flags, terminal);
+  const story = runSimulation(flags, terminal);
   const { json = false, once = false } = flags;
   if (!json)
     for (const line of demoText(story, terminal.columns, terminal.paint)) terminal.print(line);
@@ -74,7 +74,7 @@ function untilInterrupted(): Promise<null> {
   });
 }
 
-function simulatedHalf(flags: DemoFlags, terminal: Terminal): DemoStory {
+function runSimulation(flags: DemoFlags, terminal: Terminal): DemoStory {
   const scenario = resolveScenario(
     { kind: "builtIn", name: "split-heal" },
     flags.nodes ?? null,
@@ -111,22 +111,22 @@ function simulatedHalf(flags: DemoFlags, terminal: Terminal): DemoStory {
     nodes: run.world.nodes.map(({ name, summary }) => ({ name, hash: summary.hash })),
     traceFile,
     scenarioFile,
-    command: demoRepeat(flags),
+    command: repeatCommand(flags),
   };
 }
 
-function demoRepeat(flags: DemoFlags): string {
+function repeatCommand(flags: DemoFlags): string {
   const nodes = flags.nodes === undefined ? "" : ` --nodes ${flags.nodes}`;
   return `npx patina demo --seed ${flags.seed}${nodes}`;
 }
 
-/** Runs to the end, looking at the nodes all the time and telling what happens. */
+/** Runs to the end, sampling the nodes and printing when a partition begins or heals. */
 function watch(run: Run, terminal: Terminal): Moment[] {
   const moments: Moment[] = [lookAt(run)];
   const healUs = healTimesUs(run.scenario);
   let cuts = 0;
   for (let nextUs = lookEveryUs; !run.done; nextUs += lookEveryUs) {
-    // Just before a cut ends the sides are as far apart as they get.
+    // Sample just before a partition heals, when the sides are furthest apart.
     for (const atUs of healUs) {
       if (atUs <= nextUs - lookEveryUs || atUs > nextUs) continue;
       run.step(atUs - 1);
@@ -140,14 +140,14 @@ function watch(run: Run, terminal: Terminal): Moment[] {
     );
     if (inForce.length > cuts) {
       const sides = inForce.at(-1)?.groups.map((group) => groupText(run.scenario, group));
-      tell(
+      printEvent(
         terminal,
         moment,
         `the network is cut: ${sides?.join(" | ") ?? ""}; both sides are written to`,
       );
     } else if (inForce.length < cuts) {
       const before = moments.at(-2);
-      tell(
+      printEvent(
         terminal,
         moment,
         `the cut is healed; ${formatCount(before?.rowsApart ?? 0)} of ${formatCount(before?.rows ?? 0)} rows differ`,
@@ -168,7 +168,7 @@ function healTimesUs(scenario: Scenario): number[] {
   return [...times, scenario.durationMs].map((ms) => Math.round(ms * 1000));
 }
 
-function tell(terminal: Terminal, moment: Moment, what: string): void {
+function printEvent(terminal: Terminal, moment: Moment, what: string): void {
   terminal.talk(`  ${formatDuration(moment.atMs).padStart(7)}  ${what}`);
 }
 

@@ -12,14 +12,14 @@ import type { Moment } from "../sim/timeline.ts";
 
 /** Wider strips than this are no easier to read. */
 const widestStrip = 100;
-/** Rows of the picture and of the list of hashes; of more nodes the rest is counted. */
+/** Maximum nodes shown in the picture and the list of hashes; the rest are only counted. */
 const mostNodesShown = 12;
 
 export function demoText(story: DemoStory, columns: number, paint: Paint): string[] {
   return ["", ...picture(story, columns, paint), "", ...verdict(story, paint), ""];
 }
 
-/** Some nodes by name: "n0 n1", and of many the first and the last. */
+/** The names of a group's nodes, such as "n0 n1". For a large group, only the first and the last. */
 export function groupText(scenario: Scenario, group: readonly number[]): string {
   const names = group.map((n) => scenario.nodes[n]?.name ?? `n${n}`);
   return names.length <= 6
@@ -64,7 +64,7 @@ function picture(story: DemoStory, columns: number, paint: Paint): string[] {
   return lines;
 }
 
-/** A little beyond the moment of agreement: the quiet watched after it shows nothing. */
+/** The picture ends a little after the nodes agree: the quiet time that follows shows nothing. */
 function pictureEndMs(story: DemoStory): number {
   const { result, scenario } = story;
   const agreedMs = scenario.durationMs + (result.convergedAfterMs ?? result.virtualMs);

@@ -1,9 +1,9 @@
-/** Small pictures in text: sparklines and strips of shaded blocks, one character a slot of time. */
+/** Small text charts: sparklines and strips of shaded blocks, one character per time slot. */
 
 const bars = ["▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"] as const;
 const shades = ["█", "▓", "▒", "░"] as const;
 
-/** One bar a value, from nothing to `most`; zero is a blank, anything above it shows. */
+/** One bar per value, scaled to `most`. Zero is a blank; any positive value is visible. */
 export function sparkline(values: readonly number[], most = Math.max(...values, 0)): string {
   return values
     .map((value) =>
@@ -12,7 +12,7 @@ export function sparkline(values: readonly number[], most = Math.max(...values, 
     .join("");
 }
 
-/** So small a part of `most` is what is just on its way, not what is lacking. */
+/** Up to this fraction of `most`, missing versions count as in flight rather than lacking. */
 const onItsWay = 0.015;
 
 /** A full block for (almost) nothing missing, then lighter ones up to `most` missing. `undefined` (not running) is a dot. */
@@ -27,8 +27,8 @@ function level(part: number, levels: number): number {
 }
 
 /**
- * A scale of time below a strip of `columns` slots over `totalMs`: a mark and its label at each of
- * `marks`, those left out that would run into the one before.
+ * A time axis for a strip of `columns` slots over `totalMs`, with a tick and label at each of `marks`. A mark that
+ * would overlap the previous label is left out.
  */
 export function timeScale(
   totalMs: number,

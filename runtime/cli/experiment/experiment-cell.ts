@@ -10,7 +10,7 @@ export interface CellTask {
 export interface CellAnswer {
   /** The cell and what was measured in it. */
   readonly row: Flat;
-  /** Of this thread, or what the cell says that its own processes took. */
+  /** CPU time of this thread, plus what the cell reports for the processes it started. */
   readonly cpuSeconds: number;
 }
 

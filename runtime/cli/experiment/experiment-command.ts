@@ -60,12 +60,12 @@ export async function runExperiments(
   flags: RunFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const experiments = await chosen(word);
-  // A quick run is a trial: only when told so does it leave anything behind.
+  const experiments = await selectExperiments(word);
+  // A quick run is a trial: it writes results only with --out.
   const folder =
     flags.out ?? (flags.quick === true || flags.shard !== undefined ? null : publishedFolder);
   if (folder !== null) makeFolder(folder);
-  // Loaded before the cells run: a source that somebody edits meanwhile costs no page.
+  // Loaded before the cells run, so that a source file edited meanwhile cannot break the pages.
   const all = folder === null || flags.shard !== undefined ? null : await loadAll();
   const size: Size = flags.quick === true ? "quick" : "full";
   let ok = true;
@@ -74,7 +74,7 @@ export async function runExperiments(
     terminal.talk(terminal.paintTalk("dim", `${experiment.title}: ${experiment.question}`));
     const startedMs = performance.now();
     const shard = flags.shard ?? null;
-    // What measures the machine has it to itself.
+    // Experiments that measure the machine run one cell at a time by default.
     const jobs = flags.jobs ?? (experiment.measured.length > 0 ? 1 : null);
     const done = await runCells({ experiment, plan, shard, jobs }, terminal);
     if (shard !== null) {
@@ -83,18 +83,18 @@ export async function runExperiments(
         shard: { index: shard[0], of: shard[1], node: process.version },
         done: done.toSorted((a, b) => a.index - b.index),
       };
-      keepShard(part, flags, terminal);
+      writeShard(part, flags, terminal);
       continue;
     }
     const results = resultsOf(experiment, plan, done, process.version);
     if (folder !== null) writeResults(folder, experiment, results);
-    tell(experiment, results, folder, flags, terminal);
+    printResults(experiment, results, folder, flags, terminal);
     terminal.talk(
       terminal.paintTalk("dim", `took ${formatDuration(performance.now() - startedMs)}`),
     );
     ok &&= results.claims.every(({ holds }) => holds);
   }
-  if (folder !== null && all !== null) refreshGathered(folder, all, terminal);
+  if (folder !== null && all !== null) refreshOverview(folder, all, terminal);
   return ok ? exitCodes.ok : exitCodes.failure;
 }
 
@@ -106,19 +106,19 @@ export async function mergeExperiments(
 ): Promise<ExitCode> {
   const parts = files.map((file) => ({ file, shard: readShard(file) }));
   const first = parts[0] as (typeof parts)[number];
-  const [experiment] = await chosen(first.shard.experiment);
+  const [experiment] = await selectExperiments(first.shard.experiment);
   const results = mergeShards(experiment as Experiment, parts);
   const folder = flags.out ?? (results.size === "quick" ? null : publishedFolder);
   if (folder !== null) {
     makeFolder(folder);
     writeResults(folder, experiment as Experiment, results);
-    refreshGathered(folder, await loadAll(), terminal);
+    refreshOverview(folder, await loadAll(), terminal);
   }
-  tell(experiment as Experiment, results, folder, flags, terminal);
+  printResults(experiment as Experiment, results, folder, flags, terminal);
   return results.claims.every(({ holds }) => holds) ? exitCodes.ok : exitCodes.failure;
 }
 
-/** Pages, tables and plots anew from the results that are there. @throws CliError (exit 2) when there are none. */
+/** Rebuilds pages, tables and plots from the stored results. @throws CliError (exit 2) when there are none. */
 export async function renderExperiments(
   word: string,
   flags: OutFlags,
@@ -126,7 +126,7 @@ export async function renderExperiments(
 ): Promise<ExitCode> {
   const folder = flags.out ?? publishedFolder;
   let rendered = 0;
-  for (const experiment of await chosen(word)) {
+  for (const experiment of await selectExperiments(word)) {
     const results = resultsIn(folder, experiment.name);
     if (results === null) continue;
     writeResults(folder, experiment, recomputed(experiment, results));
@@ -149,7 +149,7 @@ function resultsIn(folder: string, name: string): Results | null {
   }
 }
 
-async function chosen(word: string): Promise<Experiment[]> {
+async function selectExperiments(word: string): Promise<Experiment[]> {
   if (word === "all") return await loadAll();
   // The number alone will do.
   const name = experimentNames.find(
@@ -161,8 +161,11 @@ async function chosen(word: string): Promise<Experiment[]> {
   throw usageError(`no experiment is called ${word}; ${hint}`);
 }
 
-/** The results are safe by now, so pages that another experiment keeps from being made are a remark. */
-function refreshGathered(folder: string, all: readonly Experiment[], terminal: Terminal): void {
+/**
+ * Rebuilds the overview pages. The results are already saved, so a failure, perhaps from another experiment, is only a
+ * warning.
+ */
+function refreshOverview(folder: string, all: readonly Experiment[], terminal: Terminal): void {
   try {
     writeGathered(folder, all);
   } catch (error) {
@@ -181,11 +184,11 @@ function makeFolder(folder: string): void {
   }
 }
 
-function keepShard(part: Shard, flags: RunFlags, terminal: Terminal): void {
+function writeShard(part: Shard, flags: RunFlags, terminal: Terminal): void {
   if (flags.json === true) terminal.print(JSON.stringify(part));
   const { index, of } = part.shard;
   const file = `${part.experiment}.shard-${index}-of-${of}.json`;
-  // Shards are no results: without a folder of their own they stay where the command was given.
+  // Shards are not results: without --out they go to the working directory.
   const path = join(flags.out ?? ".", file);
   if (flags.json === true && flags.out === undefined) return;
   writeFileSync(path, `${JSON.stringify(part)}\n`);
@@ -193,7 +196,7 @@ function keepShard(part: Shard, flags: RunFlags, terminal: Terminal): void {
   terminal.talk(`${path}: ${length} ${length === 1 ? "cell" : "cells"}`);
 }
 
-function tell(
+function printResults(
   experiment: Experiment,
   results: Results,
   folder: string | null,

@@ -1,4 +1,4 @@
-/** The shards of one experiment as the results that they are parts of. */
+/** Merges the shards of one experiment into its results. */
 import type { Experiment, Flat } from "../../../experiments/bench/experiment.ts";
 import { type Results, resultsOf, type Shard } from "../../../experiments/bench/results.ts";
 import { usageError } from "../exit-codes.ts";
@@ -63,7 +63,7 @@ export function mergeShards(
     );
   }
   for (const { index, row } of done) {
-    if (isOf(row, cells[index])) continue;
+    if (matchesCell(row, cells[index])) continue;
     throw usageError(
       `cell ${index} of the shards is not one of this experiment: they were made by another version`,
     );
@@ -71,7 +71,7 @@ export function mergeShards(
   return resultsOf(experiment, { experiment: experiment.name, size, seed }, done, node);
 }
 
-/** Is this row a measurement of that cell? */
-function isOf(row: Flat, cell: Flat | undefined): boolean {
+/** Whether `row` is a measurement of `cell`. */
+function matchesCell(row: Flat, cell: Flat | undefined): boolean {
   return cell !== undefined && Object.entries(cell).every(([key, value]) => row[key] === value);
 }

@@ -1,4 +1,4 @@
-/** Runs the cells of an experiment, all or a shard's, on threads; tells how far it is. */
+/** Runs the cells of an experiment, or of one shard, on threads, and shows progress. */
 import { availableParallelism } from "node:os";
 import type { Experiment, Flat } from "../../../experiments/bench/experiment.ts";
 import type { Done, Plan } from "../../../experiments/bench/results.ts";

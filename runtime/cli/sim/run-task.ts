@@ -1,6 +1,6 @@
 /**
- * One run of a scenario as the command line does it: with its store, its files and, when asked,
- * twice. The same on the main thread and on the threads of a sweep.
+ * Runs a scenario once for the command line: opens its store, writes its files and, if asked, repeats it to compare.
+ * Used both on the main thread and on the threads of a sweep.
  */
 import { writeFileSync } from "node:fs";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
@@ -25,7 +25,7 @@ export interface RunPlan {
   readonly doublecheck: boolean;
 }
 
-/** What `--doublecheck` found: whether a second run was the same in everything but its time. */
+/** The result of `--doublecheck`: whether a second run was identical except for its wall-clock time. */
 export interface Doublecheck {
   readonly equal: boolean;
   readonly traceHash: string;
@@ -37,7 +37,7 @@ export type TaskResult = RunResult & {
   readonly doublecheck?: Doublecheck;
 };
 
-/** `patina sim …` without the seed: what repeats a run of this plan with so many nodes. */
+/** The `patina sim …` command, without the seed, that repeats a run of this plan with this many nodes. */
 export function commandOf(plan: RunPlan, nodes: number | null): string {
   const words = ["patina", "sim", sourceName(plan.source)];
   if (nodes !== null) words.push("--nodes", String(nodes));
@@ -45,27 +45,27 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
   return words.map(shellWord).join(" ");
 }
 
-/** A word as a POSIX shell takes it. */
+/** Quotes a word for a POSIX shell, if needed. */
 export function shellWord(word: string): string {
   return /^[\w./:#@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** A run by itself: its files are written whatever comes of it. */
+/** A single run. Its files are written whether it passes or fails. */
 export async function runAlone(
   plan: RunPlan,
   seed: string,
   progress?: (progress: Progress) => void,
 ): Promise<TaskResult> {
   const first = await runOnce(plan, seed, { trace: plan.trace, dump: plan.dump }, progress);
-  return plan.doublecheck ? compared(plan, seed, first) : first;
+  return plan.doublecheck ? withDoublecheck(plan, seed, first) : first;
 }
 
-/** A run of a sweep: only one that fails writes its files, with its number before the extension. */
+/** A run of a sweep. It writes its files only if it fails, with its number before the extension. */
 export async function runOfSweep(plan: RunPlan, seed: string, run: number): Promise<TaskResult> {
   const first = await runOnce(plan, seed, { trace: null, dump: null });
   const result: TaskResult = {
     run,
-    ...(plan.doublecheck ? await compared(plan, seed, first) : first),
+    ...(plan.doublecheck ? await withDoublecheck(plan, seed, first) : first),
   };
   if (!result.ok && (plan.trace !== null || plan.dump !== null)) {
     const numbered = (path: string | null): string | null =>
@@ -84,16 +84,16 @@ export function checkStoreFits(scenario: Scenario, plan: RunPlan): void {
   );
 }
 
-/** The first entry of a scenario that asks for a store which takes SQL; null: none does. */
+/** The path of the scenario's first entry that needs an SQL store, or null. */
 export function whatIsSql({ schema, workload }: Scenario): string | null {
   const work = workload.findIndex(({ kind }) => kind === "sql");
   if (work >= 0) return `workload[${work}]`;
-  const entry = schema.findIndex((sql) => isForSql(sql) || asksSqlite(sql));
+  const entry = schema.findIndex((sql) => isForSql(sql) || needsSqlite(sql));
   return entry >= 0 ? `schema[${entry}]` : null;
 }
 
-/** Has constraints, or defaults that are worked out. */
-function asksSqlite(sql: string): boolean {
+/** Whether the schema has constraints or default expressions. */
+function needsSqlite(sql: string): boolean {
   const parsed = parseSchema([sql]);
   const tables = parsed.ok ? parsed.tables : [];
   return tables.some(({ columns, constraints }) => {
@@ -141,13 +141,13 @@ function writeDump(run: Run, path: string): void {
   writeFileSync(path, `${JSON.stringify(run.dump())}\n`);
 }
 
-async function compared(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {
+async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {
   const second = await runOnce(plan, seed, { trace: null, dump: null });
-  const equal = timeless(first) === timeless(second);
+  const equal = withoutWallTime(first) === withoutWallTime(second);
   return { ...first, ok: first.ok && equal, doublecheck: { equal, traceHash: second.traceHash } };
 }
 
-/** Everything about a run that must be the same when it is repeated. */
-function timeless(result: RunResult): string {
+/** The result without its wall-clock time: everything that must be the same in a repeated run. */
+function withoutWallTime(result: RunResult): string {
   return JSON.stringify({ ...result, wallMs: 0 });
 }

@@ -1,6 +1,6 @@
 /**
- * From what was typed, a built-in name or a path, to a scenario for so many nodes. A source
- * survives structured cloning, so that every thread of a sweep builds its own.
+ * Turns a command-line argument, a built-in name or a path, into a scenario with a given number of nodes. A source
+ * survives structured cloning, so that every thread of a sweep can build its own scenario.
  */
 import { statSync } from "node:fs";
 import { drawScenario, randomSchemas } from "../../../sim/random-schema/scenario.ts";
@@ -13,18 +13,18 @@ import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts"
 
 export type ScenarioSource =
   | { readonly kind: "builtIn"; readonly name: string }
-  /** A built-in one that every seed has of its own. */
+  /** A built-in scenario that is generated from each seed. */
   | { readonly kind: "drawn"; readonly name: string }
   | {
       readonly kind: "file";
-      /** As it was typed: what repeats the run. */
+      /** As typed, for the command that repeats the run. */
       readonly path: string;
       readonly text: string;
-      /** What messages call it. */
+      /** Its name in error messages. */
       readonly title: string;
     };
 
-/** From how many to how many nodes; null: as many as the scenario says. */
+/** The minimum and maximum number of nodes; null for the scenario's own number. */
 export type NodeRange = readonly [least: number, most: number] | null;
 
 /** @throws CliError: an unknown name or a file that is not there (exit 2). */
@@ -47,7 +47,7 @@ export function openScenario(word: string): ScenarioSource {
   }
 }
 
-/** A scenario that is written in the command itself, as JSON, percent-encoded or not. */
+/** The prefix of a scenario given inline as JSON, percent-encoded or not. */
 const inCommand = "json:";
 
 function textOf(word: string): string {
@@ -60,13 +60,13 @@ function textOf(word: string): string {
   }
 }
 
-/** What the repeating command calls the scenario. */
+/** The scenario's name or path, for the command that repeats the run. */
 export function sourceName(source: ScenarioSource): string {
   return source.kind === "file" ? source.path : source.name;
 }
 
 /**
- * The scenario resolved, for `nodes` nodes or for its own number. `seed` decides where seeds have scenarios of their own.
+ * Builds the scenario for `nodes` nodes, or for its own number. `seed` matters only for generated scenarios.
  * @throws CliError: a file that is not valid (exit 3), a number of nodes that does not fit (exit 2).
  */
 export function resolveScenario(

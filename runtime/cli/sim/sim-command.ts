@@ -26,8 +26,8 @@ export async function simCommand(
   for (const planned of planScenarios(words, flags)) {
     const passed =
       flags.runs === undefined
-        ? await one(planned, flags, terminal)
-        : await many(planned, flags.runs, flags, terminal);
+        ? await runSingle(planned, flags, terminal)
+        : await runSweep(planned, flags.runs, flags, terminal);
     ok &&= passed;
   }
   return ok ? exitCodes.ok : exitCodes.failure;
@@ -50,7 +50,7 @@ function printList(json: boolean, terminal: Terminal): void {
   }
 }
 
-async function one(
+async function runSingle(
   planned: PlannedScenario,
   flags: SimFlags,
   terminal: Terminal,
@@ -73,7 +73,7 @@ async function one(
   return result.ok;
 }
 
-async function many(
+async function runSweep(
   planned: PlannedScenario,
   runs: number,
   flags: SimFlags,
@@ -90,7 +90,7 @@ async function many(
   return report.ok;
 }
 
-/** The seed first: whatever happens then can be repeated. */
+/** Prints the seed before the run, so that even a crash can be reproduced. */
 function announce({ name, summary, seed, seedDrawn }: PlannedScenario, terminal: Terminal): void {
   terminal.talk(terminal.paintTalk("dim", summary === "" ? name : `${name}: ${summary}`));
   terminal.talk(

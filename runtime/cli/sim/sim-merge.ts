@@ -1,4 +1,4 @@
-/** `patina sim merge`: the shards of one sweep as the sweep that they are. */
+/** `patina sim merge`: combines the shards of one sweep into a single report. */
 import { exitCodes, usageError } from "../exit-codes.ts";
 import type { ExitCode } from "../exit-codes.ts";
 import { readJsonFile } from "../json-file.ts";

@@ -1,4 +1,4 @@
-/** From the options of `patina sim` to what is to be run; everything that can be wrong is told before the first run. */
+/** Turns the options of `patina sim` into a plan of runs. Every usage error is reported before the first run. */
 import { randomInt } from "node:crypto";
 import { usageError } from "../exit-codes.ts";
 import { assertWritable, insertBeforeExtension } from "../output-file.ts";
@@ -29,9 +29,9 @@ export interface PlannedScenario {
   readonly plan: RunPlan;
   readonly name: string;
   readonly summary: string;
-  /** Of the run, or the one that the seeds of a sweep derive from. */
+  /** The seed of the run, or the one that the seeds of a sweep derive from. */
   readonly seed: string;
-  /** Whether the seed was drawn here: then it must be printed. */
+  /** Whether the seed was chosen at random, in which case it must be printed. */
   readonly seedDrawn: boolean;
   readonly shrink: string | null;
 }

@@ -9,7 +9,7 @@ import { nodesOfSeed, resolveScenario } from "./scenario-source.ts";
 import { withStores } from "./stores.ts";
 import type { Terminal } from "../terminal.ts";
 
-/** Writes `file` if the run with this seed breaks a check; tells in talk what it did. */
+/** Writes `file` if the run with this seed breaks a check. Reports what it did on standard error. */
 export async function shrinkRun(
   plan: RunPlan,
   seed: string,

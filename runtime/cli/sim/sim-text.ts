@@ -6,7 +6,7 @@ import type { TaskResult } from "./run-task.ts";
 import type { SweepReport } from "./sweep-report.ts";
 import type { Paint } from "../terminal.ts";
 
-/** Violations and failed runs told one by one; `--json` has them all. */
+/** Maximum violations and failed runs listed; `--json` has them all. */
 const mostListed = 10;
 
 /** One run: the verdict, then what happened. */
@@ -57,7 +57,7 @@ function verdict(result: TaskResult, paint: Paint): string {
   return `${mark(result.ok, paint)} ${title}: ${agreement}${found}${twice}`;
 }
 
-/** What `disagreement` asks of a result. */
+/** The part of a result that `disagreement` needs. */
 export function outcomeOf({ converged, violations }: RunResult): Outcome {
   return { converged, broken: new Set(violations.map(({ check }) => check)) };
 }

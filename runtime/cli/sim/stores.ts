@@ -6,7 +6,7 @@ import { usageError } from "../exit-codes.ts";
 
 interface OpenStores {
   readonly factory: StoreFactory;
-  /** Takes away what the stores left on the machine's disk. */
+  /** Removes the stores' files from the real disk. */
   dispose(): void;
 }
 

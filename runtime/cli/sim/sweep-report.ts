@@ -1,6 +1,6 @@
 /**
- * What a sweep over seeds says of itself. Everything is counted in integers and put in the order
- * of the runs, so that threads and shards cannot show in it.
+ * The report of a sweep over seeds. Totals are summed as integers and results are sorted by run, so the report does not
+ * depend on threads or shards.
  */
 import type { RunResult } from "../../../sim/result.ts";
 import { usageError } from "../exit-codes.ts";
@@ -136,7 +136,7 @@ function summary(samples: readonly (readonly [number, number])[]): SweepReport["
   };
 }
 
-/** The reports of all shards of one sweep as the report of the whole. @throws CliError (exit 2) naming what does not fit. */
+/** Merges the reports of all shards of one sweep. @throws CliError (exit 2) naming what does not fit. */
 export function mergeReports(
   parts: readonly { readonly file: string; readonly report: SweepReport }[],
 ): SweepReport {

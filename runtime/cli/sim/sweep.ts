@@ -40,7 +40,7 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
     progress.show(tally);
   };
   const threads = Math.min(options.jobs ?? availableParallelism(), count);
-  // One thread is another than the main one still: only the heap of a thread can be tuned by now.
+  // Even with one job, several runs use a worker thread: it is too late to tune the main thread's heap.
   if (count <= 1) {
     for (let i = 0; i < count; i++) onAnswer(i, await runOfSweep(plan, task(i).seed, task(i).run));
   } else {
@@ -58,7 +58,7 @@ export async function sweep(options: SweepOptions, terminal: Terminal): Promise<
   return tally.report(head, performance.now() - startedMs, shard);
 }
 
-/** A moving line on a terminal; elsewhere a line now and then, so that a log shows that it goes on. */
+/** How often progress is shown: as an updating line on a terminal, otherwise as an occasional log line. */
 const lineEveryMs = 100;
 const logEveryMs = 30_000;
 

@@ -1,8 +1,7 @@
 /**
- * Spreads independent tasks over worker threads. Each thread asks for its next task when it has
- * done one, so that a slow task holds up nobody; the answers carry their task's number, so that the
- * order in which threads finish cannot show in any result. The threads are tuned for simulations,
- * which is what they are begun for.
+ * Spreads independent tasks over worker threads. A thread gets its next task when it finishes one, so a slow task does
+ * not hold up the other threads. Answers carry their task's number, so results do not depend on the order in which
+ * threads finish. The threads are tuned for simulations, their only use.
  */
 import { Worker } from "node:worker_threads";
 import { tuneThreads } from "./sim-engine.ts";
@@ -14,7 +13,7 @@ export interface TaskMessage<Task> {
 
 export type AnswerMessage<Answer> =
   | { readonly index: number; readonly answer: Answer }
-  /** The task threw: a bug, told to the caller with the error's name and the story. */
+  /** The task threw, which is a bug. `story` says which task, and has the stack trace. */
   | { readonly index: number; readonly thrown: { readonly name: string; readonly story: string } };
 
 export interface PoolOptions<Task, Answer> {
@@ -25,7 +24,7 @@ export interface PoolOptions<Task, Answer> {
   readonly taskCount: number;
   readonly task: (index: number) => Task;
   readonly threads: number;
-  /** Of the largest cluster that a task simulates; Infinity when it is not known. */
+  /** The size of the largest cluster that a task simulates; Infinity if unknown. */
   readonly nodes: number;
   /** Called in no particular order. */
   readonly onAnswer: (index: number, answer: Answer) => void;

@@ -1,4 +1,4 @@
-/** Looks at a run between its events: how far its nodes are apart, moment by moment. */
+/** Samples a run between its events, to show how far its nodes diverge over time. */
 import { assert } from "../../../core/base/assert.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { Run } from "../../../sim/run.ts";
@@ -12,7 +12,7 @@ export interface Moment {
   readonly missing: readonly (number | null)[];
   /** Versions held by at least one running node. */
   readonly versions: number;
-  /** Rows that are not the same on all running nodes, of all rows that any of them shows. */
+  /** How many rows differ among the running nodes, out of the `rows` that any of them has. */
   readonly rowsApart: number;
   readonly rows: number;
   /** Different data states among the running nodes. */
@@ -45,7 +45,7 @@ export function lookAt(run: Run): Moment {
   };
 }
 
-/** Rows are told apart by what a reader sees: their values. */
+/** Compares rows by their values, as a reader sees them. */
 function compareRows(nodes: readonly SimNode[]): { rowsApart: number; rows: number } {
   const counts = new Map<string, number>();
   for (const node of nodes) {
@@ -66,7 +66,7 @@ function compareRows(nodes: readonly SimNode[]): { rowsApart: number; rows: numb
   return { rowsApart: apart.size, rows: all.size };
 }
 
-/** The row's name, a line feed, its values. */
+/** The row's table and key, a line feed, then its values. */
 function rowText(table: string, keyColumns: readonly number[], row: readonly unknown[]): string {
   const plain = (_key: string, value: unknown): unknown =>
     typeof value === "bigint" ? `${value}n` : value;
@@ -75,8 +75,8 @@ function rowText(table: string, keyColumns: readonly number[], row: readonly unk
 }
 
 /**
- * The moments as `columns` slots of equal length from 0 to `endMs`. In each slot the moment stands
- * at which the nodes were furthest apart, so that a short trouble is not lost between two looks.
+ * Groups the moments into `columns` slots of equal length from 0 to `endMs`. Each slot keeps the moment at which the
+ * nodes were furthest apart, so that a brief divergence still shows.
  */
 export function slots(
   moments: readonly Moment[],
@@ -88,14 +88,14 @@ export function slots(
   for (const moment of moments) {
     const column = Math.min(columns - 1, Math.floor((moment.atMs / endMs) * columns));
     const there = strip[column];
-    if (there === null || there === undefined || furthest(moment) > furthest(there))
+    if (there === null || there === undefined || totalMissing(moment) > totalMissing(there))
       strip[column] = moment;
   }
-  // A slot shorter than the time between two looks shows what was seen last.
+  // A slot without a sample repeats the previous slot.
   for (let i = 1; i < columns; i++) strip[i] ??= strip[i - 1] ?? null;
   return strip;
 }
 
-function furthest(moment: Moment): number {
+function totalMissing(moment: Moment): number {
   return moment.missing.reduce((sum: number, n) => sum + (n ?? 0), 0);
 }
