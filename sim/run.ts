@@ -10,7 +10,7 @@ import type { Identity } from "../core/swim/identity.ts";
 import { traceFormat } from "../core/trace/trace-event.ts";
 import { isCalm } from "./calm.ts";
 import type { CheckName } from "./check/check.ts";
-import { idleLevels, markTraffic, restless, type TrafficMark } from "./check/quiescence.ts";
+import { idleLevels, markTraffic, whyNotIdle, type TrafficMark } from "./check/quiescence.ts";
 import { createSuite, type Suite } from "./check/suite.ts";
 import { Drivers } from "./drivers.ts";
 import { type Dump, dumpNodes } from "./dump.ts";
@@ -336,7 +336,7 @@ export class Run {
     const mark = this.#mark as TrafficMark;
     const after = markTraffic(this.#kernel.nowUs, this.world.traffic);
     const live = this.world.nodes.filter((node) => node.live).length;
-    const why = restless(mark, after, live, idleLevels[this.scenario.profile]);
+    const why = whyNotIdle(mark, after, live, idleLevels[this.scenario.profile]);
     this.#mark = after;
     if (why === null && isCalm(this.world)) {
       this.#quietWindows++;

@@ -4,7 +4,7 @@
  */
 import { ownValue } from "../base/own-value.ts";
 import { assert } from "../base/assert.ts";
-import { roomFor } from "../base/room.ts";
+import { filledArray } from "../base/arrays.ts";
 import { normalise } from "./affinity.ts";
 import { encodeKeyText, normaliseKey } from "./key.ts";
 import type { ColumnSchema } from "./schema.ts";
@@ -38,7 +38,7 @@ export interface OpKey {
 /** The key in a row that is inserted: every key column must be there. @throws OpError */
 export function keyInRow(rules: TableRules, row: Columns): OpKey {
   const { keyColumns } = rules;
-  const key = roomFor<Value>(keyColumns.length, null);
+  const key = filledArray<Value>(keyColumns.length, null);
   for (let i = 0; i < keyColumns.length; i++) {
     const column = keyColumns[i] as ColumnSchema;
     const value = ownValue(row, column.name);
@@ -53,7 +53,7 @@ export function keyInRow(rules: TableRules, row: Columns): OpKey {
  * @returns null for a key that no row can have (NULL, or of a class that the column never holds).
  * @throws OpError
  */
-export function keyAlone(rules: TableRules, columns: Columns): OpKey | null {
+export function keyForLookup(rules: TableRules, columns: Columns): OpKey | null {
   for (const name of Object.keys(columns)) {
     if (rules.keyColumns.some((column) => column.name === name)) continue;
     const why = `column ${name} is not of the primary key of ${rules.name}`;

@@ -3,7 +3,7 @@
  * one does not, the result is a reason, and the version waits in quarantine. A change that no schema allows is hostile
  * or damaged and throws `WireError`.
  */
-import { roomFor } from "../base/room.ts";
+import { filledArray } from "../base/arrays.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { normalise } from "./affinity.ts";
@@ -40,8 +40,8 @@ export function prepareChange(
   if (typeof key === "string") return key;
   const cells = rules.gone.size === 0 ? change.cells : cellsThatCount(rules, change.cells);
   const count = cells.length;
-  const columns = count === 0 ? none : roomFor(count, 0);
-  const values = count === 0 ? none : roomFor<Value>(count, null);
+  const columns = count === 0 ? none : filledArray(count, 0);
+  const values = count === 0 ? none : filledArray<Value>(count, null);
   let totals: boolean[] | null = null;
   for (let k = 0; k < count; k++) {
     const cell = cells[k] as RowChange["cells"][number];

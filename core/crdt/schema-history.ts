@@ -80,7 +80,7 @@ function restOf(text: string): Rest {
 }
 
 /** Why a version waits if `needsCopies` is true for one of its rows. */
-export const whyCopiesLack =
+export const missingCopiesReason =
   "the rows that were copied for a change of the schema have not all arrived";
 
 export function needsCopies(change: RowChange): boolean {
@@ -88,7 +88,7 @@ export function needsCopies(change: RowChange): boolean {
 }
 
 /** Whether the row records a schema change that recreates tables or columns. */
-export function beginsAnew(change: RowChange): boolean {
+export function recreatesTables(change: RowChange): boolean {
   return restIn(change).anew.length > 0;
 }
 
@@ -156,7 +156,7 @@ export function takenBackByRegion(steps: readonly SchemaStep[]): readonly Schema
 }
 
 /** The changes that were not undone, newest first. */
-export function standing(steps: readonly SchemaStep[]): readonly SchemaStep[] {
+export function activeChanges(steps: readonly SchemaStep[]): readonly SchemaStep[] {
   const undone = new Set(steps.map(({ undoes }) => undoes));
   return steps.filter(({ id, undoes }) => undoes === null && !undone.has(id)).toReversed();
 }
@@ -165,7 +165,7 @@ export function standing(steps: readonly SchemaStep[]): readonly SchemaStep[] {
  * The schema `now` without the change that led from `wasBefore` to `wasAfter`. Other changes, made at the same time or later,
  * stay.
  */
-export function takenBack(
+export function revertChange(
   wasBefore: readonly Declared[],
   wasAfter: readonly Declared[],
   now: readonly Declared[],

@@ -26,7 +26,7 @@ interface Known {
 /**
  * `next` with an id assigned to each table and column.
  * @param now the node's current schema.
- * @param anew by `anewKey`, the tables and columns that are recreated under the same name, each with a tag for its new
+ * @param anew by `recreatedKey`, the tables and columns that are recreated under the same name, each with a tag for its new
  *   merge rules. The tag is part of the new id, so two nodes that concurrently ask for the same change get the same id,
  *   and different ids otherwise.
  * @param isOld `next` is an earlier schema: an id that still exists is matched, whatever its name is now.
@@ -43,7 +43,7 @@ export function withIdentities(
   const tables = knownOf(
     before,
     rows.filter(({ kind }) => kind === "table" || kind === "local"),
-    (id) => anew.get(anewKey(id, null)),
+    (id) => anew.get(recreatedKey(id, null)),
   );
   const ids = identities(
     tables,
@@ -59,7 +59,7 @@ export function withIdentities(
     const owned = rows.filter(({ kind, owner }) => kind === "column" && owner === id);
     const wanted = text.parts.flatMap(namedColumn);
     const found = identities(
-      knownOf(columns, owned, (column) => anew.get(anewKey(id, column))),
+      knownOf(columns, owned, (column) => anew.get(recreatedKey(id, column))),
       wanted,
       isOld,
     );
@@ -109,7 +109,7 @@ function idOf({ name, was }: Named): string {
 }
 
 /** @param column null: the table itself */
-export function anewKey(table: string, column: string | null): string {
+export function recreatedKey(table: string, column: string | null): string {
   return JSON.stringify([table, column]);
 }
 

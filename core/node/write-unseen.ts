@@ -14,7 +14,7 @@ import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { isCopyStamp } from "../crdt/copy-stamp.ts";
 import { encodeKey } from "../crdt/key.ts";
-import { beginsAnew } from "../crdt/schema-history.ts";
+import { recreatesTables } from "../crdt/schema-history.ts";
 import { schemaTable } from "../crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
@@ -63,7 +63,7 @@ export function writeUnseen(
   // If this node's side has collected too, it has dropped the record of those inserts, believing that everybody had them.
   const unrecorded = VersionSet.of([...inserts.unrecorded, ...from.collection.stable]);
   const unseen = read(from, missing);
-  const rebuildAt = unseen.findIndex(({ chunks }) => changesIn(chunks).some(beginsAnew));
+  const rebuildAt = unseen.findIndex(({ chunks }) => changesIn(chunks).some(recreatesTables));
   for (const [at, { hlc, chunks }] of unseen.entries()) {
     const { actor: author, version } = chunks[0] as Chunk;
     const isOwnRow = (row: RowChange): boolean =>

@@ -10,7 +10,7 @@ import type { RecordBatch } from "../wire/swim-records.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type Context, timerSuspicion } from "./context.ts";
 import { compareIdentity, readIdentity } from "./identity.ts";
-import { LastWords } from "./last-words.ts";
+import { FinalProbes } from "./final-probes.ts";
 import type { Refutation } from "./refutation.ts";
 import { beats } from "./precedence.ts";
 import type { Retention } from "./retention.ts";
@@ -29,13 +29,13 @@ export class Claims {
   readonly #context: Context;
   readonly #own: Refutation;
   readonly #retention: Retention;
-  readonly #lastWords: LastWords;
+  readonly #lastWords: FinalProbes;
 
   constructor(context: Context, own: Refutation, retention: Retention) {
     this.#context = context;
     this.#own = own;
     this.#retention = retention;
-    this.#lastWords = new LastWords(context);
+    this.#lastWords = new FinalProbes(context);
   }
 
   /**

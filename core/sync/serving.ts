@@ -18,7 +18,7 @@ import {
   maxRangesPerEntry,
   maxWants,
   type SyncMessage,
-  TellWriter,
+  HoldingsPageWriter,
 } from "../wire/sync-messages.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 import type { SyncConfig } from "./config.ts";
@@ -43,7 +43,7 @@ export class Serving {
   readonly #config: SyncConfig;
   readonly #ids: IdSource;
   readonly #open = new Map<number, ServedRequest>();
-  readonly #page = new TellWriter();
+  readonly #page = new HoldingsPageWriter();
 
   constructor(ledger: Ledger, config: SyncConfig, ids: IdSource) {
     this.#ledger = ledger;

@@ -5,7 +5,7 @@
  * to by number. Each payload is readable by itself.
  */
 import { assert } from "../base/assert.ts";
-import { roomFor } from "../base/room.ts";
+import { filledArray } from "../base/arrays.ts";
 import type { Value } from "../crdt/value.ts";
 import { ColumnNumbers } from "./column-numbers.ts";
 import {
@@ -234,7 +234,7 @@ function readRow(r: Reader): RowChange {
   if (count > 0 && causalLength % 2 === 0) throw new WireError("a deleted row with cells");
   group.valuesLeft -= key.length + count;
   if (group.valuesLeft < 0) throw new WireError("too many values in a payload");
-  const cells = count === 0 ? noCells : roomFor(count, noCell);
+  const cells = count === 0 ? noCells : filledArray(count, noCell);
   for (let i = 0; i < count; i++) cells[i] = readCell(r);
   return { table: group.table, key, causalLength, cells };
 }
@@ -243,7 +243,7 @@ const noCell: CellWrite = { column: "", value: null };
 const noCells: never[] = [];
 
 function readKey(r: Reader, columns: number): Value[] {
-  const key: Value[] = roomFor<Value>(columns, null);
+  const key: Value[] = filledArray<Value>(columns, null);
   for (let i = 0; i < columns; i++) key[i] = readValue(r);
   return key;
 }

@@ -113,7 +113,7 @@ export function encodeAsk(token: number, holdings: WireHash, buckets: Int32Array
 }
 
 /** A page of holdings, written entry by entry until it is full. */
-export class TellWriter {
+export class HoldingsPageWriter {
   readonly #body = new Writer(4096);
   readonly #entry = new Writer(1024);
   #count = 0;

@@ -2,7 +2,7 @@
  * The simulated runs of one cell in a process of their own, so that their memory is their own: reads
  * what to run from its argument, prints what was measured as JSON.
  */
-import { tidyUp } from "../../runtime/cli/sim/sim-engine.ts";
+import { collectYoungGeneration } from "../../runtime/cli/sim/sim-engine.ts";
 import { createRun } from "../../sim/run.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import { buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
@@ -55,7 +55,7 @@ function repeat(scenario: Scenario, runs: number): Omit<Row, "youngMiB"> {
     sum.virtualMs += atMs;
     run.abandon();
     // As the threads of a sweep do.
-    tidyUp();
+    collectYoungGeneration();
   }
   return {
     ...sum,

@@ -32,7 +32,7 @@ async function withHead(target: Target, stored: Stored): Promise<FoundBackup | n
   }
 }
 
-export interface Wish {
+export interface BackupSelector {
   /** Picks the newest backup made by this time; null for the newest of all. */
   readonly byMs: number | null;
   /** Picks the backup of this name; null to pick by time. */
@@ -42,7 +42,7 @@ export interface Wish {
 }
 
 /** @throws BackupError */
-export async function findBackup(target: Target, wish: Wish): Promise<FoundBackup> {
+export async function findBackup(target: Target, wish: BackupSelector): Promise<FoundBackup> {
   const { byMs, name, region = null } = wish;
   const all = await listBackups(target);
   if (name !== null) {

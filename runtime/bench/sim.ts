@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { runScenario } from "../../sim/run.ts";
 import type { CheckName } from "../../sim/check/check.ts";
 import { formatBytes, formatCount, formatDuration, formatTable, median } from "../cli/format.ts";
-import { simEngineOptions, tidyUp } from "../cli/sim/sim-engine.ts";
+import { simEngineOptions, collectYoungGeneration } from "../cli/sim/sim-engine.ts";
 import { profiled } from "./profile.ts";
 import type { ProfileResult } from "./profile.ts";
 import { dataCases, membershipCase } from "./sim-cases.ts";
@@ -210,7 +210,7 @@ async function oneRun(request: Request): Promise<void> {
       ...(request.checked ? {} : { checks: noChecks }),
     });
     // As the threads of a sweep do.
-    tidyUp();
+    collectYoungGeneration();
     return result;
   };
   // A large one is run once, cold: it is long enough.

@@ -27,8 +27,8 @@ export async function backupCommand(
   terminal: Terminal,
 ): Promise<ExitCode> {
   if (isBackupTarget(file, flags)) {
-    const { keepOne } = await import("./node/keep-backup.ts");
-    return await keepOne(file, flags, terminal);
+    const { backupToTarget } = await import("./node/keep-backup.ts");
+    return await backupToTarget(file, flags, terminal);
   }
   const path = resolve(file);
   if (entriesOf(path) !== null) {

@@ -1,5 +1,5 @@
 /** Formats numbers for people, the same way in every locale. */
-import { shownLine } from "../observe/shown-text.ts";
+import { shownLine } from "../observe/terminal-escape.ts";
 
 /** 1234567 → "1,234,567". */
 export function formatCount(n: number): string {

@@ -30,7 +30,7 @@ import { add as syncState } from "./commands/sync-state.ts";
 import { add as template } from "./commands/template.ts";
 import { add as token } from "./commands/token.ts";
 import { add as types } from "./commands/types.ts";
-import { shownText } from "../observe/shown-text.ts";
+import { escapeForTerminal } from "../observe/terminal-escape.ts";
 import { CliError, exitCodes } from "./exit-codes.ts";
 import type { ExitCode } from "./exit-codes.ts";
 import { manualFolder, programVersion } from "./version.ts";
@@ -78,13 +78,13 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     if (error instanceof CommanderError)
       return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (error instanceof CliError) {
-      process.stderr.write(`patina: ${shownText(error.message)}\n`);
+      process.stderr.write(`patina: ${escapeForTerminal(error.message)}\n`);
       return error.exitCode;
     }
     const broken = error instanceof Error && error.name === "InvariantError";
     const story = error instanceof Error ? (error.stack ?? error.message) : String(error);
     process.stderr.write(
-      `patina: ${broken ? "a broken invariant, which is a bug" : "an unexpected error"}: ${shownText(story)}\n`,
+      `patina: ${broken ? "a broken invariant, which is a bug" : "an unexpected error"}: ${escapeForTerminal(story)}\n`,
     );
     return broken ? exitCodes.invariant : exitCodes.failure;
   }

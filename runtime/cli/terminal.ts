@@ -6,7 +6,7 @@
 import { writeSync } from "node:fs";
 import { randomInt } from "node:crypto";
 import { styleText } from "node:util";
-import { shownText } from "../observe/shown-text.ts";
+import { escapeForTerminal } from "../observe/terminal-escape.ts";
 
 export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan" | "magenta" | "blue";
 
@@ -53,7 +53,7 @@ const painted: Paint = (style, text) => {
 const plain: Paint = (_style, text) => text;
 
 function shown(text: string): string {
-  return text.split(ownColour).map(shownText).join("\u001b");
+  return text.split(ownColour).map(escapeForTerminal).join("\u001b");
 }
 
 function paintFor(stream: NodeJS.WriteStream): Paint {
@@ -113,7 +113,10 @@ export function processTerminal(options: { readonly quiet: boolean }): Terminal 
     },
     progress(text) {
       if (!live) return;
-      writeAll(2, `\r\u001b[K${shownText(text).slice(0, (process.stderr.columns || 80) - 1)}`);
+      writeAll(
+        2,
+        `\r\u001b[K${escapeForTerminal(text).slice(0, (process.stderr.columns || 80) - 1)}`,
+      );
       moving = true;
     },
     clearProgress: clear,

@@ -5,7 +5,7 @@
 import { Connection, type ConnectionOptions, type Request } from "./connection.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 import type { Followed, Member, SchemaFile, SchemaPlan, Status } from "./node-status.ts";
-import { errorFrom, understood } from "./patina-error.ts";
+import { errorFrom, parseResponse } from "./patina-error.ts";
 import { type AskedRows, askedRows, QueryRows } from "./query-rows.ts";
 import { repeat } from "./repeat.ts";
 import {
@@ -132,7 +132,7 @@ export class PatinaClient {
       once: true,
       attempt: (node) => this.#connection.text({ method: "POST", path, body, headers, node }),
     });
-    return understood(() => readTransaction(text, valueReader(options))) as Transacted;
+    return parseResponse(() => readTransaction(text, valueReader(options))) as Transacted;
   }
 
   /** The same as `transaction`. @throws PatinaError */
@@ -202,7 +202,7 @@ export class PatinaClient {
   async *watchMembers(): AsyncGenerator<Member | "ready"> {
     const path = "/v1/members?watch=true";
     for await (const line of this.#connection.lines({ method: "GET", path })) {
-      const told = understood(() => JSON.parse(line) as { member?: Member; error?: string });
+      const told = parseResponse(() => JSON.parse(line) as { member?: Member; error?: string });
       if (told.error !== undefined) throw errorFrom(200, told);
       yield told.member ?? "ready";
     }
@@ -325,13 +325,13 @@ export class PatinaClient {
   async #get(path: string): Promise<unknown> {
     const get = (node: URL) => this.#connection.text({ method: "GET", path, node });
     const text = await this.#withRetries(get);
-    return understood(() => JSON.parse(text) as unknown);
+    return parseResponse(() => JSON.parse(text) as unknown);
   }
 
   async #post(path: string, body: unknown, node = this.#connection.node): Promise<unknown> {
     const request: Request = { method: "POST", path, body: JSON.stringify(body), node };
     const text = await this.#connection.text(request);
-    return understood(() => JSON.parse(text) as unknown);
+    return parseResponse(() => JSON.parse(text) as unknown);
   }
 
   /** Only for requests that are safe to run more than once. */

@@ -3,11 +3,11 @@
  * after the last change. If that is not possible, the query is run again, on that node or the next.
  */
 import type { Connection } from "./connection.ts";
-import { heardLines, heartbeat } from "./heard-lines.ts";
+import { linesWithHeartbeat, heartbeat } from "./heartbeat.ts";
 import { type ChangeLine, type LiveLine, readLiveLine } from "./live-lines.ts";
 import { type LiveResult, type LiveRows, OutOfStepError } from "./live-rows.ts";
-import { errorFrom, PatinaError, understood } from "./patina-error.ts";
-import { comesBack, pause, retreat } from "./repeat.ts";
+import { errorFrom, PatinaError, parseResponse } from "./patina-error.ts";
+import { shouldReconnect, pause, failOverAndBackOff } from "./repeat.ts";
 
 /** The connection state of a live query. */
 export interface LiveConnection {
@@ -124,7 +124,7 @@ export class LiveFollower<Row> {
   async #backOff(node: URL, why: PatinaError): Promise<void> {
     this.#isConnected = false;
     this.#followed.onConnection?.({ connected: false, error: why });
-    const ms = retreat(this.#connection, node, why, this.#failures++);
+    const ms = failOverAndBackOff(this.#connection, node, why, this.#failures++);
     // Subscription ids and change numbers are not valid on another node.
     if (this.#connection.node !== node) this.#subscription = null;
     await pause(ms, this.#stopped.signal);
@@ -146,7 +146,7 @@ export class LiveFollower<Row> {
       return error;
     }
     const most = this.#connection.count * (this.#followed.retries + 1);
-    return comesBack(error, this.#wasLive ? null : most - this.#failures) ? error : null;
+    return shouldReconnect(error, this.#wasLive ? null : most - this.#failures) ? error : null;
   }
 
   /** Handles an error in the stream's last line. If its cause is permanent, running the query again reports it. */
@@ -179,11 +179,11 @@ export class LiveFollower<Row> {
     const now: Home = { node, id: id ?? "", change: home?.change ?? 0 };
     this.#subscription = id === null ? null : now;
     if (home !== null) this.#connected();
-    for await (const { lines, isAmid } of heardLines(answer, this.#stream)) {
+    for await (const { lines, isAmid } of linesWithHeartbeat(answer, this.#stream)) {
       this.#clearTimer();
       for (const line of lines)
         this.#handleLine(
-          understood(() => readLiveLine(line)),
+          parseResponse(() => readLiveLine(line)),
           now,
         );
       if (!isAmid) this.#completeSoon(now);

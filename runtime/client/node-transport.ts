@@ -5,7 +5,7 @@
 import type { IncomingMessage } from "node:http";
 import { PatinaError } from "./patina-error.ts";
 import type { Answer, SentRequest, Transport } from "./transport.ts";
-import { asTold } from "./unreachable.ts";
+import { toRequestError } from "./unreachable.ts";
 
 type Builtin = <Name extends "node:http" | "node:https">(
   name: Name,
@@ -48,7 +48,7 @@ class NodeTransport implements Transport {
         ? [this.#https.request, this.#httpsAgent]
         : [this.#http.request, this.#httpAgent];
     const options = { method, headers, agent, ...(signal === undefined ? {} : { signal }) };
-    const failed = (error: unknown): unknown => asTold(url, error, signal);
+    const failed = (error: unknown): unknown => toRequestError(url, error, signal);
     return new Promise((resolve, reject) => {
       const request = open(url, options, (response) => resolve(answerOf(response, failed)));
       request.on("error", (error) => reject(failed(error)));

@@ -109,7 +109,7 @@ export function errorFrom(
 }
 
 /** Runs a response parser. @throws PatinaError if parsing fails, which means the response is not from a node. */
-export function understood<T>(read: () => T): T {
+export function parseResponse<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {

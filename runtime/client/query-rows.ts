@@ -1,6 +1,6 @@
 /** Streams the result of a query, row by row. */
 import { readLine } from "./answer-lines.ts";
-import { errorFrom, PatinaError, understood } from "./patina-error.ts";
+import { errorFrom, PatinaError, parseResponse } from "./patina-error.ts";
 import { objectMaker, type RowObject, type Value, valueReader } from "./values.ts";
 
 type List = readonly Value[];
@@ -35,7 +35,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     const read = typeof exact === "function" ? exact : valueReader({ exact });
     const first = await lines.next();
     try {
-      const told = first.done === true ? null : understood(() => readLine(first.value));
+      const told = first.done === true ? null : parseResponse(() => readLine(first.value));
       if (told?.type === "columns") {
         return new QueryRows(told.columns, lines, (row: List) => row.map(read));
       }

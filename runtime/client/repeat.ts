@@ -75,7 +75,7 @@ function isTransient(error: unknown): error is PatinaError {
  * Whether to reconnect a stream that ended with this error.
  * @param left attempts left; null for no limit, because the stream has worked before.
  */
-export function comesBack(error: PatinaError, left: number | null): boolean {
+export function shouldReconnect(error: PatinaError, left: number | null): boolean {
   const { status } = error;
   if (left !== null) return isTransient(error) && left > 1;
   return isTransient(error) || (status >= 500 && status !== 501);
@@ -87,7 +87,7 @@ export function comesBack(error: PatinaError, left: number | null): boolean {
  * @param failures consecutive failures so far.
  * @returns the delay in ms.
  */
-export function retreat(
+export function failOverAndBackOff(
   connection: Connection,
   node: URL,
   why: PatinaError,

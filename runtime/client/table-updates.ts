@@ -1,10 +1,10 @@
 /** Streams the primary keys of a table's rows as they are written. */
 import type { Value } from "../../core/crdt/value.ts";
 import type { Connection } from "./connection.ts";
-import { heardLines, heartbeat } from "./heard-lines.ts";
+import { linesWithHeartbeat, heartbeat } from "./heartbeat.ts";
 import { cellsReader } from "./live-lines.ts";
 import { errorFrom, type ErrorFields, PatinaError } from "./patina-error.ts";
-import { comesBack, pause, retreat } from "./repeat.ts";
+import { shouldReconnect, pause, failOverAndBackOff } from "./repeat.ts";
 import { type ValueOptions, valueReader } from "./values.ts";
 
 export type TableUpdate =
@@ -71,9 +71,9 @@ export async function* tableUpdates(
       const goesOn =
         status === 200 && error.code !== "unreachable"
           ? passing.has(error.code)
-          : comesBack(error, wasLive ? null : most - failures);
+          : shouldReconnect(error, wasLive ? null : most - failures);
       if (!goesOn) throw error;
-      await pause(retreat(connection, node, error, failures++), signal);
+      await pause(failOverAndBackOff(connection, node, error, failures++), signal);
     }
   }
 }
@@ -100,7 +100,7 @@ async function* oneStream(
   if (place === null || id === "" || id !== place.id) {
     yield { update: { type: "begin" }, place: { id, change: 0 } };
   }
-  for await (const { lines } of heardLines(answer, stream)) {
+  for await (const { lines } of linesWithHeartbeat(answer, stream)) {
     for (const line of lines) {
       const [, type, key = "", change] = notifyForm.exec(line) ?? [];
       if (type !== undefined) {

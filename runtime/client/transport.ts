@@ -4,7 +4,7 @@
  */
 import { nodeTransport } from "./node-transport.ts";
 import { needsSocket, socketAnswer } from "./socket-answer.ts";
-import { asTold } from "./unreachable.ts";
+import { toRequestError } from "./unreachable.ts";
 
 export interface SentRequest {
   readonly method: "GET" | "POST";
@@ -61,7 +61,7 @@ class FetchTransport implements Transport {
   }
 
   async send(url: URL, { signal, ...request }: SentRequest): Promise<Answer> {
-    const failed = (error: unknown): unknown => asTold(url, error, signal);
+    const failed = (error: unknown): unknown => toRequestError(url, error, signal);
     let response: Response;
     try {
       response = await this.#fetch(url, {

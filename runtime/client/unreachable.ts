@@ -22,7 +22,7 @@ const untrusted =
 const otherScheme = /^(?:HPE_|EPROTO|ERR_SSL_)/;
 
 /** The error to throw for a failed request: the signal's reason if it was aborted, otherwise a PatinaError. */
-export function asTold(url: URL, error: unknown, signal: AbortSignal | undefined): unknown {
+export function toRequestError(url: URL, error: unknown, signal: AbortSignal | undefined): unknown {
   return signal?.aborted === true ? signal.reason : unreachable(url.origin, error as Error);
 }
 

@@ -11,7 +11,7 @@ export class ConfigError extends Error {
 }
 
 /** Collects configuration errors, so that all are reported at once. */
-export class Complaints {
+export class ConfigErrors {
   readonly #messages: string[] = [];
   readonly #unknownKeys = new Set<string>();
 

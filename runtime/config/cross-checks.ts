@@ -2,7 +2,7 @@
 import { isS3, whyNotS3 } from "./backup-place.ts";
 import { hostOf, isLoopback } from "./listen-guard.ts";
 import { isUnspecified } from "../transport/address.ts";
-import type { Complaints } from "./config-error.ts";
+import type { ConfigErrors } from "./config-error.ts";
 import type { SettingInForce } from "./load-config.ts";
 import type { TokenConfig } from "./node-config.ts";
 import { memoryOf, whyTooManyWorkers } from "./memory.ts";
@@ -10,7 +10,7 @@ import { memoryOf, whyTooManyWorkers } from "./memory.ts";
 const tlsKeys = ["gossip.tls.ca_file", "gossip.tls.cert_file", "gossip.tls.key_file"];
 
 /** Skips settings that already have an error, because follow-on errors would only confuse. */
-export function crossCheck(all: readonly SettingInForce[], complaints: Complaints): void {
+export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErrors): void {
   const settings = new Map(all.map((setting) => [setting.key, setting]));
   const value = (key: string): unknown => settings.get(key)?.value ?? null;
   const origin = (...keys: string[]): string => {

@@ -10,7 +10,7 @@ import { ownValue } from "../../core/base/own-value.ts";
 import { nearest } from "../../core/base/nearest.ts";
 import { isS3 } from "./backup-place.ts";
 import { fitClients, memoryOf } from "./memory.ts";
-import { Complaints, ConfigError } from "./config-error.ts";
+import { ConfigErrors, ConfigError } from "./config-error.ts";
 import type { NodeConfig, TlsFiles } from "./node-config.ts";
 import { NotTextError, readText } from "./read-text.ts";
 import { type Setting, settings } from "./settings.ts";
@@ -51,7 +51,7 @@ export const usualFiles: readonly string[] = ["patina.toml", "/etc/patina/config
 
 /** @throws ConfigError listing all errors */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
-  const complaints = new Complaints();
+  const complaints = new ConfigErrors();
   const loaded = gatherConfig(sources, complaints);
   complaints.check();
   return loaded;
@@ -61,7 +61,7 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
  * Loads as much of the configuration as is valid, and uses defaults for the rest.
  * @throws ConfigError if a file cannot be read at all
  */
-export function gatherConfig(sources: ConfigSources, complaints: Complaints): LoadedConfig {
+export function gatherConfig(sources: ConfigSources, complaints: ConfigErrors): LoadedConfig {
   const { cwd } = sources;
   const flags = fromFlags(sources.set, cwd, complaints);
   const environment = fromEnvironment(sources.env, cwd, complaints);
@@ -107,7 +107,7 @@ interface Layer {
 }
 
 /** The file given with -c must exist; the default files are optional. @param namedOnly skips the default files. */
-function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: Complaints): Layer[] {
+function readFiles(sources: ConfigSources, namedOnly: boolean, complaints: ConfigErrors): Layer[] {
   const { file, cwd, usualFiles: usual = usualFiles } = sources;
   const there = namedOnly ? [] : usual.filter((path) => existsSync(absolute(path, cwd)));
   const layers: Layer[] = [];

@@ -3,8 +3,8 @@ import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { ownValue } from "../../core/base/own-value.ts";
 import { nearest } from "../../core/base/nearest.ts";
-import { oddSignIn } from "../../core/base/odd-signs.ts";
-import { type Complaints, ConfigError } from "./config-error.ts";
+import { oddSignIn } from "../../core/base/confusables.ts";
+import { type ConfigErrors, ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 import { sections, type Setting, settings } from "./settings.ts";
 
@@ -23,7 +23,7 @@ export interface Given {
 const envPrefix = "PATINA__";
 
 /** Errors in individual settings go to `complaints`. @throws ConfigError if the file cannot be read or parsed. */
-export function fromFile(path: string, shown: string, complaints: Complaints): Given[] {
+export function fromFile(path: string, shown: string, complaints: ConfigErrors): Given[] {
   let text: string;
   try {
     text = readText(path);
@@ -60,7 +60,7 @@ export function fromFile(path: string, shown: string, complaints: Complaints): G
 export function fromEnvironment(
   env: NodeJS.ProcessEnv,
   folder: string,
-  complaints: Complaints,
+  complaints: ConfigErrors,
 ): Given[] {
   const given: Given[] = [];
   for (const [name, text] of Object.entries(env)) {
@@ -77,7 +77,7 @@ export function fromEnvironment(
 export function fromFlags(
   texts: readonly string[],
   folder: string,
-  complaints: Complaints,
+  complaints: ConfigErrors,
 ): Given[] {
   return texts.flatMap((text) => {
     const at = text.indexOf("=");
@@ -93,7 +93,7 @@ export function fromFlags(
   });
 }
 
-function settingOf(key: string, origin: string, complaints: Complaints): Setting | null {
+function settingOf(key: string, origin: string, complaints: ConfigErrors): Setting | null {
   const setting = ownValue(settings, key);
   if (setting !== undefined) return setting;
   complaints.tell(unknown(key, origin, false), sectionOf(key));

@@ -16,7 +16,7 @@ const exposedHeaders = ["corro-query-id", "corro-query-hash", "retry-after", "al
 const maxAgeSeconds = 7200;
 
 /** Runs before all else: every response needs CORS headers, errors too, and preflights carry no token. */
-export function letOrigins(origins: readonly string[], handler: RequestListener): RequestListener {
+export function withCors(origins: readonly string[], handler: RequestListener): RequestListener {
   if (origins.length === 0) return handler;
   const cors = createRequire(import.meta.url)("cors") as Cors;
   const answer = cors({

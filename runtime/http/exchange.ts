@@ -5,7 +5,7 @@ import type { Principal } from "../rights/authenticator.ts";
 import type { Caller } from "../service/permissions.ts";
 
 /** The request. */
-export interface Asked {
+export interface ApiRequest {
   readonly headers: IncomingHttpHeaders;
   /** The parameters of the query string, as an object. */
   readonly query: unknown;
@@ -15,7 +15,7 @@ export interface Asked {
   readonly principal: Principal | null;
 }
 
-export interface Exchange extends Asked {
+export interface Exchange extends ApiRequest {
   readonly response: ServerResponse;
   /** From this call on, the route writes the response itself. Errors thrown earlier are answered for it. */
   takeOver(): void;
@@ -29,7 +29,10 @@ export function exchangeOf(request: FastifyRequest, reply: FastifyReply): Exchan
 export const jsonType = "application/json; charset=utf-8";
 
 /** The caller, in the form that the service needs. */
-export function callerOf({ headers, principal }: Pick<Asked, "headers" | "principal">): Caller {
+export function callerOf({
+  headers,
+  principal,
+}: Pick<ApiRequest, "headers" | "principal">): Caller {
   return new Asker(principal, headers.authorization);
 }
 

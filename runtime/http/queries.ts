@@ -5,7 +5,7 @@ import { type OpenAnswer, type ReadRequest, usualMs } from "../service/client-se
 import { whileHeld } from "../service/held-rights.ts";
 import { type WholeResult, ServiceError } from "../service/node-service.ts";
 import type { ApiContext } from "./api-context.ts";
-import { type Asked, callerOf, type Exchange } from "./exchange.ts";
+import { type ApiRequest, callerOf, type Exchange } from "./exchange.ts";
 import { wantsFullErrors } from "./error-answer.ts";
 import { LineStream, ndjson } from "./line-stream.ts";
 import { joinBatch } from "./query-batch.ts";
@@ -150,7 +150,7 @@ async function send(
 }
 
 /** Corrosion's clients expect an object with one key, so code and hint are opt-in. */
-function errorLine(request: Asked, error: unknown): string {
+function errorLine(request: ApiRequest, error: unknown): string {
   const { error: message, ...more } = errorBody(asServiceError(error));
   const told = wantsFullErrors(request.headers, "")
     ? { error: message, ...more }

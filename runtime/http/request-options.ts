@@ -3,21 +3,21 @@ import { ServiceError } from "../service/node-service.ts";
 import { isUtf8 } from "node:buffer";
 import { isHexId } from "../../core/base/ids.ts";
 import { nearest } from "../../core/base/nearest.ts";
-import type { Asked } from "./exchange.ts";
+import type { ApiRequest } from "./exchange.ts";
 
 export type QueryString = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-export function queryOf(request: Asked): QueryString {
+export function queryOf(request: ApiRequest): QueryString {
   return request.query as QueryString;
 }
 
 /** The body as text. @throws ServiceError */
-export function bodyText(request: Asked): string {
+export function bodyText(request: ApiRequest): string {
   return utf8Text(bodyOf(request));
 }
 
 /** @throws ServiceError */
-export function bodyOf(request: Asked): Buffer {
+export function bodyOf(request: ApiRequest): Buffer {
   const { body } = request;
   if (!Buffer.isBuffer(body)) {
     throw new ServiceError("unsupported_media_type", "a JSON body is missing", {
@@ -89,7 +89,7 @@ export function badParameter(name: string, wanted: string): ServiceError {
   return new ServiceError("bad_parameter", `${name} must be ${wanted}`);
 }
 
-export function headerOf(request: Asked, name: string): string | null {
+export function headerOf(request: ApiRequest, name: string): string | null {
   const value = request.headers[name];
   return typeof value === "string" ? value : null;
 }
@@ -97,7 +97,7 @@ export function headerOf(request: Asked, name: string): string | null {
 const idempotencyForm = /^[\x21-\x7e]{1,200}$/;
 
 /** @throws ServiceError */
-export function idempotencyKeyOf(request: Asked): string | null {
+export function idempotencyKeyOf(request: ApiRequest): string | null {
   const key = headerOf(request, "idempotency-key");
   if (key === null) return null;
   if (!idempotencyForm.test(key)) {
@@ -112,7 +112,7 @@ export interface MinVersion {
 }
 
 /** @throws ServiceError */
-export function minVersionOf(request: Asked): MinVersion | null {
+export function minVersionOf(request: ApiRequest): MinVersion | null {
   const text = headerOf(request, "x-patina-min-version");
   if (text === null) return null;
   const colon = text.indexOf(":");

@@ -18,7 +18,7 @@ import type { ApiContext } from "./api-context.ts";
 import { admit, readBrowserToken } from "./admission.ts";
 import { BodyReader } from "./body-reader.ts";
 import { type HandOver, Listeners, type ListenerTls } from "./listeners.ts";
-import { letOrigins } from "./cors.ts";
+import { withCors } from "./cors.ts";
 import { answerEarly, isUnderWay } from "./early-answer.ts";
 import { asTold, errorHeaders, errorText, refuseBroken } from "./error-answer.ts";
 import { callerOf, jsonType } from "./exchange.ts";
@@ -110,7 +110,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     schemaController: noCompilers,
     clientErrorHandler: (error, socket) => refuseBroken(error, socket),
     serverFactory: (handler) => {
-      const answer = letOrigins(config.corsOrigins, fastPath(ctx, shortRoutes, handler));
+      const answer = withCors(config.corsOrigins, fastPath(ctx, shortRoutes, handler));
       made = new Listeners(answer, tls, patience, config.maxStreams, options.handOver);
       return made.http1;
     },

@@ -4,7 +4,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { type Statement, ServiceError } from "../service/node-service.ts";
-import type { Asked } from "./exchange.ts";
+import type { ApiRequest } from "./exchange.ts";
 import { bodyOf, utf8Text } from "./request-options.ts";
 import type { BodyRead, BodyToRead } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
@@ -26,7 +26,7 @@ export class StatementReader {
   #idle: NodeJS.Timeout | null = null;
 
   /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
-  async one(request: Asked): Promise<Statement> {
+  async one(request: ApiRequest): Promise<Statement> {
     const body = bodyOf(request);
     if (body.length <= maxNearBytes) return parseStatement(utf8Text(body));
     const [statement] = await this.#parseInWorker(body, false);
@@ -34,7 +34,7 @@ export class StatementReader {
   }
 
   /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
-  async list(request: Asked): Promise<readonly Statement[]> {
+  async list(request: ApiRequest): Promise<readonly Statement[]> {
     const body = bodyOf(request);
     return body.length <= maxNearBytes
       ? await parseStatements(utf8Text(body))

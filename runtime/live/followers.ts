@@ -13,7 +13,7 @@ interface Ways {
 }
 
 /** The result of one run of a query. */
-export interface Moment {
+export interface RunResult {
   readonly changes: LiveEvent | null;
   /** Null if no subscriber wants versions, or none are new. */
   readonly applied: LiveEvent | null;
@@ -79,7 +79,7 @@ export class Follower {
   }
 
   /** Delivers a broadcast, which goes to all followers that have caught up. */
-  hear({ changes, applied, last }: Moment): void {
+  hear({ changes, applied, last }: RunResult): void {
     if (this.#delivering || this.#reading) {
       this.#missed = true;
       return;

@@ -15,7 +15,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../service/node-service.ts";
 import { isPunctuation, isWord, quoteName } from "../store/sql/quoting.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
-import type { Instruction } from "./unsteady.ts";
+import type { Instruction } from "./nondeterminism.ts";
 
 export interface KeyedSource {
   /** In lower case. */

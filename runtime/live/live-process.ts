@@ -17,7 +17,7 @@ import type {
 } from "../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../service/node-service.ts";
 import { errorOf } from "../service/result.ts";
-import { Follower, type Followers, type Moment } from "./followers.ts";
+import { Follower, type Followers, type RunResult } from "./followers.ts";
 import { removeLog } from "./live-log.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions } from "./messages.ts";
 import { TableUpdates } from "./table-updates.ts";
@@ -249,7 +249,7 @@ export class LiveProcess implements LiveQueries {
       case "changes": {
         const { subscription, changes, versions } = answer;
         this.changes += changes.length;
-        const events: Moment = {
+        const events: RunResult = {
           changes: changes.length === 0 ? null : { type: "changes", changes },
           applied: versions === null ? null : { type: "applied", versions },
           last: changes.at(-1)?.change ?? null,

@@ -13,13 +13,13 @@ import { rowText } from "../service/value-text.ts";
 import { type KeyedQuery, keyedQuery } from "./keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
 import type { LiveSchema } from "./live-schema.ts";
-import { keyValues, type QueryRunner, type Ready } from "./query-runner.ts";
-import type { Asking, Written } from "./relevance.ts";
+import { keyValues, type QueryRunner, type PreparedQuery } from "./query-runner.ts";
+import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
 import type { Run } from "./run-memory.ts";
 import { isSmall } from "./small-query.ts";
-import { type Instruction, whyUnsteady } from "./unsteady.ts";
+import { type Instruction, findNondeterminism } from "./nondeterminism.ts";
 import { cannotFollow, refuseUnwatchable } from "./unwatchable.ts";
 import { recursiveTimeoutMs } from "./recursive-runs.ts";
 
@@ -36,7 +36,7 @@ const fewKeys = 20;
 /** Called when a table row starts or stops contributing to the result. */
 export type Holds = (table: string, key: string, holds: boolean) => void;
 
-export class LiveQuery implements Asking {
+export class LiveQuery implements QueryDependencies {
   readonly #runner: QueryRunner;
   readonly #holds: Holds;
   request: LiveRequest;
@@ -59,8 +59,8 @@ export class LiveQuery implements Asking {
   #isRecursive = false;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
-  #ready: Ready | null = null;
-  #readyByKey: (Ready | null)[] = [];
+  #ready: PreparedQuery | null = null;
+  #readyByKey: (PreparedQuery | null)[] = [];
 
   /** @param list the result of its last run. */
   constructor(runner: QueryRunner, request: LiveRequest, holds: Holds, list = new ResultList()) {
@@ -100,7 +100,7 @@ export class LiveQuery implements Asking {
     try {
       const { schema } = this.#runner;
       const texts = schema.textsOf(statement.sql);
-      const why = whyUnsteady(program, statement.parameters, texts);
+      const why = findNondeterminism(program, statement.parameters, texts);
       if (why !== null) throw unsteady(why);
       const untold = reads?.find((name) => schema.isUntold(name));
       if (untold !== undefined) throw cannotFollow(untold);

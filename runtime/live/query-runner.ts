@@ -15,7 +15,7 @@ import type { Statement as Prepared } from "../store/file/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../store/file/sql-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { LiveSchema } from "./live-schema.ts";
-import type { Instruction } from "./unsteady.ts";
+import type { Instruction } from "./nondeterminism.ts";
 import { maxRecursiveRows, RunSlots, runaway } from "./recursive-runs.ts";
 import { RunMemory } from "./run-memory.ts";
 
@@ -27,7 +27,7 @@ const startMs = 60_000;
 const maxBytes = 128 * 1024 * 1024;
 
 /** A prepared statement, with the schema version that it is valid for. */
-export interface Ready {
+export interface PreparedQuery {
   readonly schemaVersion: number;
   readonly statement: Prepared;
 }
@@ -110,7 +110,7 @@ export class QueryRunner {
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
-  prepare(sql: string, known: Ready | null): Ready {
+  prepare(sql: string, known: PreparedQuery | null): PreparedQuery {
     const { schemaVersion } = this.#connection;
     if (known?.schemaVersion === schemaVersion) return known;
     try {
@@ -136,7 +136,7 @@ export class QueryRunner {
   }
 
   /** All rows, as better-sqlite3 returns them. Call within a snapshot. @param named extra values that Patina binds. */
-  rows({ statement }: Ready, parameters: Parameters, named: NamedValues = {}): unknown[][] {
+  rows({ statement }: PreparedQuery, parameters: Parameters, named: NamedValues = {}): unknown[][] {
     const values = bound(parameters);
     try {
       return (
@@ -151,7 +151,7 @@ export class QueryRunner {
 
   /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. */
   eachRow(
-    { statement }: Ready,
+    { statement }: PreparedQuery,
     parameters: Parameters,
     named: NamedValues,
     take: (row: readonly Value[]) => void,
@@ -168,7 +168,7 @@ export class QueryRunner {
   }
 
   /** Whether the query returns few rows, for queries with bounded work per row. Call within a snapshot. */
-  hasFewRows({ statement }: Ready, parameters: Parameters): boolean {
+  hasFewRows({ statement }: PreparedQuery, parameters: Parameters): boolean {
     let count = 0;
     try {
       for (const _ of statement.iterate(bound(parameters))) if (++count > fewRows) return false;

@@ -8,12 +8,12 @@ import type { TableChange } from "../service/node-service.ts";
 import { fromSqlExact } from "../store/file/sql-value.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import type { KeyedQuery } from "./keyed-query.ts";
-import { keyValues, type QueryRunner, type Ready } from "./query-runner.ts";
+import { keyValues, type QueryRunner, type PreparedQuery } from "./query-runner.ts";
 
 /** A written row: its key as `encodeKeyText` encodes it, and as values. */
 export type Written = readonly [text: string, key: readonly Value[]];
 
-export interface Asking {
+export interface QueryDependencies {
   /** Tables that it reads, in lower case; null: any. */
   readonly sources: ReadonlySet<string> | null;
   readonly keyed: KeyedQuery | null;
@@ -38,10 +38,10 @@ class Interest<T> {
   readonly holders = new Map<string, Set<T>>();
   /** Written rows whose column values must still be looked up. */
   readonly pending = new Map<string, readonly Value[]>();
-  lookup: Ready | null = null;
+  lookup: PreparedQuery | null = null;
 }
 
-export class Relevance<T extends Asking> {
+export class Relevance<T extends QueryDependencies> {
   readonly #any = new Set<T>();
   readonly #byTable = new Map<string, Interest<T>>();
   /** For each query, the steps that unregister it. */

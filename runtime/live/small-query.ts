@@ -2,7 +2,7 @@
  * Decides whether a query that could be slow on large tables is quick at their current size, so that it need not wait
  * for a reader process to start. It assumes the worst case: a nested loop over all tables that the bytecode opens.
  */
-import type { Instruction } from "./unsteady.ts";
+import type { Instruction } from "./nondeterminism.ts";
 
 /** SQLite runs this many steps in a few milliseconds. */
 const mostSteps = 20_000;

@@ -23,7 +23,7 @@ import { noSpans, type SpanOptions, startSpans } from "../observe/spans.ts";
 import { expiryWarningMs, readCertificate } from "../security/certificate-info.ts";
 import { signal } from "../process/child.ts";
 import { collect, giveBackSignal } from "../process/idle-gc.ts";
-import { lookAtMemory } from "../process/memory-use.ts";
+import { measureMemory } from "../process/memory-use.ts";
 import { isLocked } from "../store/engine/open-database.ts";
 import { ApiFront } from "../workers/api-front.ts";
 import { LocalNode, type Started } from "./local-node.ts";
@@ -192,7 +192,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
   const backups = backupsOf(config, node, log);
   const guard = new MemoryGuard({
     limitBytes: config.memoryBytes,
-    look: lookAtMemory,
+    look: measureMemory,
     short: (isShort) => api.short(isShort),
     isWriting: () => node.isWriting(),
     endTransaction: () => node.endTransaction(),

@@ -34,7 +34,7 @@ import type {
 import { NetThread } from "./net-thread.ts";
 import {
   type MemberInfo,
-  type ChangeWish,
+  type ChangeFilter,
   type NodeService,
   type NodeStatus,
   type PeersWanted,
@@ -231,7 +231,7 @@ export class LocalNode implements NodeService {
 
   onChange(
     changed: Parameters<NodeService["onChange"]>[0],
-    wish: ChangeWish = { tables: null },
+    wish: ChangeFilter = { tables: null },
   ): () => void {
     return this.#transactions.listeners.add(changed, wish);
   }

@@ -1,6 +1,6 @@
 /** Tracks why the node is not ready for clients: it has not joined, needs a rebuild, or cannot write to disk. */
 import type { Logger } from "../observe/logger.ts";
-import { ofClients, StoreFailures, Storing } from "../replication/store-failures.ts";
+import { ofClients, StoreFailures, LastStoreFailure } from "../replication/store-failures.ts";
 import type { TransactResult } from "../service/node-service.ts";
 import { isFileTrouble } from "../store/file/error-class.ts";
 
@@ -9,8 +9,8 @@ export class Unready {
   joining: string | null = "the node has not joined yet";
   /** Set if the node missed a purge of tombstones by its peers. It then refuses writes until it is rebuilt. */
   behind: string | null = null;
-  readonly #peerWrites = new Storing();
-  readonly #clientWrites = new Storing();
+  readonly #peerWrites = new LastStoreFailure();
+  readonly #clientWrites = new LastStoreFailure();
   readonly #failures: StoreFailures;
   readonly #log: Logger;
 

@@ -1,7 +1,7 @@
 /** The node's log: one JSON object per line, or human-readable text. */
 import { pino, type DestinationStream, type Logger as PinoLogger } from "pino";
 import type { LogLevel } from "../config/node-config.ts";
-import { shownLine, shownText } from "./shown-text.ts";
+import { shownLine, escapeForTerminal } from "./terminal-escape.ts";
 
 /** The logger that a node's components receive. They do not know where the output goes. */
 export type Logger = Pick<
@@ -34,7 +34,9 @@ export function startLog({ format, level, name, destination }: LogOptions): Node
       // Never log credentials, whatever else is logged of a request.
       redact: { paths: ["authorization", "*.authorization", "token", "*.token"], remove: true },
     },
-    format === "json" ? { write: (line) => out.write(shownText(line)) } : new TextLines(out),
+    format === "json"
+      ? { write: (line) => out.write(escapeForTerminal(line)) }
+      : new TextLines(out),
   );
   return {
     log,
@@ -65,7 +67,7 @@ class TextLines implements DestinationStream {
     const parts = [time, level.toUpperCase().padEnd(5), `[${shownLine(node)}]`];
     if (msg !== undefined) parts.push(shownLine(msg));
     for (const [key, value] of Object.entries(rest)) parts.push(`${key}=${shown(value)}`);
-    const stack = err?.stack === undefined ? "" : `\n${shownText(err.stack)}`;
+    const stack = err?.stack === undefined ? "" : `\n${escapeForTerminal(err.stack)}`;
     this.#out.write(`${parts.join(" ")}${stack}\n`);
   }
 }

@@ -24,7 +24,7 @@ const partOf = new Map<number, string>();
 let pageBytes = 0;
 
 /** @param root the main process of a node @returns null if the system does not report memory use */
-export function lookAtMemory(root = process.pid): NodeMemory | null {
+export function measureMemory(root = process.pid): NodeMemory | null {
   const parts: PartMemory[] = [];
   let shared = 0;
   const look = (pid: number, part: string): void => {

@@ -13,7 +13,7 @@ export interface LiveSources {
   readonly token: string | null;
 }
 
-export async function passOn(
+export async function proxyLiveTrace(
   request: IncomingMessage,
   response: ServerResponse,
   url: string,

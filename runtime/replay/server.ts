@@ -6,7 +6,7 @@ import { createReadStream, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { basename } from "node:path";
 import type { Assets } from "./bundle.ts";
-import { type LiveSources, passOn } from "./live-proxy.ts";
+import { type LiveSources, proxyLiveTrace } from "./live-proxy.ts";
 import { safetyHeaders, type Ui, uiOf } from "./ui.ts";
 
 export interface ReplayOptions {
@@ -89,7 +89,8 @@ function answer(
   }
   const live = options.live?.urls[liveIndex(path)];
   if (path.startsWith(pagePath)) sendPage(request, response, ui, path.slice(pagePath.length));
-  else if (live !== undefined) void passOn(request, response, live, options.live?.token ?? null);
+  else if (live !== undefined)
+    void proxyLiveTrace(request, response, live, options.live?.token ?? null);
   else if (options.trace !== null && path === `/trace/${traceName(options.trace)}`)
     sendTrace(request, response, options.trace);
   else fail(response, 404, "there is no such thing here");

@@ -31,7 +31,7 @@ export type HostMessage =
   /** How are your replicated tables declared? */
   | { readonly kind: "askSchema"; readonly id: number }
   /**
-   * The sender's `sharedStatements`, if they pass `isTellable`. Id 0 is an unsolicited hint: my schema differs from
+   * The sender's `sharedStatements`, if they pass `fitsInMessage`. Id 0 is an unsolicited hint: my schema differs from
    * yours.
    */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
@@ -113,7 +113,7 @@ export function encodeHost(message: HostMessage): Uint8Array {
 }
 
 /** Whether the statements fit the count and size limits of a message. */
-export function isTellable(statements: readonly string[]): boolean {
+export function fitsInMessage(statements: readonly string[]): boolean {
   const chars = statements.reduce((sum, { length }) => sum + length, 0);
   return (
     statements.length <= maxStatements &&

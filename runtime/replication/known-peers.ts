@@ -6,7 +6,7 @@
 import { open, rename } from "node:fs/promises";
 import { readFileSync } from "node:fs";
 import type { Address } from "../../core/base/ids.ts";
-import { maxRemembered, someOf } from "../../core/swim/acquaintances.ts";
+import { maxRemembered, sampleMembers } from "../../core/swim/remembered-members.ts";
 import { parseHostPort } from "../transport/address.ts";
 
 /**
@@ -68,7 +68,7 @@ export class KnownPeers {
 
   #save(): void {
     const nowMs = Date.now();
-    const alive = someOf(this.#options.alive());
+    const alive = sampleMembers(this.#options.alive());
     // A node that is alone keeps its previous list.
     if (alive.length === 0) return;
     const all = new Map([...this.#seen, ...alive.map((one) => [one, nowMs] as const)]);

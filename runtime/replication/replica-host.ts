@@ -7,7 +7,7 @@ import type { ActorId, Address } from "../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { heldFor } from "../../core/crdt/canary.ts";
 import { isCopyStamp } from "../../core/crdt/copy-stamp.ts";
-import { whyCopiesLack } from "../../core/crdt/schema-history.ts";
+import { missingCopiesReason } from "../../core/crdt/schema-history.ts";
 import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { ReplicaConfig } from "../../core/node/config.ts";
 import type {
@@ -349,7 +349,7 @@ export class ReplicaHost {
           const stamp = stamps.get(`${actor}/${version}`);
           const isCopy = stamp !== undefined && isCopyStamp(stamp, wallMs);
           const isPlanned =
-            isCopy || outcome.why === whyCopiesLack || heldFor(outcome.why) !== null;
+            isCopy || outcome.why === missingCopiesReason || heldFor(outcome.why) !== null;
           if (!isPlanned) counters.quarantinedVersions++;
           this.#options.quarantined({ actor, version }, isPlanned ? null : outcome.why);
           moved.add(actor);

@@ -1,6 +1,6 @@
 /** Asks peers how their tables are declared, and answers such questions. Older releases ignore them. */
 import type { Address } from "../../core/base/ids.ts";
-import { type HostMessage, isTellable } from "./host-messages.ts";
+import { type HostMessage, fitsInMessage } from "./host-messages.ts";
 import { sharedStatements } from "./unique-differences.ts";
 
 const answerWithinMs = 10_000;
@@ -34,7 +34,7 @@ export class SchemaQuestions {
   /** `CREATE` statements of this node. */
   set statements(all: readonly string[]) {
     const shared = sharedStatements(all);
-    this.#statements = isTellable(shared) ? shared : null;
+    this.#statements = fitsInMessage(shared) ? shared : null;
   }
 
   /** Tells a peer that its schema differs from this node's. It can then ask for the details. */

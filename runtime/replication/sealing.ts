@@ -13,7 +13,7 @@ import {
 import type { Credential } from "../security/credentials.ts";
 import { type GateOptions, type GatedChannel, type GateStats, SealGate } from "./gate.ts";
 import { Pace } from "../security/pace.ts";
-import { Pasts, type PastsOptions } from "./pasts.ts";
+import { Pasts, type PastsOptions } from "./former-authority.ts";
 import { SealCheck, type SealCheckOptions, type SealCounts } from "../security/seal-check.ts";
 
 export interface SealingOptions

@@ -58,7 +58,7 @@ export class StoreFailures {
  */
 const forgottenMs = 120_000;
 
-export class Storing {
+export class LastStoreFailure {
   #why: string | null = null;
   #reportedMs = 0;
 

@@ -13,7 +13,7 @@ import { OpenedTables } from "./opened-tables.ts";
 import { addAsides, addConflicts, addCorrosionViews, namesAside, namesOwn } from "./own-tables.ts";
 import { ownPrefix, splitSchema } from "../store/sql/schema-source.ts";
 import { eachPart, firstWord } from "../store/sql/sql-text.ts";
-import { pragmaTells } from "../store/sql/telling-pragmas.ts";
+import { pragmaTells } from "../store/sql/read-only-pragmas.ts";
 import { VirtualTriggers } from "../store/sql/virtual-triggers.ts";
 import { type ProgramLine, textVariables } from "./text-variables.ts";
 import { withoutTargets } from "./upsert-targets.ts";

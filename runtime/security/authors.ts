@@ -20,7 +20,7 @@ export interface Author {
   readonly actor: ActorId;
   readonly name: string;
   readonly publicKey: KeyObject;
-  /** Whether the key is from a former authority. It then proves only history (`pasts.ts`). */
+  /** Whether the key is from a former authority. It then proves only history (`former-authority.ts`). */
   readonly former: boolean;
 }
 

@@ -97,7 +97,7 @@ export interface TableChange {
 }
 
 /** The tables whose changes a listener wants. Other tables cost nothing. */
-export interface ChangeWish {
+export interface ChangeFilter {
   /** In lower case; null: all. */
   readonly tables: ReadonlySet<string> | null;
   /** Whether to list every row, however many there are, with what happened to it. */
@@ -363,7 +363,7 @@ export interface NodeService {
       versions: Readonly<Record<string, number>>,
       commit: number | null,
     ) => void,
-    wish?: ChangeWish,
+    wish?: ChangeFilter,
   ): () => void;
   readonly live: LiveQueries;
   /** Waits until the version is applied here. @returns false when time ran out first. */

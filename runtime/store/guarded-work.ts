@@ -8,7 +8,7 @@ import { StoreError, storeError } from "./file/store-error.ts";
 import { putFailingAside } from "./merge/row-places.ts";
 import { installCapture } from "./schema/apply-schema.ts";
 import { makeAside } from "./schema/aside-tables.ts";
-import { NoPlaceAside } from "./tables/row-store.ts";
+import { MissingAsideTableError } from "./tables/row-store.ts";
 
 export class GuardedWork {
   readonly #path: string;
@@ -55,7 +55,7 @@ export class GuardedWork {
         try {
           return work();
         } catch (error) {
-          if (!(error instanceof NoPlaceAside)) throw error;
+          if (!(error instanceof MissingAsideTableError)) throw error;
           this.#reshape(() => {
             makeAside(this.#engine, error.table);
             return true;

@@ -22,7 +22,7 @@ import type {
 } from "../../core/node/store.ts";
 import { storedStatements } from "./file/stored-statements.ts";
 import { SchemaRefusedError } from "./schema/apply-schema.ts";
-import { type FileLook, lookAtFile } from "./file/file-look.ts";
+import { type FileLook, readFileContents } from "./file/file-contents.ts";
 import type { LocalTransaction } from "./local/local-transaction.ts";
 import { corruptOneCell } from "./check/corrupt-cell.ts";
 import { quarantinedVersions } from "./merge/quarantine.ts";
@@ -186,7 +186,7 @@ class DiskStore extends SqliteStore {
   }
 
   look(): FileLook {
-    return lookAtFile(this.#path);
+    return readFileContents(this.#path);
   }
 
   /** Includes rows that stand aside: they are live, so any other merge of the same versions has them too. */

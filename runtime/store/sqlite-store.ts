@@ -42,12 +42,12 @@ import { asideCounts, countStore, type StoreCounts } from "./engine/counts.ts";
 import { receiveVersions } from "./merge/receive.ts";
 import { DeadRows } from "./merge/forget-dead.ts";
 import { releaseQuarantined } from "./merge/quarantine.ts";
-import { normaliseStored } from "./merge/released-values.ts";
-import { asideNews } from "./schema/schema-news.ts";
+import { normaliseStored } from "./merge/legacy-values.ts";
+import { describeAsideChange } from "./schema/change-summary.ts";
 import { SchemaChanges } from "./migration/schema-changes.ts";
 import { enterRegion, holdsNoRegion, mayLeaveRegion } from "./migration/region-change.ts";
 import { runOp } from "./local/run-op.ts";
-import { placeOf } from "./file/file-place.ts";
+import { fileIdentity } from "./file/file-identity.ts";
 import { storedStatements } from "./file/stored-statements.ts";
 import type { SchemaSource } from "./sql/schema-source.ts";
 import { serveVersions } from "./merge/serve.ts";
@@ -161,7 +161,7 @@ export class SqliteStore implements Store {
       }
     }
     const bootId = options.bootId ?? readBootId();
-    const place = options.place ?? placeOf(this.#path);
+    const place = options.place ?? fileIdentity(this.#path);
     const { actor, node = noNode, renew = null } = options;
     const durable = options.synchronous === "full";
     const path = this.#path;
@@ -178,7 +178,7 @@ export class SqliteStore implements Store {
     const stood = asideCounts(engine);
     const changed = this.schemaChanges.apply(options.schema?.map(asSource) ?? null, options);
     this.schemaGrew = had && changed;
-    if (this.schemaGrew) this.asideByStart = asideNews(stood, asideCounts(engine));
+    if (this.schemaGrew) this.asideByStart = describeAsideChange(stood, asideCounts(engine));
     this.#work.merge(() => normaliseStored(engine));
     installCapture(engine, this.#capture);
     this.#work.merge(() => releaseQuarantined(engine, null));

@@ -50,7 +50,7 @@ export interface SqliteStoreOptions {
   readonly renew?: Renewal["what"];
   /** Identifies the current boot of the operating system. Default: Linux's boot id. */
   readonly bootId?: string;
-  /** Distinguishes this file from copies of it. Default: taken from the file system (`file-place.ts`). */
+  /** Distinguishes this file from copies of it. Default: taken from the file system (`file-identity.ts`). */
   readonly place?: string;
   /** The node's region. A file with rows of another region stays in that region. Default: the file's region, or "". */
   readonly region?: string;

@@ -51,7 +51,10 @@ export class HandshakeLimits {
 }
 
 /** @param remote the new connection's "host:port". @returns which connection limit it would exceed, or null. */
-export function crowding(sessions: ReadonlySet<Session>, remote: string): string | null {
+export function connectionLimitRefusal(
+  sessions: ReadonlySet<Session>,
+  remote: string,
+): string | null {
   if (sessions.size >= maxConnections) return "too many connections";
   const host = hostOf(remote);
   let strangers = 0;

@@ -10,7 +10,7 @@ import { maxFrameBytes } from "../../core/wire/limits.ts";
 import { isLoopback } from "./address.ts";
 import { type Control, type Intent, type Introduction, protocolVersion } from "./control.ts";
 import type { Credentials } from "./credentials.ts";
-import { crowding } from "./handshake-limits.ts";
+import { connectionLimitRefusal } from "./handshake-limits.ts";
 import { Dial, type DialOwner } from "./dial.ts";
 import { idleMs, maxConnections, rttEveryMs, tcpRememberedMs, tickMs } from "./limits.ts";
 import { ConnectionArbitration, type ArbitrationOwner } from "./connection-arbitration.ts";
@@ -217,7 +217,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   accepted(pipe: Pipe): PipeEvents | null {
     // Not the peer's fault, so it is not counted as a refusal.
     if (this.#closing) return null;
-    const why = crowding(this.#sessions, pipe.remote);
+    const why = connectionLimitRefusal(this.#sessions, pipe.remote);
     if (why !== null) {
       this.handshakeRefused(pipe.remote, why);
       return null;

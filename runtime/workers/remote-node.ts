@@ -7,7 +7,7 @@ import { KnownSchema } from "../readers/known-schema.ts";
 import { ReaderPool } from "../readers/reader-pool.ts";
 import {
   type CanaryOrder,
-  type ChangeWish,
+  type ChangeFilter,
   type MemberInfo,
   type NodeService,
   type NodeStatus,
@@ -236,7 +236,7 @@ export class RemoteNode implements NodeService {
   }
 
   /** Only the live query code watches table changes, and it runs in the main process. */
-  onChange(_changed: Parameters<NodeService["onChange"]>[0], _wish?: ChangeWish): () => void {
+  onChange(_changed: Parameters<NodeService["onChange"]>[0], _wish?: ChangeFilter): () => void {
     throw new Error("changes of tables are told in the main process");
   }
 }

@@ -4,7 +4,7 @@
  * been missed.
  */
 import type { SqliteStore } from "../store/sqlite-store.ts";
-import type { ChangeWish } from "../service/node-service.ts";
+import type { ChangeFilter } from "../service/node-service.ts";
 import type { TableChange } from "../store/tables/change-feed.ts";
 
 export type TableChanges = readonly TableChange[] | null;
@@ -26,7 +26,7 @@ export type TellChanges = (
 
 interface Listener {
   readonly changed: TellChanges;
-  readonly wish: ChangeWish;
+  readonly wish: ChangeFilter;
   /** The number of the order that covers this listener. Changes may be missed until the store has answered it. */
   readonly order: number;
 }
@@ -51,7 +51,7 @@ export class ChangeListeners {
   }
 
   /** @returns a function that removes the listener */
-  add(changed: Listener["changed"], wish: ChangeWish): () => void {
+  add(changed: Listener["changed"], wish: ChangeFilter): () => void {
     const isCovered = covers(this.#covered, wish);
     const listener = { changed, wish, order: isCovered ? this.#orders : this.#orders + 1 };
     this.#all.add(listener);
@@ -112,7 +112,7 @@ export class ChangeListeners {
   }
 }
 
-function covers(covered: ListenOrder | null, { tables, exact = false }: ChangeWish): boolean {
+function covers(covered: ListenOrder | null, { tables, exact = false }: ChangeFilter): boolean {
   if (covered === null) return false;
   if (tables === null) return covered.tables === null;
   return [...tables].every((table) => {

@@ -10,11 +10,11 @@ import { changedNothing, sqlFailure } from "../service/sql-failure.ts";
 import type { LocalTransaction, TakeRows } from "../store/local/local-transaction.ts";
 import type { MemberOutcome } from "../store/local/local-writer.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
-import type { CommittedGroup, CommittedVersion, Member } from "./messages.ts";
+import type { CommittedGroup, CommittedVersion, GroupTransaction } from "./messages.ts";
 import type { Heads, OutcomeTable } from "./outcome-table.ts";
 import { keptSeconds } from "./packed-result.ts";
 import { refusals } from "./recovery.ts";
-import { requestPrint } from "./request-print.ts";
+import { requestFingerprint } from "./request-fingerprint.ts";
 
 export interface GroupAnswer {
   readonly committed: CommittedVersion[];
@@ -24,7 +24,7 @@ export interface GroupAnswer {
 
 /** The state that a member's body records while it runs. The store itself reports only how it ended. */
 interface Attempt {
-  readonly member: Member;
+  readonly member: GroupTransaction;
   readonly index: number;
   readonly beganMs: number;
   statement: number;
@@ -63,7 +63,7 @@ export class GroupRunner {
   }
 
   /** Runs transactions one after another and commits them together. */
-  run(wallMs: number, group: number, members: readonly Member[]): GroupAnswer {
+  run(wallMs: number, group: number, members: readonly GroupTransaction[]): GroupAnswer {
     this.#lastGroup = group;
     const attempts: Attempt[] = members.map((member, index) => {
       return { member, index, beganMs: machineMs(), statement: 0, result: null, idle: false };
@@ -108,7 +108,7 @@ export class GroupRunner {
     }
     const statements = withoutSigns(member.statements);
     const { key } = member;
-    const keyed = key === null ? null : { key, print: requestPrint(statements) };
+    const keyed = key === null ? null : { key, print: requestFingerprint(statements) };
     const known = keyed === null ? null : this.#outcomes.answerOf(keyed);
     if (known !== null) {
       attempt.idle = true;

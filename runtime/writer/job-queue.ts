@@ -29,7 +29,7 @@ export function changes(command: StoreCommand): boolean {
 }
 
 /** Whether the command only reads, so that its failure affects nothing else. */
-export function tellsOnly({ type }: StoreCommand): boolean {
+export function isReadOnly({ type }: StoreCommand): boolean {
   return type === "info" || type === "check" || type === "planSchema";
 }
 

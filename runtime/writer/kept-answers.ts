@@ -44,7 +44,7 @@ interface Row {
 /** A transaction with an idempotency key. */
 export interface Keyed {
   readonly key: string;
-  /** The fingerprint of the request (`request-print.ts`). */
+  /** The fingerprint of the request (`request-fingerprint.ts`). */
   readonly print: Uint8Array;
 }
 

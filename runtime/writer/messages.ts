@@ -55,7 +55,7 @@ export interface StoredSchema {
 }
 
 /** A transaction in a group. */
-export interface Member {
+export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
   /** The `machineMs` from which it must not be started; null: no deadline. */
   readonly deadlineMs: number | null;
@@ -112,7 +112,7 @@ export type StoreCommand =
 export interface GroupCommand {
   readonly type: "group";
   readonly group: number;
-  readonly members: readonly Member[];
+  readonly members: readonly GroupTransaction[];
 }
 
 export type TransactCommand =

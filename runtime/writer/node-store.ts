@@ -5,7 +5,7 @@ import { asideCounts } from "../store/engine/counts.ts";
 import { storedSchema, storedStatements } from "../store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
-import { asideNews, schemaNews } from "../store/schema/schema-news.ts";
+import { describeAsideChange, describeSchemaChange } from "../store/schema/change-summary.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";
 import type { SchemaObject, SchemaSource } from "../store/sql/schema-source.ts";
 import {
@@ -311,8 +311,8 @@ export class NodeStore {
     const known = new Set(deadReferences(had).map(({ why }) => why));
     const dead = deadReferences(has).flatMap(({ why }) => (known.has(why) ? [] : [why]));
     const news = [
-      ...schemaNews(had, has),
-      ...asideNews(stood, aside),
+      ...describeSchemaChange(had, has),
+      ...describeAsideChange(stood, aside),
       ...dead,
       ...this.#unfinished(),
     ];

@@ -7,7 +7,7 @@
  * records its author's head from before it ran, and a later reader compares heads.
  */
 import type { Db, Statement } from "../store/file/db.ts";
-import { FirstAnswers } from "./first-answers.ts";
+import { FirstAnswers } from "./legacy-answers.ts";
 import { KeptAnswers, type Keyed } from "./kept-answers.ts";
 import type { CommittedGroup } from "./messages.ts";
 import { packResult, unpackResult } from "./packed-result.ts";

@@ -11,7 +11,7 @@ import { isWord, quoteName } from "../store/sql/quoting.ts";
 import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn } from "../store/schema/rebuilt.ts";
-import { schemaNews } from "../store/schema/schema-news.ts";
+import { describeSchemaChange } from "../store/schema/change-summary.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "../store/sql/schema-source.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { asideNameOf } from "../store/tables/table-plan.ts";
@@ -38,7 +38,7 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
     const after = storedSchema(copy.engine.db);
     return {
       state: schemaState(store),
-      steps: schemaNews(before, after),
+      steps: describeSchemaChange(before, after),
       loses,
       anew: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
         const was = tables.get(id);

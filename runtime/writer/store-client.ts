@@ -10,7 +10,7 @@ import { Child } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import type { SocketKey } from "../process/private-socket.ts";
 import type { FailedAnswer, OpenStore, StoreAnswer, StoreCommand } from "./messages.ts";
-import { changes, type Job, JobQueue, type Lane, mayRepeat, tellsOnly } from "./job-queue.ts";
+import { changes, type Job, JobQueue, type Lane, mayRepeat, isReadOnly } from "./job-queue.ts";
 import { beginProgress, readProgress } from "./progress.ts";
 
 /** A fatal failure of the store. Reported once. */
@@ -233,7 +233,7 @@ export class StoreClient {
   }
 
   #jobFailed({ command }: Job, failed: FailedAnswer): void {
-    if (failed.code === "damaged" || (failed.code === "bug" && !tellsOnly(command))) {
+    if (failed.code === "damaged" || (failed.code === "bug" && !isReadOnly(command))) {
       this.#end(failed);
     } else if (failed.code === "bug") {
       this.#options.log("error", "the store process could not report its state", {

@@ -1,13 +1,13 @@
 /** The queue of client transactions that wait for the store. Groups them so that they share commits. */
 import type { Withdrawal } from "../service/node-service.ts";
 import type { PlainResult } from "../service/result.ts";
-import type { Member } from "./messages.ts";
+import type { GroupTransaction } from "./messages.ts";
 import { maxGroupMembers } from "./outcome-table.ts";
 
 /** A client's transaction. */
 export interface Waiting {
   /** The form that is sent to the store process. */
-  readonly transaction: Member;
+  readonly transaction: GroupTransaction;
   /** The approximate size of the statements. */
   readonly bytes: number;
   readonly withdrawal: Withdrawal | null;

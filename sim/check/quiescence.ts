@@ -42,7 +42,7 @@ export const idleLevels: Readonly<Record<"lan" | "wan" | "fast", IdleLevel>> = {
 };
 
 /** Describes how the traffic between two readings was not idle; null if it was. */
-export function restless(
+export function whyNotIdle(
   before: TrafficMark,
   after: TrafficMark,
   liveNodes: number,

@@ -15,7 +15,7 @@ import { type CommitOutcome, nothingCollected, type StoreSummary } from "../../c
 import { carryRegion } from "../../core/node/carry-region.ts";
 import { writeAgain } from "../../core/node/write-again.ts";
 import { carryOver } from "../../core/node/write-unseen.ts";
-import { someOf } from "../../core/swim/acquaintances.ts";
+import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
 import { evCheckpoint, evFree, evTimer } from "../event-kinds.ts";
@@ -25,9 +25,9 @@ import { randomHexId } from "../rng.ts";
 import type { DiskFate, NodeSpec } from "../scenario/scenario.ts";
 import type { Disk, SchemaEdit, SimStore } from "../store-factory.ts";
 import * as cost from "./costs.ts";
-import { nextBeatUs } from "./beat.ts";
+import { nextCheckpointUs } from "./checkpoint-schedule.ts";
 import { answers, message, now, out, timer } from "./handler.ts";
-import { emptyList } from "../../core/base/room.ts";
+import { emptyList } from "../../core/base/arrays.ts";
 import { replicaConfig, type ReplicaProfile, type SharedByReplicas } from "./replica-config.ts";
 import { migrate, replicaOf, tellSchema } from "./replica-of.ts";
 import { Sender } from "./sender.ts";
@@ -217,7 +217,7 @@ export class SimNode {
 
   #stop(): void {
     const alive = this.replica?.membership.aliveAddresses() ?? [];
-    if (alive.length > 0) this.#remembered = someOf(alive);
+    if (alive.length > 0) this.#remembered = sampleMembers(alive);
     this.store?.close();
     this.store = null;
     this.replica?.membership.dispose();
@@ -327,7 +327,7 @@ export class SimNode {
 
   #scheduleCheckpoint(): void {
     this.#checkpointScheduled = true;
-    const atUs = nextBeatUs(this.n, this.#kernel.nowUs);
+    const atUs = nextCheckpointUs(this.n, this.#kernel.nowUs);
     this.#kernel.schedule(atUs, evCheckpoint, this.n, 0, this.boot, null);
   }
 

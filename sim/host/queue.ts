@@ -1,4 +1,4 @@
-import { emptyList } from "../../core/base/room.ts";
+import { emptyList } from "../../core/base/arrays.ts";
 
 /** A FIFO queue whose `shift` advances an index instead of moving the items. */
 export class Queue<T> {

@@ -1,7 +1,7 @@
 /** The generators' description of the tables that they created. */
-import type { Taking } from "./values.ts";
+import type { ColumnTraits } from "./values.ts";
 
-export interface ColumnShape extends Taking {
+export interface ColumnShape extends ColumnTraits {
   /** As written in SQL, quoted if necessary. */
   readonly name: string;
   /** Its definition, name included. */

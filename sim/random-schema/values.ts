@@ -42,18 +42,18 @@ const odd: readonly string[] = [
 ];
 
 /** The properties of a column that determine which values it accepts. */
-export interface Taking {
+export interface ColumnTraits {
   readonly affinity: Affinity;
   readonly isStrict: boolean;
   readonly isNotNull: boolean;
 }
 
 /** A key value from a small set, so that nodes write the same rows. */
-export function keyValue(draw: Draw, { affinity, isStrict }: Taking): string {
+export function keyValue(draw: Draw, { affinity, isStrict }: ColumnTraits): string {
   return draw.chance(isStrict ? 1 : 3) ? draw.one(odd) : fitting(draw, affinity, isStrict, 3);
 }
 
-export function anyValue(draw: Draw, { affinity, isStrict, isNotNull }: Taking): string {
+export function anyValue(draw: Draw, { affinity, isStrict, isNotNull }: ColumnTraits): string {
   if (draw.chance(isNotNull ? 1 : 20)) return "NULL";
   return draw.chance(isStrict ? 3 : 15) ? draw.one(odd) : fitting(draw, affinity, isStrict, 9);
 }

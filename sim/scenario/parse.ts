@@ -1,5 +1,5 @@
 /** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
-import { oddSignIn } from "../../core/base/odd-signs.ts";
+import { oddSignIn } from "../../core/base/confusables.ts";
 import {
   at,
   readArray,

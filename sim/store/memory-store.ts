@@ -13,7 +13,7 @@ import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
 import type { NetChange } from "../../core/crdt/net-change.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import { whyCopiesLack } from "../../core/crdt/schema-history.ts";
+import { missingCopiesReason } from "../../core/crdt/schema-history.ts";
 import { schemaTable } from "../../core/crdt/schema-rows.ts";
 import { changeOfOp } from "../../core/crdt/schema-to-rows.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
@@ -208,7 +208,9 @@ export class MemoryStore implements Store {
   get #isSchemaBehind(): boolean {
     if (this.#followed === 0 && !this.#quarantined.some((one) => one.quarantined === whyWaiting))
       return false;
-    if (this.#quarantined.some((one) => one.quarantined === whyCopiesLack && !lacksCopies(one)))
+    if (
+      this.#quarantined.some((one) => one.quarantined === missingCopiesReason && !lacksCopies(one))
+    )
       return true;
     return schemaDigest(this.#state) !== this.#schemaDigest || this.#followed === 0;
   }
@@ -391,7 +393,7 @@ export class MemoryStore implements Store {
 
   #apply(stored: StoredVersion, chunks: readonly Chunk[]): Applied {
     if (this.#state.tables.has(schemaTable) && lacksCopies(stored))
-      return { type: "quarantined", why: whyCopiesLack };
+      return { type: "quarantined", why: missingCopiesReason };
     const isRegional = this.#state.hasRegional && this.#region.has(stored);
     const source = this.#source;
     const isApplied =

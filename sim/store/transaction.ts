@@ -10,7 +10,7 @@ import {
   checkNames,
   dataValue,
   insertedValues,
-  keyAlone,
+  keyForLookup,
   keyInRow,
   OpError,
   type OpKey,
@@ -108,7 +108,7 @@ export class Transaction {
   #update(table: MemoryTable, keyColumns: Columns, columns: Columns): void {
     const { rules } = table;
     checkNames(rules, columns);
-    const at = keyAlone(rules, keyColumns);
+    const at = keyForLookup(rules, keyColumns);
     const row = at === null ? null : this.#find(table, at);
     if (row === null || !row.alive) return;
     this.#set(row, columns);
@@ -140,7 +140,7 @@ export class Transaction {
   }
 
   #deleteKey(table: MemoryTable, keyColumns: Columns): void {
-    const at = keyAlone(table.rules, keyColumns);
+    const at = keyForLookup(table.rules, keyColumns);
     if (at !== null) this.#delete(this.#find(table, at));
   }
 

@@ -9,7 +9,7 @@ import Database from "better-sqlite3";
 import { expect, test } from "vitest";
 import type { NodePlan } from "../../runtime/cluster/cluster-files.ts";
 import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { placeOf } from "../../runtime/store/file/file-place.ts";
+import { fileIdentity } from "../../runtime/store/file/file-identity.ts";
 import { readBootId } from "../../runtime/store/engine/renewal.ts";
 import { plannedCluster, type TestCluster } from "./node-process.ts";
 
@@ -26,7 +26,7 @@ function copyDatabase(from: string, to: string): void {
 /** @param address where its node was reached */
 function looksLikeTheOriginal(path: string, bootId: string, address: string): void {
   const db = new Database(path);
-  db.prepare("UPDATE patina_state SET boot = ?").run(`${bootId} ${placeOf(path)} ${address}`);
+  db.prepare("UPDATE patina_state SET boot = ?").run(`${bootId} ${fileIdentity(path)} ${address}`);
   db.close();
 }
 

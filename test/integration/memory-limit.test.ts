@@ -1,7 +1,7 @@
 /** A node stays within `limits.memory`: what would go past it is refused with the reason, and nothing else is lost. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { lookAtMemory } from "../../runtime/process/memory-use.ts";
+import { measureMemory } from "../../runtime/process/memory-use.ts";
 import { startedCluster } from "./node-process.ts";
 
 const megabyte = 2 ** 20;
@@ -18,7 +18,7 @@ test.runIf(process.platform === "linux")(
     const node = cluster.node(0);
     let most = 0;
     const watch = setInterval(() => {
-      most = Math.max(most, lookAtMemory(node.pid)?.bytes ?? 0);
+      most = Math.max(most, measureMemory(node.pid)?.bytes ?? 0);
     }, 20);
     const post = async (path: string, body: unknown): Promise<readonly [number, string]> => {
       const answer = await node.post(`/v1/${path}?timeout=100`, body);

@@ -43,7 +43,7 @@ import {
   maxSyncBytes,
   syncDecoders,
   type SyncMessage,
-  TellWriter,
+  HoldingsPageWriter,
 } from "../../core/wire/sync-messages.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import { anyText, anyValue } from "./arbitraries.ts";
@@ -248,7 +248,7 @@ function encodeSync(message: SyncMessage): Uint8Array {
     case "ask":
       return encodeAsk(message.token, message.holdings, message.buckets);
     case "tell": {
-      const page = new TellWriter();
+      const page = new HoldingsPageWriter();
       for (const entry of message.entries) page.add(entry);
       return page.finish(message.token, message.page, message.last, message.holdings);
     }

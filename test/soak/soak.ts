@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import seedrandom from "seedrandom";
 import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { type FileLook, lookAtFile } from "../../runtime/store/file/file-look.ts";
+import { type FileLook, readFileContents } from "../../runtime/store/file/file-contents.ts";
 import { firstDifference } from "../../sim/check/equal-tables.ts";
 import { Load, loadSchema } from "../chaos/load.ts";
 import { Namespaces } from "../chaos/namespaces.ts";
@@ -272,7 +272,7 @@ class Soak {
     let first: FileLook | null = null;
     for (const [i, { name, dbPath }] of this.#plans.entries()) {
       // What is kept was counted already, and is large.
-      const look = lookAtFile(this.#smallDiskPath(i) ?? dbPath, (table) => table !== "kept");
+      const look = readFileContents(this.#smallDiskPath(i) ?? dbPath, (table) => table !== "kept");
       if (look.damage.length > 0) return `${name}: SQLite finds ${look.damage.join("; ")}`;
       const difference = first === null ? null : firstDifference(first, look);
       if (difference !== null) return `${name} shows other tables than n0: ${difference}`;

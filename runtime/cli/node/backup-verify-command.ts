@@ -8,7 +8,7 @@ import { formatBytes } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 import { bringBackup, type SourceFlags } from "./backup-source.ts";
 import { runningConfigOf } from "./config-source.ts";
-import { told } from "./restore-command.ts";
+import { backupContentsJson } from "./restore-command.ts";
 
 export interface BackupVerifyFlags extends ConfigFlags, SourceFlags {
   readonly json?: true;
@@ -34,7 +34,8 @@ export async function backupVerifyCommand(
       () => {},
       terminal,
     );
-    if (flags.json === true) terminal.print(JSON.stringify({ bytes, ...told(contents) }));
+    if (flags.json === true)
+      terminal.print(JSON.stringify({ bytes, ...backupContentsJson(contents) }));
     else terminal.print(`the backup is intact: ${formatBytes(bytes)}`);
     return exitCodes.ok;
   } finally {

@@ -3,7 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import type { ActorId } from "../../../core/base/ids.ts";
 import { randomHexId } from "../../process/random.ts";
 import { whyNotListen } from "../../config/listen-guard.ts";
-import { Complaints, ConfigError } from "../../config/config-error.ts";
+import { ConfigErrors, ConfigError } from "../../config/config-error.ts";
 import { gatherConfig, type LoadedConfig } from "../../config/load-config.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { sameNames } from "../../config/cross-checks.ts";
@@ -34,7 +34,7 @@ export interface Checked {
 }
 
 export function checkConfig(flags: ConfigFlags): Checked {
-  const complaints = new Complaints();
+  const complaints = new ConfigErrors();
   const loaded = complaints.catching(() => gatherConfig(sourcesOf(flags), complaints), null);
   if (loaded === null) {
     return { ...noSchema, loaded, refusals: complaints.all, code: exitCodes.configuration };
@@ -110,7 +110,7 @@ function randomActor(): ActorId {
   return randomHexId() as ActorId;
 }
 
-function checkCertificates({ config }: LoadedConfig, complaints: Complaints): void {
+function checkCertificates({ config }: LoadedConfig, complaints: ConfigErrors): void {
   const { tls, addr, externalAddr, sign, clusterId } = config.gossip;
   if (tls !== null && !complaints.doubts("gossip.tls.cert_file")) {
     collectErrors(complaints, () => {
@@ -128,7 +128,7 @@ function checkCertificates({ config }: LoadedConfig, complaints: Complaints): vo
   }
 }
 
-function collectErrors(complaints: Complaints, check: () => void): void {
+function collectErrors(complaints: ConfigErrors, check: () => void): void {
   try {
     complaints.catching(check, undefined);
   } catch (error) {

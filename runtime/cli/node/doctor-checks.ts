@@ -21,7 +21,7 @@ import {
 } from "../../security/certificate-info.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { type Unlike, unlikeCluster } from "../../store/schema/cluster-sources.ts";
+import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
 import { splitSchema } from "../../store/sql/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { quickCheck } from "../../store/file/quick-check.ts";
@@ -228,7 +228,7 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
 export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Generator<Finding> {
   if (schemaPaths.length === 0 || statSync(path, { throwIfNoEntry: false })?.size === undefined)
     return;
-  let unlike: readonly Unlike[];
+  let unlike: readonly SchemaDifference[];
   try {
     const files = splitSchema(readSchemaFiles(schemaPaths));
     const db = openReader(path);

@@ -15,7 +15,7 @@ import { checkBackups } from "./doctor-backup.ts";
 import { checkClock, checkReady, checkSchemas } from "./doctor-node.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
-import { shownLine } from "../../observe/shown-text.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
 import type { Style, Terminal } from "../terminal.ts";
 
 export interface DoctorFlags extends ConfigFlags {

@@ -20,7 +20,7 @@ import { copyOwner } from "../../store/engine/backup-access.ts";
 import { reseedIdOf } from "../../store/engine/reseed-id.ts";
 
 /** @throws CliError */
-export async function keepOne(
+export async function backupToTarget(
   place: string,
   flags: BackupFlags,
   terminal: Terminal,

@@ -3,7 +3,7 @@ import type { Member, Status } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";
 import { formatBytes, formatCount, formatDuration, formatTable } from "../format.ts";
-import { shownLine } from "../../observe/shown-text.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
 import type { Style, Terminal } from "../terminal.ts";
 
 export interface MembersFlags extends NodeFlags {

@@ -18,7 +18,7 @@ import { formatBytes, formatCount } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 import { type Brought, bringBackup, type SourceFlags, withCliErrors } from "./backup-source.ts";
 import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
-import { giveToNode, placeFor, stoppedConfigOf, told } from "./restore-command.ts";
+import { giveToNode, placeFor, stoppedConfigOf, backupContentsJson } from "./restore-command.ts";
 import {
   bringRegion,
   type Regional,
@@ -95,7 +95,10 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
       `unless one of its nodes names a backup made there in step 2: patina reseed --join ${id} BACKUP`,
     );
   }
-  return { lines, json: { bytes, reseed_id: id, former, ...told(contents), regional } };
+  return {
+    lines,
+    json: { bytes, reseed_id: id, former, ...backupContentsJson(contents), regional },
+  };
 }
 
 const startNext =
@@ -136,7 +139,7 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
     const what = `took the regional rows of ${regionText(regional.region)} (${rows}), and nothing else`;
     return {
       lines: [`${path}: ${what}${formerText(former)}`, startNext],
-      json: { reseed_id: id, former, ...told({ ...contents, tables }), regional },
+      json: { reseed_id: id, former, ...backupContentsJson({ ...contents, tables }), regional },
     };
   } finally {
     removeDatabase(file);

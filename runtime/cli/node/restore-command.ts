@@ -30,7 +30,8 @@ export async function restoreCommand(
   const accept = acceptOwnCluster(loaded, flags, terminal);
   const { bytes, contents } = await bringBackup(source, path, accept, terminal);
   giveToNode(path);
-  if (flags.json === true) terminal.print(JSON.stringify({ path, bytes, ...told(contents) }));
+  if (flags.json === true)
+    terminal.print(JSON.stringify({ path, bytes, ...backupContentsJson(contents) }));
   else terminal.print(`${path}: ${formatBytes(bytes)}; a node that opens it takes fresh ids`);
   const remark = formerSignatures(path, config);
   if (remark !== null) terminal.talk(remark);
@@ -38,7 +39,7 @@ export async function restoreCommand(
 }
 
 /** The backup's origin and row counts, for `--json`. */
-export function told({ origin, tables }: BackupContents): Record<string, unknown> {
+export function backupContentsJson({ origin, tables }: BackupContents): Record<string, unknown> {
   const rows = Object.fromEntries(tables.map((table) => [table.name, table.rows]));
   return { made: origin?.made, node: origin?.node.name, cluster_id: origin?.cluster.id, rows };
 }

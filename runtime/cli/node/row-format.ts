@@ -1,7 +1,7 @@
 /** Streams the rows of a query in the requested output format. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { valueText } from "../../service/value-text.ts";
-import { shownLine } from "../../observe/shown-text.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
 import type { Terminal } from "../terminal.ts";
 
 const rowFormats = ["table", "csv", "spreadsheet", "json", "ndjson"] as const;

@@ -77,7 +77,7 @@ export async function runOfSweep(plan: RunPlan, seed: string, run: number): Prom
 
 /** @throws CliError (exit 2) when the store cannot do what the scenario asks. */
 export function checkStoreFits(scenario: Scenario, plan: RunPlan): void {
-  const sql = whatIsSql(scenario);
+  const sql = firstSqlEntry(scenario);
   if (sql === null || plan.store === "sqlite") return;
   throw usageError(
     `${sourceName(plan.source)}: ${sql} is SQL, which --store ${plan.store} does not understand: use --store sqlite`,
@@ -85,7 +85,7 @@ export function checkStoreFits(scenario: Scenario, plan: RunPlan): void {
 }
 
 /** The path of the scenario's first entry that needs an SQL store, or null. */
-export function whatIsSql({ schema, workload }: Scenario): string | null {
+export function firstSqlEntry({ schema, workload }: Scenario): string | null {
   const work = workload.findIndex(({ kind }) => kind === "sql");
   if (work >= 0) return `workload[${work}]`;
   const entry = schema.findIndex((sql) => isForSql(sql) || needsSqlite(sql));

@@ -37,7 +37,7 @@ const tidyFromBytes = 32 * 1024 * 1024;
  * Collects the young generation between two runs if more than `fromBytes` of it is in use. A finished run is all
  * garbage, which is free to collect; in the middle of a run its live objects would be copied.
  */
-export function tidyUp(fromBytes: number = tidyFromBytes): void {
+export function collectYoungGeneration(fromBytes: number = tidyFromBytes): void {
   if (youngBytes() <= fromBytes) return;
   collect ??= findCollector();
   collect({ type: "minor" });

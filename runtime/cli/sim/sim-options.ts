@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { usageError } from "../exit-codes.ts";
 import { assertWritable, insertBeforeExtension } from "../output-file.ts";
 import type { RunPlan } from "./run-task.ts";
-import { checkStoreFits, whatIsSql } from "./run-task.ts";
+import { checkStoreFits, firstSqlEntry } from "./run-task.ts";
 import { openScenario, resolveScenario } from "./scenario-source.ts";
 import type { NodeRange } from "./scenario-source.ts";
 import { checkStoreName } from "./stores.ts";
@@ -79,7 +79,7 @@ function planScenario(
   const plan: RunPlan = {
     source,
     nodes,
-    store: flags.store ?? (whatIsSql(scenario) === null ? "memory" : "sqlite"),
+    store: flags.store ?? (firstSqlEntry(scenario) === null ? "memory" : "sqlite"),
     trace: own(flags.trace),
     dump: own(flags.dump),
     doublecheck: flags.doublecheck === true,

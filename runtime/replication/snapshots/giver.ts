@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { open, rm, stat } from "node:fs/promises";
 import type { Address } from "../../../core/base/ids.ts";
 import { digestOf } from "../../store/file/digest.ts";
-import { needRoom } from "../../store/file/free-room.ts";
+import { requireFreeSpace } from "../../store/file/disk-space.ts";
 import {
   snapshotComing,
   noSnapshot,
@@ -96,7 +96,7 @@ export class SnapshotGiver {
     if (this.#snapshots.size >= maxSnapshots) await this.#removeIdle(idleMs);
     if (this.#snapshots.size >= maxSnapshots)
       throw new Error(`${maxSnapshots} are being sent already`);
-    needRoom(dbPath, (await stat(dbPath)).size);
+    requireFreeSpace(dbPath, (await stat(dbPath)).size);
     // Random, so that after a restart of this node no taker resumes with the bytes of a different snapshot.
     const id = randomInt(1, 2 ** 31);
     const path = `${dbPath}.snapshot-${id}`;

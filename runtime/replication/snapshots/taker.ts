@@ -4,7 +4,7 @@
  */
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../core/base/ids.ts";
-import { needRoom } from "../../store/file/free-room.ts";
+import { requireFreeSpace } from "../../store/file/disk-space.ts";
 import { type SnapshotPart, type TransferHost, windowBytes } from "./transfer.ts";
 
 /** A request is repeated after this long without an answer. */
@@ -123,7 +123,7 @@ export class SnapshotTaker {
 
   async #begin(from: Address, { id, total }: SnapshotPart): Promise<void> {
     await writeFile(this.#partial, "");
-    needRoom(this.#partial, total);
+    requireFreeSpace(this.#partial, total);
     this.#download = { from, id, at: 0, askedTo: windowBytes };
   }
 

@@ -12,7 +12,7 @@ import type { SchemaObject } from "../sql/schema-source.ts";
 import { type Edit, edited } from "../sql/sql-edits.ts";
 import { readTrigger, type TriggerStatement, type TriggerText } from "../sql/trigger-text.ts";
 import { guardedTrigger } from "../sql/user-trigger.ts";
-import { stirringTables } from "../tables/entangled.ts";
+import { tablesFiringTriggers } from "../tables/entangled.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
@@ -41,7 +41,7 @@ class Making {
     this.#asides = new Map(names.map((name) => [foldCase(name), asideNameOf(name)]));
     const virtual = objects.filter(({ kind }) => kind === "virtual");
     this.#virtual = new Set(virtual.map(({ name }) => foldCase(name)));
-    const stirring = [...stirringTables(db)];
+    const stirring = [...tablesFiringTriggers(db)];
     this.#stirring = new Set([...stirring, ...stirring.map(asideNameOf)]);
     const tables = objects.filter(({ kind, local }) => kind === "table" && !local);
     const parsed = parseSchema(tables.map(({ sql }) => sql));

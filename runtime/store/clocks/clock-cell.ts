@@ -11,7 +11,7 @@
  */
 import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
-import { emptyList } from "../../../core/base/room.ts";
+import { emptyList } from "../../../core/base/arrays.ts";
 import { type Counter, counterValue } from "../../../core/crdt/policies.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";

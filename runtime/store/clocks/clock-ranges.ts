@@ -36,7 +36,7 @@ type SpanRow = readonly [first: number, last: number, cell: number, step: number
 /** Spans that overlap keys `first` to `last`, in order, at most `limit` (−1: all). @throws CorruptionError */
 export function readRanges(
   statements: StatementCache,
-  plan: ClockPlace,
+  plan: ClockTable,
   first: number,
   last: number,
   limit: number,
@@ -64,19 +64,19 @@ export function readRanges(
 }
 
 /** @throws CorruptionError for an impossible span, which might take forever to iterate. */
-function spanOf(plan: ClockPlace, [first, last, cell, step]: SpanRow): ClockRange {
+function spanOf(plan: ClockTable, [first, last, cell, step]: SpanRow): ClockRange {
   const { known } = plan;
   const whole = [first, last, cell, step].every(Number.isSafeInteger);
   if (!whole || last < first || last - first >= known) throw damaged(plan);
   return { first, last, cell, step };
 }
 
-function damaged(plan: ClockPlace): CorruptionError {
+function damaged(plan: ClockTable): CorruptionError {
   return new CorruptionError(`the clocks of table ${plan.table} are damaged`);
 }
 
 /** An SQL expression for the clock that a span gives the row with key `key`; NULL if no span covers it. */
-export function rangeClockSql(plan: ClockPlace, key: string): string {
+export function rangeClockSql(plan: ClockTable, key: string): string {
   return (
     `(SELECT iif(last >= ${key}, c + step * (${key} - first), NULL) FROM patina_span ` +
     `WHERE n = ${plan.n} AND first <= ${key} ORDER BY first DESC LIMIT 1)`
@@ -84,7 +84,7 @@ export function rangeClockSql(plan: ClockPlace, key: string): string {
 }
 
 /** Writes `span`, replacing any clocks that its rows had. */
-export function writeRange(statements: StatementCache, plan: ClockPlace, span: ClockRange): void {
+export function writeRange(statements: StatementCache, plan: ClockTable, span: ClockRange): void {
   const { first, last } = span;
   const single = plan.sql("remove clocks of a span", () => {
     return `DELETE FROM ${plan.clock} WHERE k0 BETWEEN ? AND ?`;
@@ -110,7 +110,7 @@ export function writeRange(statements: StatementCache, plan: ClockPlace, span: C
 
 export function removeRange(
   statements: StatementCache,
-  { n }: ClockPlace,
+  { n }: ClockTable,
   { first }: ClockRange,
 ): void {
   statements.get("DELETE FROM patina_span WHERE n = ? AND first = ?").run(n, first);
@@ -119,7 +119,7 @@ export function removeRange(
 /** Like `writeRange`, for rows that have no clock yet. */
 export function addRange(
   statements: StatementCache,
-  { n }: ClockPlace,
+  { n }: ClockTable,
   { first, last, cell, step }: ClockRange,
 ): void {
   statements
@@ -133,7 +133,7 @@ export function addRange(
  */
 export function withRanges(
   statements: StatementCache,
-  plan: ClockPlace,
+  plan: ClockTable,
   singles: readonly ClockOfKey[],
   from: number | bigint,
   limit: number,
@@ -168,7 +168,7 @@ function keyOf([key]: ClockOfKey): number | bigint {
 }
 
 /** A table of clocks. */
-export interface ClockPlace {
+export interface ClockTable {
   /** The number of the table whose clocks these are, for `patina_span`. */
   readonly n: number;
   /** The quoted name of that table, for messages. */

@@ -20,8 +20,8 @@ import { quickCheck } from "../file/quick-check.ts";
 import {
   busyTimeoutMs,
   checkLayout,
-  explained,
-  refuseScrap,
+  toOpenError,
+  checkDatabaseFile,
   StoreOpenError,
 } from "./open-database.ts";
 import { syncFile, syncFolder } from "../file/sync.ts";
@@ -57,7 +57,7 @@ export function backupDatabase(
     checkLayout(source, from);
     return copyFrom(source, to, origin);
   } catch (error) {
-    throw explained(to, error);
+    throw toOpenError(to, error);
   } finally {
     source.close();
   }
@@ -72,7 +72,7 @@ export function backupFrom(source: Db, to: string): Copied {
   try {
     return copyFrom(source, to, null);
   } catch (error) {
-    throw explained(to, error);
+    throw toOpenError(to, error);
   }
 }
 
@@ -112,7 +112,7 @@ export interface Candidate extends BackupContents {
 }
 
 /** Inspects a backup before it is put in place, and throws to refuse it. */
-export type Look = (candidate: Candidate) => void;
+export type BackupValidator = (candidate: Candidate) => void;
 
 /** Advice for a damaged backup. */
 export const useAnother = "use another backup";
@@ -122,10 +122,10 @@ export const useAnother = "use another backup";
  * as `cp` while the node was stopped, are marked as backups too.
  * @throws StoreOpenError
  */
-export function restoreBackup(from: string, to: string, look: Look = () => {}): Copied {
+export function restoreBackup(from: string, to: string, look: BackupValidator = () => {}): Copied {
   refusePlace(to);
   if (!existsSync(from)) throw new StoreOpenError(`${from} is not there; name a backup`);
-  refuseScrap(from);
+  checkDatabaseFile(from);
   const partial = partialOf(to);
   try {
     copyFileSync(from, partial);
@@ -143,7 +143,12 @@ export function restoreBackup(from: string, to: string, look: Look = () => {}): 
  * @param name for messages.
  * @throws StoreOpenError
  */
-export function placeBackup(partial: string, to: string, name: string, look: Look): Copied {
+export function placeBackup(
+  partial: string,
+  to: string,
+  name: string,
+  look: BackupValidator,
+): Copied {
   try {
     refusePlace(to);
     const candidate = check(partial, name);
@@ -151,7 +156,7 @@ export function placeBackup(partial: string, to: string, name: string, look: Loo
     look(candidate);
     return renameDurably(partial, to);
   } catch (error) {
-    const failure = explained(name, error);
+    const failure = toOpenError(name, error);
     if (!(failure instanceof StoreOpenError)) throw copyFailure(to, failure);
     throw new StoreOpenError(failure.message.replace(afterDamage, useAnother), failure.sqlite);
   } finally {
@@ -218,7 +223,7 @@ function connect(path: string, options: { readonly readonly: boolean }): Db {
   try {
     return new Database(path, { ...options, fileMustExist: true, timeout: busyTimeoutMs });
   } catch (error) {
-    throw explained(path, error);
+    throw toOpenError(path, error);
   }
 }
 

@@ -13,7 +13,7 @@ import {
   minRangeRows,
   maxRangeKey,
   writeRange,
-  type ClockPlace,
+  type ClockTable,
 } from "../clocks/clock-ranges.ts";
 import { ClockWriter } from "./clock-table.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
@@ -35,7 +35,7 @@ export class ClockBuffer {
   #changedPlans: TablePlan[] = [];
   #changed: ClockEntry[][] = [];
   #changedCount = 0;
-  readonly #writers = new Map<ClockPlace, ClockWriter>();
+  readonly #writers = new Map<ClockTable, ClockWriter>();
   /** Clocks of rows that the transaction inserts into the current table, to be stored by rowid. */
   #born: BufferedClock[] = none;
   /** Rowids of the current table whose clocks the transaction removes. */
@@ -178,7 +178,7 @@ export class ClockBuffer {
     this.#deleteForgotten(plan);
     if (born.length === 0) return;
     this.#born = none;
-    const place = plan.rowids as ClockPlace;
+    const place = plan.rowids as ClockTable;
     born.sort(byRowidOf);
     for (let from = 0; from < born.length; ) {
       const { rowid, cell } = born[from] as BufferedClock;
@@ -217,13 +217,13 @@ export class ClockBuffer {
       if (this.#forgotten.length === 0) this.#forgotten = [forgets];
       else this.#forgotten.push(forgets);
     }
-    if (rowid !== 0) this.#writerOf(plan.rowids as ClockPlace).add([rowid], cell);
+    if (rowid !== 0) this.#writerOf(plan.rowids as ClockTable).add([rowid], cell);
     else addByKey(this.#statements, plan, this.#writerOf(plan), key, cell);
   }
 
   #deleteForgotten(plan: TablePlan): void {
     if (this.#forgotten.length === 0) return;
-    forgetRowids(this.#statements, plan.rowids as ClockPlace, this.#forgotten);
+    forgetRowids(this.#statements, plan.rowids as ClockTable, this.#forgotten);
     this.#forgotten = none;
   }
 
@@ -292,7 +292,7 @@ export class ClockBuffer {
     this.begin();
   }
 
-  #writerOf(plan: ClockPlace): ClockWriter {
+  #writerOf(plan: ClockTable): ClockWriter {
     if (this.#writer?.plan === plan) return this.#writer;
     const writer = this.#writers.get(plan) ?? new ClockWriter(this.#statements, plan);
     this.#writers.set(plan, writer);
@@ -360,7 +360,7 @@ function addByKey(
 /** Deletes the clocks of these rowids. Spans stay, since they take no space per row. */
 function forgetRowids(
   statements: StatementCache,
-  place: ClockPlace,
+  place: ClockTable,
   rowids: readonly number[],
 ): void {
   const sorted = Float64Array.from(rowids).sort();

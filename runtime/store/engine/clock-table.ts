@@ -13,7 +13,7 @@ import {
   readRanges,
   rangeClockSql,
   writeRange,
-  type ClockPlace,
+  type ClockTable,
 } from "../clocks/clock-ranges.ts";
 import {
   allWith,
@@ -80,7 +80,7 @@ const mostAhead = 65_536;
  */
 export function readAhead(
   statements: StatementCache,
-  place: ClockPlace,
+  place: ClockTable,
   { first, last, count }: { readonly first: number; readonly last: number; readonly count: number },
 ): ClocksAhead | null {
   const size = last - first + 1;
@@ -152,7 +152,7 @@ function readByKey(
 
 function readByRowid(
   statements: StatementCache,
-  place: ClockPlace,
+  place: ClockTable,
   rowids: readonly number[],
   asked: readonly number[],
   cells: (ClockCell | null)[],
@@ -208,7 +208,7 @@ function readNeighbours(
 /** The stored clocks of keys `first` to `last`, ignoring the buffer. */
 function readRange(
   statements: StatementCache,
-  plan: ClockPlace,
+  plan: ClockTable,
   first: number,
   last: number,
 ): (ClockCell | null)[] {
@@ -231,7 +231,7 @@ function readRange(
   return cells;
 }
 
-function selectSql(plan: ClockPlace, count: number): string {
+function selectSql(plan: ClockTable, count: number): string {
   return plan.sql(`select clocks ${count}`, () => {
     const { clock, clockKeys, byInteger } = plan;
     if (count === 1) {
@@ -248,7 +248,7 @@ function selectSql(plan: ClockPlace, count: number): string {
 }
 
 function parametersOf(
-  plan: ClockPlace,
+  plan: ClockTable,
   keys: readonly (readonly Value[])[],
   asked: readonly number[],
   from: number,
@@ -270,7 +270,7 @@ const mostRewritten = 1024;
 /** Writes clocks in batches: those of consecutive rows as spans, all others into the clock table. */
 export class ClockWriter {
   readonly #statements: StatementCache;
-  readonly plan: ClockPlace;
+  readonly plan: ClockTable;
   readonly #full: number;
   #parameters: SqlValue[] = [];
   /** The run that may become a span: `#count` rows, ending at key `#last`. */
@@ -281,7 +281,7 @@ export class ClockWriter {
   /** Whether all rows of the run are new, with no earlier clock. */
   #isNew = false;
 
-  constructor(statements: StatementCache, plan: ClockPlace) {
+  constructor(statements: StatementCache, plan: ClockTable) {
     this.#statements = statements;
     this.plan = plan;
     this.#full = (plan.clockKeys.length + 1) * rowsAtOnce;
@@ -373,7 +373,7 @@ export class ClockWriter {
   }
 }
 
-function replaceSql(plan: ClockPlace, count: number): string {
+function replaceSql(plan: ClockTable, count: number): string {
   return plan.sql(`replace clocks ${count}`, () => {
     return `REPLACE INTO ${plan.clock} VALUES ${placeholders(plan.clockKeys.length + 1, count)}`;
   });

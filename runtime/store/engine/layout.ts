@@ -24,7 +24,7 @@
  *   and the log id since which each column exists.
  * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was last
  *   opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's form
- *   (`released-values.ts`).
+ *   (`legacy-values.ts`).
  * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
  * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`). `keyed`
  *   in `patina_object`: some may still be stored by key.

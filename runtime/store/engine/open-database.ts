@@ -64,20 +64,20 @@ const smallestPage = 512;
 export const busyTimeoutMs = 5000;
 
 export function openDatabase(options: DatabaseOptions): Db {
-  refuseScrap(options.path);
+  checkDatabaseFile(options.path);
   if (options.synchronous === "full") syncLeftoverWal(options.path);
   let db: Db;
   try {
     db = new Database(options.path, { timeout: busyTimeoutMs });
   } catch (error) {
-    throw explained(options.path, error);
+    throw toOpenError(options.path, error);
   }
   try {
     prepare(db, options);
     return db;
   } catch (error) {
     db.close();
-    throw explained(options.path, error);
+    throw toOpenError(options.path, error);
   }
 }
 
@@ -103,7 +103,7 @@ function syncLeftoverWal(path: string): void {
  * overwrite. A short file with a journal is allowed: a power loss tore its first page, and SQLite recovers it.
  * @throws StoreOpenError
  */
-export function refuseScrap(path: string): void {
+export function checkDatabaseFile(path: string): void {
   if (path === ":memory:") return;
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory() === true) {
@@ -201,7 +201,7 @@ function create(db: Db, { actor, node }: DatabaseOptions): void {
 }
 
 /** Converts a SQLite error about the file to a StoreOpenError; returns other errors unchanged. */
-export function explained(path: string, error: unknown): unknown {
+export function toOpenError(path: string, error: unknown): unknown {
   if (error instanceof StoreOpenError) return error;
   const told = storeError(path, error);
   return told === null ? error : new StoreOpenError(told.message, told.code);
@@ -231,7 +231,7 @@ export function lockDatabase(path: string): Db {
     return lock;
   } catch (error) {
     lock?.close();
-    if ((error as { code?: string }).code !== "SQLITE_BUSY") throw explained(path, error);
+    if ((error as { code?: string }).code !== "SQLITE_BUSY") throw toOpenError(path, error);
     throw new StoreOpenError(
       `${path} is open in another process; stop that one, or give this node a file of its own`,
     );

@@ -11,7 +11,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { endianness } from "node:os";
 import Database from "better-sqlite3";
 import type { Db } from "../file/db.ts";
-import { busyTimeoutMs, checkLayout, explained, refuseScrap } from "./open-database.ts";
+import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./open-database.ts";
 
 /** The write-ahead log's format (sqlite.org/fileformat2.html, section 4). */
 const logHeaderBytes = 32;
@@ -139,7 +139,7 @@ const nothing: Scanned = { header: Buffer.alloc(0), pageBytes: 0, pages: 0, fram
 
 /** @throws StoreOpenError */
 function beginReading(path: string): Db {
-  refuseScrap(path);
+  checkDatabaseFile(path);
   let db: Db | null = null;
   try {
     db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
@@ -150,7 +150,7 @@ function beginReading(path: string): Db {
     return db;
   } catch (error) {
     db?.close();
-    throw explained(path, error);
+    throw toOpenError(path, error);
   }
 }
 

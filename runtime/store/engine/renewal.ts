@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { Engine } from "./engine.ts";
-import { isCopy, isSameDevice } from "../file/file-place.ts";
+import { isCopy, isSameDevice } from "../file/file-identity.ts";
 import { StoreOpenError } from "./open-database.ts";
 import type { StoredOpening, StoredState } from "./stored-state.ts";
 
@@ -29,7 +29,7 @@ export interface RenewalOptions {
   readonly node: NodeId;
   readonly renew: Renewal["what"] | null;
   readonly bootId: string;
-  /** The file's identity, from `file-place.ts`. */
+  /** The file's identity, from `file-identity.ts`. */
   readonly place: string;
 }
 

@@ -4,11 +4,11 @@
  */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
-import { busyTimeoutMs, checkLayout, explained, refuseScrap } from "./open-database.ts";
+import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./open-database.ts";
 
 /** Null if the cluster was never reseeded, or the database does not exist yet. @throws StoreOpenError */
 export function reseedIdOf(path: string): number | null {
-  refuseScrap(path);
+  checkDatabaseFile(path);
   if (!holdsDatabase(path)) return null;
   let db: Database.Database | null = null;
   try {
@@ -17,7 +17,7 @@ export function reseedIdOf(path: string): number | null {
     if (there === undefined) return null;
     return db.prepare("SELECT id FROM patina_reseed").pluck().get() as number;
   } catch (error) {
-    throw explained(path, error);
+    throw toOpenError(path, error);
   } finally {
     db?.close();
   }
@@ -38,7 +38,7 @@ export function writeReseedId(path: string, id: number): void {
     db.prepare("INSERT INTO patina_reseed VALUES (?)").run(id);
     db.exec("COMMIT");
   } catch (error) {
-    throw explained(path, error);
+    throw toOpenError(path, error);
   } finally {
     db?.close();
   }

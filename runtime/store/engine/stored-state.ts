@@ -14,7 +14,7 @@ export interface StoredState {
   /** Log rows up to this id are already packed, or will never be. */
   readonly packed: number;
   readonly nextId: number;
-  /** Whether all values are in the form in which this release stores them (`released-values.ts`). */
+  /** Whether all values are in the form in which this release stores them (`legacy-values.ts`). */
   readonly normalised: boolean;
   /** Whether the last shutdown was clean. */
   readonly clean: boolean;
@@ -27,7 +27,7 @@ export interface StoredOpening {
   readonly backup: boolean;
   /** The operating system's boot id; "" if unknown. */
   readonly bootId: string;
-  /** The file's identity, from `file-place.ts`; "" if not recorded. */
+  /** The file's identity, from `file-identity.ts`; "" if not recorded. */
   readonly place: string;
   /** The address at which peers reached the node; "" if unknown. */
   readonly address: string;

@@ -1,7 +1,7 @@
 /** Backs up a file from an older release before upgrading it, so that a downgrade stays possible. */
 import { rmSync, statSync } from "node:fs";
 import type { Db } from "../file/db.ts";
-import { needRoom } from "../file/free-room.ts";
+import { requireFreeSpace } from "../file/disk-space.ts";
 import { backupFrom } from "./backup.ts";
 
 export interface UpgradeCopy {
@@ -20,7 +20,7 @@ export function copyBeforeUpgrade(db: Db): UpgradeCopy | null {
   try {
     // An earlier copy can go: the file itself is newer, and the former release can still open it.
     rmSync(path, { force: true });
-    needRoom(path, statSync(db.name).size);
+    requireFreeSpace(path, statSync(db.name).size);
     backupFrom(db, path);
     return { path, why: null };
   } catch (error) {

@@ -15,7 +15,7 @@ export interface AnsweredRows {
  */
 const mostBytes = 8 * 1024 * 1024;
 
-export class Answering {
+export class ResultCollector {
   /** The bytes left of the limit. */
   room = mostBytes;
 

@@ -19,8 +19,8 @@ import { readKey } from "../capture/row-changes.ts";
 import { AsideMoves, type MovingRow, textOf } from "./aside-moves.ts";
 import { ValuesAside } from "./values-aside.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { countToo, referenceHint, restrictHint } from "./reference-hint.ts";
-import { LeftAlone } from "./left-alone.ts";
+import { asideRowsHint, referenceHint, restrictHint } from "./reference-hint.ts";
+import { IgnoredRows } from "./ignored-rows.ts";
 import { type Reference, References } from "./references.ts";
 import type { SqlValue } from "../file/sql-value.ts";
 import { isAboutRow } from "../file/store-error.ts";
@@ -44,14 +44,14 @@ export class AsideWrites {
   readonly #references: References;
   readonly #values: ValuesAside;
   readonly #prepared = new WeakMap<AsideStatement, Statement | "none">();
-  readonly left: LeftAlone;
+  readonly left: IgnoredRows;
 
   constructor(engine: Engine, capture: Capture) {
     this.#engine = engine;
     this.#capture = capture;
     this.#references = new References(engine);
     this.#values = new ValuesAside(engine, capture);
-    this.left = new LeftAlone(engine.db);
+    this.left = new IgnoredRows(engine.db);
   }
 
   /** After a change of the schema. */
@@ -148,7 +148,7 @@ const mostRounds = 100;
 interface Followed {
   readonly expectTriggers: ExpectTriggers;
   readonly onConflict: OnConflict;
-  readonly left: LeftAlone;
+  readonly left: IgnoredRows;
   readonly mark: number;
 }
 
@@ -413,7 +413,7 @@ interface Obstacle {
 function takenKey(plan: TablePlan): OpError {
   const names = plan.rules.keyColumns.map(({ name }) => `${plan.schema.name}.${name}`);
   const what = `UNIQUE constraint failed: ${names.join(", ")}`;
-  return new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what, countToo);
+  return new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what, asideRowsHint);
 }
 
 /**
@@ -446,7 +446,7 @@ function isSame(a: SqlValue, b: SqlValue): boolean {
 const failed = "FOREIGN KEY constraint failed";
 
 function foreignKeyError(): OpError {
-  return new OpError("SQLITE_CONSTRAINT_FOREIGNKEY", failed, countToo);
+  return new OpError("SQLITE_CONSTRAINT_FOREIGNKEY", failed, asideRowsHint);
 }
 
 const asidePrefix = asideNameOf("");

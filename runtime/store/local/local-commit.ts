@@ -4,7 +4,7 @@
  * captured changes. The simplest rows, which are the majority, take fast paths with the same result.
  */
 import { assert } from "../../../core/base/assert.ts";
-import { emptyList } from "../../../core/base/room.ts";
+import { emptyList } from "../../../core/base/arrays.ts";
 import { compareHlc, type Hlc } from "../../../core/clock/hlc.ts";
 import { mergeChange } from "../../../core/crdt/merge.ts";
 import { netChange } from "../../../core/crdt/net-change.ts";

@@ -7,7 +7,7 @@ import { OpError } from "../../../core/crdt/op-values.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type InsertForm, insertFormOf } from "./plain-insert.ts";
-import { pragmaTells } from "../sql/telling-pragmas.ts";
+import { pragmaTells } from "../sql/read-only-pragmas.ts";
 import { ownName, ownPrefix } from "../sql/schema-source.ts";
 
 export type StatementKind =

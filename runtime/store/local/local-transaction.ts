@@ -5,7 +5,7 @@
 import type { RunResult } from "better-sqlite3";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { type AnsweredRows, Answering, joined } from "./answered-rows.ts";
+import { type AnsweredRows, ResultCollector, joined } from "./answered-rows.ts";
 import { AsideWrites, isConflict } from "./aside-writes.ts";
 import type { Capture } from "../capture/capture.ts";
 import { anyTable } from "../capture/keys-aside.ts";
@@ -94,7 +94,7 @@ export class OpenTransaction implements LocalTransaction {
   readonly #session: SqlSession;
   readonly #batch: InsertBatch;
   readonly #savepoints: Savepoint[] = [];
-  readonly #answering = new Answering();
+  readonly #answering = new ResultCollector();
   /** The statement that was run last. */
   #last: Prepared | null = null;
   /** Whether the current statement runs in a savepoint of its own. */

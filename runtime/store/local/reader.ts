@@ -6,7 +6,12 @@ import Database from "better-sqlite3";
 import type { Db } from "../file/db.ts";
 import { addCorrosionViews } from "./corrosion-views.ts";
 import { checkRead } from "./local-statement.ts";
-import { busyTimeoutMs, checkLayout, explained, refuseScrap } from "../engine/open-database.ts";
+import {
+  busyTimeoutMs,
+  checkLayout,
+  toOpenError,
+  checkDatabaseFile,
+} from "../engine/open-database.ts";
 
 export interface ReaderOptions {
   /** Page cache in KiB. Default 8 MiB. */
@@ -29,7 +34,7 @@ const ownFunctions = [
  * @throws StoreOpenError
  */
 export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}): Db {
-  refuseScrap(path);
+  checkDatabaseFile(path);
   let db: Db | null = null;
   try {
     db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
@@ -44,7 +49,7 @@ export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}
     return db;
   } catch (error) {
     db?.close();
-    throw explained(path, error);
+    throw toOpenError(path, error);
   }
 }
 

@@ -9,7 +9,7 @@ import type { SqlValue } from "../file/sql-value.ts";
 
 type Raw = readonly SqlValue[];
 
-export const countToo =
+export const asideRowsHint =
   "rows that stand aside count too: SELECT * FROM patina_conflicts lists them";
 const notReferred =
   "the row referred to stands aside, and none can refer to it until it is in its table: SELECT * FROM patina_conflicts says why it is not";
@@ -47,7 +47,7 @@ export function referenceHint(
       const beside = children[1];
       if (beside === undefined || kind === "update") continue;
       const values = positions.map((position) => args[position] as SqlValue);
-      if (has(beside, from, values)) return countToo;
+      if (has(beside, from, values)) return asideRowsHint;
     }
   }
   return null;
@@ -66,7 +66,7 @@ export function restrictHint(
     if (beside === undefined || (onDelete !== "RESTRICT" && onUpdate !== "RESTRICT")) continue;
     const same = from.map((name, i) => `c.${name} = p.${to[i]}`).join(" AND ");
     const sql = `SELECT 1 FROM ${beside} AS c, ${plan.table} AS p WHERE ${same} LIMIT 1`;
-    if (statements.get(sql).get() !== undefined) return countToo;
+    if (statements.get(sql).get() !== undefined) return asideRowsHint;
   }
   return null;
 }

@@ -4,7 +4,7 @@ import {
   checkNames,
   dataValue,
   insertedValues,
-  keyAlone,
+  keyForLookup,
   keyInRow,
   OpError,
 } from "../../../core/crdt/op-values.ts";
@@ -38,7 +38,7 @@ export function runOp(engine: Engine, op: Op): void {
       update(engine, plan, op[2], op[3]);
       return;
     case "delete": {
-      const at = keyAlone(rules, op[2]);
+      const at = keyForLookup(rules, op[2]);
       if (at === null) return;
       const place = placeOf(engine, plan, at.key);
       if (place === null) return;
@@ -77,7 +77,7 @@ function insert(engine: Engine, plan: TablePlan, columns: Columns): void {
 function update(engine: Engine, plan: TablePlan, keyColumns: Columns, columns: Columns): void {
   const { rules } = plan;
   checkNames(rules, columns);
-  const at = keyAlone(rules, keyColumns);
+  const at = keyForLookup(rules, keyColumns);
   const place = at === null ? null : placeOf(engine, plan, at.key);
   if (at === null || place === null) return;
   const { key, keyText } = at;

@@ -6,7 +6,7 @@
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Capture, CapturedStream } from "../capture/capture.ts";
-import type { LeftAlone } from "./left-alone.ts";
+import type { IgnoredRows } from "./ignored-rows.ts";
 import { takenAside } from "../capture/keys-aside.ts";
 import { readKey } from "../capture/row-changes.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -77,7 +77,7 @@ export class ValuesAside {
   check(
     mark: number,
     onConflict: OnConflict,
-    { remove, left }: { remove: (plan: TablePlan, key: Key) => void; left: LeftAlone },
+    { remove, left }: { remove: (plan: TablePlan, key: Key) => void; left: IgnoredRows },
   ): void {
     if (mark === 0) this.#waiting.clear();
     for (const [plan, writes] of this.#writesSince(mark, onConflict)) {

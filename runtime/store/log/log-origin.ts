@@ -4,7 +4,7 @@
  * them.
  */
 import { assert } from "../../../core/base/assert.ts";
-import { emptyList } from "../../../core/base/room.ts";
+import { emptyList } from "../../../core/base/arrays.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { Origin } from "../../../core/crdt/origin.ts";

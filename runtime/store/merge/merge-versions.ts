@@ -6,7 +6,7 @@
 import { isHeld, whyHeld } from "../../../core/crdt/canary.ts";
 import { piecesOf, type PreparedChange } from "../../../core/crdt/merge.ts";
 import { prepareChange } from "../../../core/crdt/prepare.ts";
-import { needsCopies, whyCopiesLack } from "../../../core/crdt/schema-history.ts";
+import { needsCopies, missingCopiesReason } from "../../../core/crdt/schema-history.ts";
 import type { TableRules } from "../../../core/crdt/table-rules.ts";
 import { whyNotWritten } from "../../../core/node/region.ts";
 import type { Chunk } from "../../../core/node/store.ts";
@@ -52,7 +52,7 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
         if (typeof change === "string") return { type: "quarantined", why: change };
         if (change === null) continue;
         if (needsCopies(sent) && !holdsAllBefore(engine, first))
-          return { type: "quarantined", why: whyCopiesLack };
+          return { type: "quarantined", why: missingCopiesReason };
         const why = region.isKept ? whyNotWritten(change.rules.schema, isRegional) : null;
         if (why !== null) return { type: "quarantined", why };
         const { id } = change.rules;

@@ -2,7 +2,7 @@
 import { type ActorId, compareIds } from "../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/crdt/canary.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
-import { whyCopiesLack } from "../../../core/crdt/schema-history.ts";
+import { missingCopiesReason } from "../../../core/crdt/schema-history.ts";
 import type { Chunk, ReceiveOutcome, VersionOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { VersionMerge, prepareVersion } from "./merge-versions.ts";
@@ -89,7 +89,7 @@ export function releaseCopies(engine: Engine): VersionOutcome[] {
 /** Schema changes that are still waiting for their copied rows. */
 export function lackingCopies(engine: Engine): HeldVersion[] {
   const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why = ?");
-  return (waiting.all(whyCopiesLack) as number[]).map((id) => engine.origins.get(id));
+  return (waiting.all(missingCopiesReason) as number[]).map((id) => engine.origins.get(id));
 }
 
 function releaseSome(

@@ -24,7 +24,7 @@ import {
 import { readClocks, readRowids } from "../engine/clock-table.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
-import { NoPlaceAside, type RowStore } from "../tables/row-store.ts";
+import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { NewRow } from "../tables/row-table.ts";
 import { RowPlaces } from "./row-places.ts";
 import { isAboutRow } from "../file/store-error.ts";
@@ -301,7 +301,7 @@ export class RowBatch {
     try {
       this.#writeRows();
     } catch (error) {
-      if (isAboutRow(error)) throw new NoPlaceAside(this.plan.schema.name, error);
+      if (isAboutRow(error)) throw new MissingAsideTableError(this.plan.schema.name, error);
       throw error;
     }
   }

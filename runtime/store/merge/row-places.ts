@@ -20,7 +20,7 @@ import { readClocks } from "../engine/clock-table.ts";
 import type { Engine, Freed } from "../engine/engine.ts";
 import { equalRows } from "../tables/equal-rows.ts";
 import { inheritRivals, waitingFor } from "../tables/rivals.ts";
-import { NoPlaceAside, type RowStore } from "../tables/row-store.ts";
+import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { RowTable } from "../tables/row-table.ts";
 import { fromSqlExact, type SqlValue, toSql } from "../file/sql-value.ts";
 import { isAboutRow } from "../file/store-error.ts";
@@ -346,7 +346,7 @@ export function putFailingAside(engine: Engine, table: string): void {
   const plan = engine.plans.get(table);
   const why = plan === undefined ? null : whyChecksFail(engine, plan);
   if (plan === undefined || why === null) return;
-  if (!plan.hasAside) throw new NoPlaceAside(table, why);
+  if (!plan.hasAside) throw new MissingAsideTableError(table, why);
   engine.inTransaction(() => new RowPlaces(engine, plan, () => null).verifyAll());
 }
 

@@ -10,12 +10,12 @@ import {
   type SchemaStep,
   type Successor,
   nameOfStep,
-  standing,
+  activeChanges,
   stepsIn,
   tablesDigest,
-  takenBack,
+  revertChange,
   takenBackByRegion,
-  whyCopiesLack,
+  missingCopiesReason,
 } from "../../../core/crdt/schema-history.ts";
 import { goneIn } from "../../../core/crdt/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
@@ -41,7 +41,7 @@ import {
 import { receiveVersions } from "../merge/receive.ts";
 import { type ApplyOptions, installCapture, SchemaRefusedError } from "../schema/apply-schema.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
-import { NoPlaceAside } from "../tables/row-store.ts";
+import { MissingAsideTableError } from "../tables/row-store.ts";
 import { copyToSuccessor, keepDefaults } from "./copy-rows.ts";
 import { CopyWriter } from "./copy-writer.ts";
 import { heldWhole, LateRows } from "./late-rows.ts";
@@ -309,7 +309,7 @@ export class SchemaChanges {
     const { db } = this.#engine;
     if (this.#undo.all().some(({ after }) => after === null))
       this.#engine.inTransaction(() => this.#undo.settle(storedSchema(db)));
-    if (changed) this.#undo.followRestored(standing(stepsIn(this.#cluster.rows()))[0]?.id);
+    if (changed) this.#undo.followRestored(activeChanges(stepsIn(this.#cluster.rows()))[0]?.id);
     return changed;
   }
 
@@ -327,7 +327,7 @@ export class SchemaChanges {
         const hasCopies = steps.some(({ copies }) => copies);
         return this.#tables.change(all, { ...how, leaving, fill: hasCopies ? fill : undefined });
       } catch (error) {
-        if (!(error instanceof NoPlaceAside)) throw error;
+        if (!(error instanceof MissingAsideTableError)) throw error;
         // SQLite rejected a copied row. The ordinary release from quarantine that follows creates an aside table for
         // it.
         return this.#tables.change(all, { ...how, leaving });
@@ -357,7 +357,7 @@ export class SchemaChanges {
 
   /** Whether a change that waited for its copies has them now. */
   #hasAllCopies({ versions }: ReceiveOutcome): boolean {
-    if (versions.some((one) => one.type === "quarantined" && one.why === whyCopiesLack))
+    if (versions.some((one) => one.type === "quarantined" && one.why === missingCopiesReason))
       this.#lacking = null;
     this.#lacking ??= this.#store.guard(() => lackingCopies(this.#engine));
     return this.#lacking.some((version) => holdsAllBefore(this.#engine, version));
@@ -438,10 +438,10 @@ export class SchemaChanges {
     if (partly !== undefined) return { record: partly, schema: null };
     const back = asked === null ? takenBackByRegion(steps) : null;
     const now = storedSchema(this.#engine.db);
-    for (const { id, atMs } of standing(steps)) {
+    for (const { id, atMs } of activeChanges(steps)) {
       if (wallMs - atMs > undoKeptMs) break;
       const record = records.find((one) => one.id === id);
-      const schema = record && takenBack(record.before, record.after ?? now, now);
+      const schema = record && revertChange(record.before, record.after ?? now, now);
       // Two operators may have made the same change concurrently.
       if (schema !== undefined && record?.lost.length === 0 && isSameSchema(schema, now)) continue;
       const name = nameOfStep(id);

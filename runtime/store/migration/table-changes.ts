@@ -11,7 +11,7 @@ import { loadPlans, schemaTraits } from "../schema/stored-objects.ts";
 import { hasConstraints } from "../schema/constraints.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../engine/engine.ts";
-import { makeConflictsView, makeOwn } from "../schema/aside-tables.ts";
+import { makeConflictsView, upgradeInternalObjects } from "../schema/aside-tables.ts";
 import { settleAll } from "../merge/row-places.ts";
 import { RemadeTables } from "./remade-tables.ts";
 import { renameStored } from "../schema/rename-stored.ts";
@@ -46,7 +46,7 @@ export class TableChanges {
     const changed = this.reshape(() => {
       const renamed = sources !== null && renameStored(engine, sources);
       if (renamed) this.#reload();
-      const made = makeOwn(engine) || renamed;
+      const made = upgradeInternalObjects(engine) || renamed;
       const { mayDrop, remake = new Set(), emptied = null, leaving } = options;
       const remade =
         sources === null || mayDrop === undefined

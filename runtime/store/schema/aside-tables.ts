@@ -115,7 +115,7 @@ export function makeAside(engine: Engine, table: string): void {
  * Creates or upgrades the internal objects that a file from an earlier release may lack.
  * @returns whether the plans must be reloaded.
  */
-export function makeOwn(engine: Engine): boolean {
+export function upgradeInternalObjects(engine: Engine): boolean {
   const { db } = engine;
   db.exec(reasonTableSql);
   db.exec(rivalTableSql);

@@ -16,7 +16,7 @@ import {
   clusterSources,
   readCanaries,
   readSchemaRows,
-  type Unlike,
+  type SchemaDifference,
   unlikeCluster,
 } from "./cluster-sources.ts";
 
@@ -44,7 +44,7 @@ export class ClusterSchema {
   /** The parts of the cluster's schema that this database lacks, and why; one line each. */
   left: readonly string[] = [];
   /** How the node's schema files differ from the cluster's schema. */
-  unlike: readonly Unlike[] = [];
+  unlike: readonly SchemaDifference[] = [];
 
   constructor(engine: Engine, name = "") {
     this.#engine = engine;
@@ -123,7 +123,7 @@ export class ClusterSchema {
   }
 
   /** How these files differ from the cluster's schema; empty if the cluster has none. */
-  compare(files: readonly SchemaSource[]): readonly Unlike[] {
+  compare(files: readonly SchemaSource[]): readonly SchemaDifference[] {
     return unlikeCluster(this.#engine.db, objectsOf(files) ?? []);
   }
 

@@ -46,7 +46,7 @@ export function readCanaries(db: Db): Canary[] {
 }
 
 /** How these files differ from the cluster's schema; empty if the cluster has none. */
-export function unlikeCluster(db: Db, files: readonly SchemaObject[]): readonly Unlike[] {
+export function unlikeCluster(db: Db, files: readonly SchemaObject[]): readonly SchemaDifference[] {
   const rows = hasSchemaTable(db) ? readSchemaRows(db) : [];
   return rows.length === 0 || files.length === 0 ? [] : differences(schemaFromRows(rows), files);
 }
@@ -57,7 +57,7 @@ export interface ClusterSources {
   /** Objects left out because they conflict with another. */
   readonly left: readonly string[];
   /** How the files differ from the cluster, one line each. */
-  readonly unlike: readonly Unlike[];
+  readonly unlike: readonly SchemaDifference[];
 }
 
 export interface ClusterSource extends SchemaSource {
@@ -66,7 +66,7 @@ export interface ClusterSource extends SchemaSource {
 }
 
 /** One difference between a node's schema files and the cluster's schema. */
-export interface Unlike {
+export interface SchemaDifference {
   readonly what: string;
   /** Whether the files ask for something that is not in force. */
   readonly asks: boolean;
@@ -150,8 +150,8 @@ function keyOfPart({ column, was, sql }: TablePart): string {
   return column === null ? `constraint ${constraintKey(sql)}` : `column ${was ?? column}`;
 }
 
-function differences(cluster: ClusterSchema, files: readonly SchemaObject[]): Unlike[] {
-  const found: Unlike[] = [];
+function differences(cluster: ClusterSchema, files: readonly SchemaObject[]): SchemaDifference[] {
+  const found: SchemaDifference[] = [];
   const ids = idsOf(cluster);
   const said = new Map(cluster.objects.map((object) => [keyOf(object), object]));
   const named = new Set(files.map((object) => keyOf(object, ids)));
@@ -174,7 +174,7 @@ function differences(cluster: ClusterSchema, files: readonly SchemaObject[]): Un
   return found;
 }
 
-function tableDifferences(table: string, cluster: string, file: string): Unlike[] {
+function tableDifferences(table: string, cluster: string, file: string): SchemaDifference[] {
   const [isRegional, inFiles] = [cluster, file].map((sql) => takeApart(sql).regional);
   const [theirs, ours] = [cluster, file].map((sql) => {
     return new Map(
@@ -187,7 +187,7 @@ function tableDifferences(table: string, cluster: string, file: string): Unlike[
   const told = ({ column, sql }: TablePart): string => {
     return column === null ? `«${sql}» of ${table}` : `column ${column} of ${table}`;
   };
-  const found: Unlike[] = [];
+  const found: SchemaDifference[] = [];
   if (isRegional !== inFiles) {
     const where = isRegional === true ? "the cluster" : "the files";
     found.push({ what: `table ${table} is regional in ${where} alone`, asks: true });

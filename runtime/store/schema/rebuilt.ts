@@ -5,7 +5,7 @@
 import { hashText } from "../../../core/base/hash.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { Successor } from "../../../core/crdt/schema-history.ts";
-import { anewKey } from "../../../core/crdt/schema-names.ts";
+import { recreatedKey } from "../../../core/crdt/schema-names.ts";
 import type { Declared } from "../../../core/crdt/schema-rows.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
 import type { Db } from "../file/db.ts";
@@ -79,11 +79,11 @@ export function tagsOf(rebuilt: readonly Rebuilt[]): ReadonlyMap<string, string>
   for (const { from, to, columns } of rebuilt) {
     const table = idOf(from);
     if (columns === null) {
-      tags.set(anewKey(table, null), (hashText(keyForm(to)).lo >>> 0).toString(16));
+      tags.set(recreatedKey(table, null), (hashText(keyForm(to)).lo >>> 0).toString(16));
     }
     for (const column of to.columns) {
       if (columns?.has(idOf(column)) === true)
-        tags.set(anewKey(table, idOf(column)), column.policy);
+        tags.set(recreatedKey(table, idOf(column)), column.policy);
     }
   }
   return tags;

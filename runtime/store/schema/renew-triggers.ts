@@ -6,7 +6,7 @@ import { isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../file/db.ts";
-import { stirringTables } from "../tables/entangled.ts";
+import { tablesFiringTriggers } from "../tables/entangled.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { type SchemaObject } from "../sql/schema-source.ts";
 import { storedSchema } from "../file/stored-statements.ts";
@@ -49,7 +49,7 @@ function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<s
     objects.filter(({ kind, local }) => kind === "table" && !local).map(({ sql }) => sql),
   );
   const find = keyedTables(db, parsed.ok ? parsed.tables : []);
-  const stirring = stirringTables(db);
+  const stirring = tablesFiringTriggers(db);
   const triggers = new VirtualTriggers(objects);
   const wanted = new Map<string, string>();
   for (const object of objects) {

@@ -9,7 +9,7 @@
 import { ownValue } from "../../../core/base/own-value.ts";
 import { isWord, isPunctuation } from "./quoting.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
-import { oddSignIn } from "../../../core/base/odd-signs.ts";
+import { oddSignIn } from "../../../core/base/confusables.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { regionalWord } from "../../../core/crdt/parse-table.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";

@@ -38,7 +38,7 @@ export function entangledTables(db: Db): ReadonlySet<string> {
 /**
  * Folded names of the tables and views whose changes may fire schema triggers, directly or through foreign-key actions.
  */
-export function stirringTables(db: Db): ReadonlySet<string> {
+export function tablesFiringTriggers(db: Db): ReadonlySet<string> {
   const stirring = new Set(triggersOf(db).map(({ table }) => table));
   const actions = actionsOf(db);
   for (let size = -1; size !== stirring.size; ) {

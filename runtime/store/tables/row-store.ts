@@ -17,7 +17,7 @@ export interface StoredRow {
 }
 
 /** SQLite rejected a merged row, and its table has no aside table yet. The whole merge must be rolled back. */
-export class NoPlaceAside extends Error {
+export class MissingAsideTableError extends Error {
   override name = "NoPlaceAside";
   readonly table: string;
 

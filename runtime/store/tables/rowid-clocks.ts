@@ -12,7 +12,7 @@
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import type { Affinity, TableSchema } from "../../../core/crdt/schema.ts";
-import { rangeClockSql, type ClockPlace } from "../clocks/clock-ranges.ts";
+import { rangeClockSql, type ClockTable } from "../clocks/clock-ranges.ts";
 import type { Db } from "../file/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
@@ -29,7 +29,7 @@ export function rowidOf(told: unknown): number {
   return rowid >= 1 && rowid <= mostRowid ? rowid : 0;
 }
 
-export class RowidPlace implements ClockPlace {
+export class RowidPlace implements ClockTable {
   readonly #plan: TablePlan;
   readonly n: number;
   readonly table: string;
@@ -79,7 +79,7 @@ export function isTable(db: Db, name: string): boolean {
 
 /** An SQL expression: the clock stored under the rowid of row `t`, or NULL. */
 export function rowidClockSql({ rowids }: TablePlan): string {
-  const place = rowids as ClockPlace;
+  const place = rowids as ClockTable;
   const rowid = `t.${rowidName}`;
   return `ifnull((SELECT c FROM ${place.clock} WHERE k0 = ${rowid}), ${rangeClockSql(place, rowid)})`;
 }

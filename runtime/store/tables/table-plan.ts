@@ -1,6 +1,6 @@
 /** What the store needs to know about one replicated table, computed once from its schema. */
 import { hashText } from "../../../core/base/hash.ts";
-import { type ClockPlace } from "../clocks/clock-ranges.ts";
+import { type ClockTable } from "../clocks/clock-ranges.ts";
 import { quoteName } from "../sql/quoting.ts";
 import { assert } from "../../../core/base/assert.ts";
 import {
@@ -34,7 +34,7 @@ export type ColumnBirths = ReadonlyMap<string, ColumnBirth>;
 const leastDense = 16;
 const mostGap = 8;
 
-export class TablePlan implements ClockShape, ClockPlace {
+export class TablePlan implements ClockShape, ClockTable {
   /** Number in `patina_object`. */
   readonly n: number;
   readonly rules: TableRules;
@@ -80,7 +80,7 @@ export class TablePlan implements ClockShape, ClockPlace {
   /** Triggers that feed its rows to virtual tables; see `index-keeping.ts`. */
   indexTriggers: readonly IndexTrigger[] = [];
   /** Where clocks are stored by rowid; null if the table stores none that way. */
-  readonly rowids: ClockPlace | null;
+  readonly rowids: ClockTable | null;
   /** Whether some live row's clock may be stored by key even though the table has `rowids`. */
   keyed = true;
   readonly #rowidKey: boolean;

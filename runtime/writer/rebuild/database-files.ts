@@ -3,10 +3,10 @@ import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
 /** The suffixes of a database's files: the file itself, and those that SQLite keeps beside it. */
-export const besides = ["", "-wal", "-shm"] as const;
+export const databaseSuffixes = ["", "-wal", "-shm"] as const;
 
 export function removeDatabase(path: string): void {
-  for (const suffix of besides) rmSync(path + suffix, { force: true });
+  for (const suffix of databaseSuffixes) rmSync(path + suffix, { force: true });
 }
 
 /** The path at which the new database waits to replace the one at `path`. */
@@ -51,7 +51,7 @@ function moveLogAside(path: string): void {
     .filter((name) => name.startsWith(prefix) && /^[\dT]+$/.test(name.slice(prefix.length)))
     .toSorted()
     .at(-1);
-  for (const suffix of besides.slice(1)) {
+  for (const suffix of databaseSuffixes.slice(1)) {
     if (!existsSync(path + suffix)) continue;
     if (former === undefined) rmSync(path + suffix);
     else renameSync(path + suffix, join(dirname(path), former + suffix));

@@ -13,7 +13,7 @@ import { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../author-key.ts";
 import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "../signing-key.ts";
-import { besides, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
+import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
 import type { Proof } from "./verify-snapshot.ts";
 
 export interface Installed {
@@ -64,7 +64,7 @@ export function installSnapshot(
   const aside = held
     ? `${path}.left-behind-${new Date().toISOString().replace(/[^0-9T]/g, "")}`
     : null;
-  for (const suffix of besides) {
+  for (const suffix of databaseSuffixes) {
     if (aside === null) rmSync(path + suffix, { force: true });
     else if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
   }

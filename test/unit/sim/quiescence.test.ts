@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { idleLevels, markTraffic, restless } from "../../../sim/check/quiescence.ts";
+import { idleLevels, markTraffic, whyNotIdle } from "../../../sim/check/quiescence.ts";
 import { Traffic } from "../../../sim/traffic.ts";
 
 /** What is said of ten seconds of two nodes in which `busy` happened. */
@@ -8,7 +8,7 @@ function verdict(busy: (traffic: Traffic) => void): string | null {
   traffic.count(1, "push", 1000);
   const before = markTraffic(5_000_000, traffic);
   busy(traffic);
-  return restless(before, markTraffic(15_000_000, traffic), 2, idleLevels.lan);
+  return whyNotIdle(before, markTraffic(15_000_000, traffic), 2, idleLevels.lan);
 }
 
 test("SI25: data on its way, changes of state and too much talk are not quiet", () => {

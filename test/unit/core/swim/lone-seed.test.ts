@@ -1,7 +1,7 @@
 /** A cluster whose nodes all name one seed, as people do: whoever leaves finds the others when it is back. */
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
-import { maxRemembered, someOf } from "../../../../core/swim/acquaintances.ts";
+import { maxRemembered, sampleMembers } from "../../../../core/swim/remembered-members.ts";
 import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
 import { calmWithin, expectSafe, range } from "./lab-checks.ts";
 import { identity, record, Solo, tag } from "./solo.ts";
@@ -28,7 +28,7 @@ function leaveAndReturn(leavers: readonly number[], story: Story): void {
   calmWithin(lab, 10);
   for (const n of range(0, nodes)) {
     const known = lab.node(n).membership?.aliveAddresses() ?? [];
-    if (story.memory) lab.node(n).remembered = someOf(known);
+    if (story.memory) lab.node(n).remembered = sampleMembers(known);
     if (story.oldStayers && !leavers.includes(n)) lab.reseed(n, []);
   }
   for (const n of leavers) lab.leave(n);
@@ -111,9 +111,9 @@ describe("a cluster of which all name one seed", () => {
 
   test("SW29: of a large cluster a few are remembered, from all over the list", () => {
     const many = range(0, 1000).map((n) => `n${String(n).padStart(4, "0")}` as Address);
-    const some = someOf(many);
+    const some = sampleMembers(many);
     expect(new Set(some).size).toBe(maxRemembered);
     expect(some.at(-1)?.startsWith("n09")).toBe(true);
-    expect(someOf(many.slice(0, 3))).toEqual(many.slice(0, 3));
+    expect(sampleMembers(many.slice(0, 3))).toEqual(many.slice(0, 3));
   });
 });

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { simEngineOptions, tidyUp, youngBytes } from "../../../../runtime/cli/sim/sim-engine.ts";
+import {
+  simEngineOptions,
+  collectYoungGeneration,
+  youngBytes,
+} from "../../../../runtime/cli/sim/sim-engine.ts";
 
 test("clusters of up to 50 nodes get the larger young generation, unknown ones the smaller", () => {
   const large = simEngineOptions(50);
@@ -10,12 +14,12 @@ test("clusters of up to 50 nodes get the larger young generation, unknown ones t
 });
 
 test("garbage of the young generation is let go of when there is more than allowed", () => {
-  tidyUp(0);
+  collectYoungGeneration(0);
   const clean = youngBytes();
   let made = 0;
   while (youngBytes() < clean + 100_000) made += Array.from({ length: 100 }, (_, i) => i).length;
   const full = youngBytes();
-  tidyUp(0);
+  collectYoungGeneration(0);
   expect(youngBytes()).toBeLessThan(full);
   expect(made).toBeGreaterThan(0);
 });

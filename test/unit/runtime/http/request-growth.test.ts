@@ -11,7 +11,7 @@ import { ParameterBinder } from "../../../../runtime/service/parameter-binder.ts
 import { parseStatement } from "../../../../runtime/http/statement-text.ts";
 import { EasyStatements } from "../../../../runtime/rights/easy-statement.ts";
 import { withoutTargets } from "../../../../runtime/rights/upsert-targets.ts";
-import { shownLine } from "../../../../runtime/observe/shown-text.ts";
+import { shownLine } from "../../../../runtime/observe/terminal-escape.ts";
 import { classify } from "../../../../runtime/store/local/local-statement.ts";
 import { eachPart, firstWord } from "../../../../runtime/store/sql/sql-text.ts";
 import { deep } from "../../../depth.ts";

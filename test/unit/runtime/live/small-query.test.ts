@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
 import { isSmall } from "../../../../runtime/live/small-query.ts";
-import type { Instruction } from "../../../../runtime/live/unsteady.ts";
+import type { Instruction } from "../../../../runtime/live/nondeterminism.ts";
 
 test("a query is small by how often its loops can go round", () => {
   const db = new Database(":memory:");

@@ -6,7 +6,7 @@ import { formatTable } from "../../../../runtime/cli/format.ts";
 import { type RowFormat, rowWriter } from "../../../../runtime/cli/node/row-format.ts";
 import type { Terminal } from "../../../../runtime/cli/terminal.ts";
 import { startLog } from "../../../../runtime/observe/logger.ts";
-import { shownLine, shownText } from "../../../../runtime/observe/shown-text.ts";
+import { shownLine, escapeForTerminal } from "../../../../runtime/observe/terminal-escape.ts";
 
 /** Category C of Unicode but for what writing itself needs: joiners, soft hyphens, private use. */
 const moves = /[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/u;
@@ -33,7 +33,7 @@ describe("text for a terminal", () => {
     fc.assert(
       fc.property(odd, (text) => {
         expect(shownLine(text)).not.toMatch(moves);
-        expect(shownText(text).replace(/[\n\t]/g, "")).not.toMatch(moves);
+        expect(escapeForTerminal(text).replace(/[\n\t]/g, "")).not.toMatch(moves);
       }),
     );
   });
@@ -41,7 +41,7 @@ describe("text for a terminal", () => {
   test("a text of JSON means the same", () => {
     fc.assert(
       fc.property(odd, (text) => {
-        expect(JSON.parse(shownText(JSON.stringify({ text })))).toEqual({ text });
+        expect(JSON.parse(escapeForTerminal(JSON.stringify({ text })))).toEqual({ text });
       }),
     );
   });

@@ -1,7 +1,7 @@
 /** The memory guard runs in the main process, and also kills readers that belong to other processes. */
 import { expect, onTestFinished, test } from "vitest";
 import { signal } from "../../../../runtime/process/child.ts";
-import { lookAtMemory } from "../../../../runtime/process/memory-use.ts";
+import { measureMemory } from "../../../../runtime/process/memory-use.ts";
 import { RemoteNode } from "../../../../runtime/workers/remote-node.ts";
 import { storeFiles } from "../store/files.ts";
 
@@ -9,7 +9,7 @@ const files = storeFiles(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]);
 const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT max(x) FROM c";
 
 const readerPids = (): number[] =>
-  (lookAtMemory()?.parts ?? []).filter(({ part }) => part === "readers").map(({ pid }) => pid);
+  (measureMemory()?.parts ?? []).filter(({ part }) => part === "readers").map(({ pid }) => pid);
 
 test.runIf(process.platform === "linux")(
   "an API worker refuses the query of a reader that is killed for its memory",

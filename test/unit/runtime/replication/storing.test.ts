@@ -3,13 +3,13 @@ import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { RefusedVersions } from "../../../../runtime/replication/refused-versions.ts";
-import { Storing } from "../../../../runtime/replication/store-failures.ts";
+import { LastStoreFailure } from "../../../../runtime/replication/store-failures.ts";
 
 const a = "a".repeat(32) as ActorId;
 const b = "b".repeat(32) as ActorId;
 
 test("a node cannot store from the first failure to the next success", () => {
-  const storing = new Storing();
+  const storing = new LastStoreFailure();
   expect(storing.whyNot(0)).toBe(null);
   storing.note(1000, "the disk is full");
   expect(storing.whyNot(11_000)).toBe("the disk is full");
@@ -18,7 +18,7 @@ test("a node cannot store from the first failure to the next success", () => {
 });
 
 test("a failure is forgotten when no peer is left to try again with", () => {
-  const storing = new Storing();
+  const storing = new LastStoreFailure();
   storing.note(1000, "the disk is full");
   expect(storing.whyNot(120_999)).toBe("the disk is full");
   expect(storing.whyNot(121_000)).toBe(null);

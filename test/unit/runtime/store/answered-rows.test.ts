@@ -1,7 +1,7 @@
 /** Rows with which the store of a node answers a transaction. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
-import type { Member } from "../../../../runtime/writer/messages.ts";
+import type { GroupTransaction } from "../../../../runtime/writer/messages.ts";
 import { NodeStore } from "../../../../runtime/writer/node-store.ts";
 import type { PlainResult, PlainStatement } from "../../../../runtime/service/result.ts";
 import { rows, t0 } from "./stores.ts";
@@ -22,7 +22,7 @@ describe("rows that a transaction answers with", () => {
 
   function run(statements: readonly PlainStatement[], key: string | null = null): PlainResult {
     store ??= new NodeStore({ path: ":memory:", actor: actorId("a".repeat(32)), schema }, () => {});
-    const member: Member = { statements, deadlineMs: null, key };
+    const member: GroupTransaction = { statements, deadlineMs: null, key };
     return store.groups.run(t0, ++group, [member]).results[0] as PlainResult;
   }
 

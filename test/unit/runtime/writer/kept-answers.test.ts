@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeptAnswers } from "../../../../runtime/writer/kept-answers.ts";
 import { packResult } from "../../../../runtime/writer/packed-result.ts";
-import { requestPrint } from "../../../../runtime/writer/request-print.ts";
+import { requestFingerprint } from "../../../../runtime/writer/request-fingerprint.ts";
 
 const keptMs = 1000;
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
@@ -20,7 +20,7 @@ test("a key costs less than 50 bytes", () => {
   const count = 30_000;
   db.exec("BEGIN");
   for (let i = 0; i < count; i++) {
-    const print = requestPrint([{ sql: "INSERT INTO t VALUES (?)", parameters: [i] }]);
+    const print = requestFingerprint([{ sql: "INSERT INTO t VALUES (?)", parameters: [i] }]);
     const results = [{ rowsAffected: 1, seconds: 0.000_123 }];
     const answer = packResult({ type: "committed", version: 1e6 + i, results, seconds: 0.0015 });
     kept.put({ key: `shop:${randomUUID()}`, print }, answer);

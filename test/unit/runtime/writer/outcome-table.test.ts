@@ -5,12 +5,12 @@ import { expect, test } from "vitest";
 import { answerKey, firstAnswerKey } from "../../../../runtime/service/answer-key.ts";
 import { OutcomeTable } from "../../../../runtime/writer/outcome-table.ts";
 import { keptSeconds, packResult, unpackResult } from "../../../../runtime/writer/packed-result.ts";
-import { requestPrint } from "../../../../runtime/writer/request-print.ts";
+import { requestFingerprint } from "../../../../runtime/writer/request-fingerprint.ts";
 import type { PlainResult } from "../../../../runtime/service/result.ts";
 
 const dayMs = 24 * 3_600_000;
 const result = { type: "committed", version: null, results: [], seconds: 0.5 } as const;
-const print = (sql: string) => requestPrint([{ sql, parameters: [1] }]);
+const print = (sql: string) => requestFingerprint([{ sql, parameters: [1] }]);
 
 test("a key that comes with another request is refused, and with the same one answered", () => {
   const table = new OutcomeTable(new Database(":memory:"), dayMs);
@@ -59,12 +59,13 @@ test("what is kept is what was answered", () => {
 });
 
 test("the print is of what is asked, not of how it is spelt", () => {
-  const named = (parameters: Record<string, number>) => requestPrint([{ sql: "A", parameters }]);
+  const named = (parameters: Record<string, number>) =>
+    requestFingerprint([{ sql: "A", parameters }]);
   expect(named({ ":a": 1, ":b": 2 })).toEqual(named({ ":b": 2, ":a": 1 }));
   expect(named({ ":a": 1, ":b": 2 })).not.toEqual(named({ ":a": 2, ":b": 1 }));
   const values = [1, { real: 1 }, "1", 2n ** 60n, new Uint8Array([1]), null, 1.5];
   const prints = values.map((value) =>
-    Buffer.from(requestPrint([{ sql: "A", parameters: [value] }])).toString("hex"),
+    Buffer.from(requestFingerprint([{ sql: "A", parameters: [value] }])).toString("hex"),
   );
   expect(new Set(prints).size).toBe(values.length);
 });

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 const margin = 0.1;
 
 /** @throws Error unless a file of this size fits in the folder of `path` */
-export function needRoom(path: string, bytes: number): void {
+export function requireFreeSpace(path: string, bytes: number): void {
   const folder = dirname(path);
   const { bavail, bsize } = statfsSync(folder);
   const [needed, free] = [bytes * (1 + margin), bavail * bsize];

@@ -14,7 +14,7 @@ const questionsEach = 3;
  */
 const fewestQuestions = 15;
 
-export class LastWords {
+export class FinalProbes {
   readonly #context: Context;
   /** The suspects being pinged. */
   readonly #slots: number[] = [];

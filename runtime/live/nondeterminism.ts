@@ -43,7 +43,7 @@ const formatAlone = /\bstrftime\s*\(\s*(?:'[^']*'|[^',()]+)\s*\)/i;
  * Returns the function that makes the query non-deterministic; null if there is none.
  * @param texts of the query and of the views that it may use.
  */
-export function whyUnsteady(
+export function findNondeterminism(
   program: readonly Instruction[],
   parameters: Parameters,
   texts: readonly string[],

@@ -11,7 +11,7 @@ import { textOf } from "./aside-moves.ts";
 
 const functionName = "patina_left_alone";
 
-export class LeftAlone {
+export class IgnoredRows {
   readonly #db: Db;
   /** The rows that the statement must skip, by table. */
   readonly #rows = new Map<TablePlan, Set<string>>();

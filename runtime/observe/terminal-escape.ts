@@ -11,7 +11,7 @@ const unseen =
 const named: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** Keeps line feeds and tabs. */
-export function shownText(text: string): string {
+export function escapeForTerminal(text: string): string {
   return text.replace(unseen, escaped);
 }
 

@@ -9,7 +9,7 @@ export const heartbeat = "heartbeat=10";
 const silenceMs = 25_000;
 
 /** Never returns normally. @param stream aborts the request. @throws PatinaError if the stream ends or goes silent. */
-export async function* heardLines(
+export async function* linesWithHeartbeat(
   answer: Answer,
   stream: AbortController,
 ): AsyncGenerator<Arrived, never, undefined> {

@@ -5,7 +5,7 @@ import type { Address } from "../base/ids.ts";
 export const maxRemembered = 16;
 
 /** Up to `maxRemembered` members, spread evenly over the list. */
-export function someOf(members: readonly Address[]): readonly Address[] {
+export function sampleMembers(members: readonly Address[]): readonly Address[] {
   if (members.length <= maxRemembered) return members;
   const step = members.length / maxRemembered;
   return Array.from({ length: maxRemembered }, (_, i) => members[Math.floor(i * step)] as Address);

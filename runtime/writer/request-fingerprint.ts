@@ -10,7 +10,7 @@ import type { Statement } from "../service/node-service.ts";
 const printBytes = 16;
 
 /** The same for the same statements and parameters, however a client spelt them in JSON. */
-export function requestPrint(statements: readonly Statement[]): Uint8Array {
+export function requestFingerprint(statements: readonly Statement[]): Uint8Array {
   const hash = createHash("sha256");
   for (const { sql, parameters } of statements) hash.update(statementText(sql, parameters));
   return new Uint8Array(hash.digest().subarray(0, printBytes));

@@ -4,7 +4,7 @@
  */
 
 /** `count` times `filler`, for the caller to replace. The count is bounded by the caller. */
-export function roomFor<T>(count: number, filler: T): T[] {
+export function filledArray<T>(count: number, filler: T): T[] {
   switch (count) {
     case 0:
       return [];

@@ -18,7 +18,7 @@ const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, st
 const maxNames = 8;
 
 /** "added: 1 table (a), 2 columns (b.x, b.y)", and likewise for what was renamed, changed and dropped. */
-export function schemaNews(
+export function describeSchemaChange(
   before: readonly SchemaObject[],
   after: readonly SchemaObject[],
 ): string[] {
@@ -65,7 +65,7 @@ export function schemaNews(
 }
 
 /** Rows that the change has put aside, or brought back, by table. */
-export function asideNews(
+export function describeAsideChange(
   before: ReadonlyMap<string, number>,
   after: ReadonlyMap<string, number>,
 ): string[] {

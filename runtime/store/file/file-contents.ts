@@ -16,7 +16,7 @@ export interface FileLook {
 }
 
 /** @param isWanted selects the tables to read. @throws SqliteError if something cannot be read. */
-export function lookAtFile(path: string, isWanted = (_table: string) => true): FileLook {
+export function readFileContents(path: string, isWanted = (_table: string) => true): FileLook {
   const db = new Database(path, { readonly: true });
   try {
     const names = db

@@ -8,7 +8,7 @@ import { statSync } from "node:fs";
 /**
  * "DEVICE:INODE:BIRTH", with BIRTH in nanoseconds, or 0 if the file system does not record it; "" if there is no file.
  */
-export function placeOf(path: string): string {
+export function fileIdentity(path: string): string {
   if (path === ":memory:") return "";
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });
   if (found === undefined) return "";
@@ -17,7 +17,7 @@ export function placeOf(path: string): string {
   return `${found.dev}:${found.ino}:${born > 0n ? born : 0n}`;
 }
 
-/** Whether two results of `placeOf` identify different files. */
+/** Whether two results of `fileIdentity` identify different files. */
 export function isCopy(before: string, now: string): boolean {
   const [was, is] = [before.split(":"), now.split(":")];
   if (was.length !== 3 || is.length !== 3) return false;
@@ -26,7 +26,7 @@ export function isCopy(before: string, now: string): boolean {
   return bornKnown ? was[2] !== is[2] : was[1] !== is[1];
 }
 
-/** Whether two results of `placeOf` are on the same device. */
+/** Whether two results of `fileIdentity` are on the same device. */
 export function isSameDevice(before: string, now: string): boolean {
   return before.split(":")[0] === now.split(":")[0];
 }
