@@ -65,18 +65,29 @@ function restOf(text: string): Rest {
   if (text.startsWith(regionWord)) return { ...plainStep, region: text.slice(regionWord.length) };
   if (!text.startsWith("{")) return plainStep;
   try {
-    const { region, anew, held, copies, from } = JSON.parse(text) as Partial<Rest>;
-    const isWhole = Array.isArray(anew) && typeof held === "object";
+    const { region, anew, held, copies, from } = JSON.parse(text) as Record<string, unknown>;
+    const isWhole = Array.isArray(anew) && anew.every(isSuccessor) && isHeads(held);
     return {
       ...plainStep,
-      region: region ?? null,
+      region: typeof region === "string" ? region : null,
       copies: copies === true,
-      from: from ?? null,
+      from: typeof from === "string" ? from : null,
       ...(isWhole ? { anew, held } : {}),
     };
   } catch {
     return plainStep;
   }
+}
+
+function isSuccessor(value: unknown): value is Successor {
+  const { from, to, columns } = (value ?? {}) as Record<string, unknown>;
+  const isPair = (pair: unknown): boolean =>
+    Array.isArray(pair) && pair.length === 2 && pair.every((id) => typeof id === "string");
+  return isPair([from, to]) && Array.isArray(columns) && columns.every(isPair);
+}
+
+function isHeads(value: unknown): value is Rest["held"] {
+  return typeof value === "object" && value !== null && Object.values(value).every(Number.isFinite);
 }
 
 /** Why a version waits if `needsCopies` is true for one of its rows. */

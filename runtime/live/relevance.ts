@@ -2,6 +2,7 @@
  * Finds the queries that a written row may affect. Most queries can be affected by any row of a table. Those that fix a
  * column to one value, such as `WHERE id = 7`, are indexed by that value.
  */
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { TableChange } from "../service/node-service.ts";
@@ -116,7 +117,7 @@ export class Relevance<T extends QueryDependencies> {
   }
 
   changed({ table: name, keys }: TableChange): void {
-    const table = name.toLowerCase();
+    const table = foldCase(name);
     for (const one of this.#any) this.#mark(one, table, null);
     const interest = this.#byTable.get(table);
     if (interest === undefined) return;

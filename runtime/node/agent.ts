@@ -26,7 +26,7 @@ import { collect, giveBackSignal } from "../process/idle-gc.ts";
 import { measureMemory } from "../process/memory-use.ts";
 import { isLocked } from "../store/engine/open-database.ts";
 import { ApiFront } from "../workers/api-front.ts";
-import { LocalNode, type Started } from "./local-node.ts";
+import { LocalNode, type LocalNodeOptions, type Started } from "./local-node.ts";
 import type { NetFailure, PeerSnapshot } from "../replication/net-messages.ts";
 import { finishInstall, removeSnapshots } from "../writer/rebuild/database-files.ts";
 import { MemoryGuard } from "./memory-guard.ts";
@@ -118,41 +118,16 @@ function withPorts(
 async function start(options: AgentOptions, rebuilds: number): Promise<StartedAgent> {
   const { config } = options.loaded;
   const { log } = options.log;
-  const schema = readSchemaFiles(config.db.schemaPaths);
-  const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
-  const exposed = whyNotListen(config.api);
-  if (exposed !== null) throw new ListenError(exposed);
-  await checkPorts(config.api.addrs, config.telemetry.prometheusAddr);
-  const reseedId = await reseedIdFor(config);
-  let failed: (error: AgentError) => void = () => {};
-  const failure = new Promise<never>((_, reject) => {
-    failed = reject;
-  });
-  failure.catch(() => {});
-  const cores = availableParallelism();
   const reloading = new Reloading(options.loadAgain, options.log);
   const reload = (): Promise<readonly string[]> => recordReload(reloading.run(), config.db.path);
   const arrivals = new EventEmitter();
   const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
-  const node = new LocalNode({
+  const { node, started } = await startNode(options, {
     rebuilds,
-    leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),
-    net: { ...netOptions(config, reseedId), schema, tls },
-    subscriptions: config.subscriptions,
-    log,
-    version: options.version,
-    readers: fitReaders(config.memoryBytes, Math.min(mostReaders, Math.max(4, cores))),
-    liveRoom: fitLive(config.memoryBytes),
     reload,
-    failed: ({ code, why }) => failed(new AgentError(code, why)),
+    leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),
   });
-  let started: Started;
-  try {
-    started = await Promise.race([node.start(), failure]);
-  } catch (error) {
-    await node.abandon();
-    throw error;
-  }
+  const cores = availableParallelism();
   const collected = spanOptionsOf(config, options.version, started);
   const spans = collected === null ? noSpans : await startSpans(collected);
   const metrics = new NodeMetrics();
@@ -185,32 +160,11 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
     throw error;
   }
   if (api.workers !== null) node.joinWorkers(api.workers);
-  failed = options.failed;
   const lookAtExpiry = (): void => reportExpiry(reloading.config, log, metrics);
   reloading.begin(options.loaded, { node, api, rotated: lookAtExpiry });
   lookAtExpiry();
   const backups = backupsOf(config, node, log);
-  const guard = new MemoryGuard({
-    limitBytes: config.memoryBytes,
-    look: measureMemory,
-    short: (isShort) => api.short(isShort),
-    isWriting: () => node.isWriting(),
-    endTransaction: () => node.endTransaction(),
-    endProcess: (pid) => {
-      if (node.readers.endTooLarge(pid) || node.live.endTooLarge(pid)) return;
-      // Tell the reader's owner first, or it would take the kill for a crash and run the query again.
-      api.workers?.readerTooLarge(pid);
-      signal(pid, "SIGKILL");
-    },
-    giveBack: (pid) => {
-      node.readers.endIdle();
-      if (pid === process.pid) void collect();
-      else signal(pid, giveBackSignal);
-    },
-    log: (message, fields) => log.warn(fields, message),
-  });
-  guard.start();
-  node.asked = () => guard.stir();
+  const guard = guardMemory(config, node, api, log);
   metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts }));
   const expiry = setInterval(lookAtExpiry, expiryLookMs);
   expiry.unref();
@@ -239,10 +193,70 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
   };
 }
 
+/** Opens the database and joins the cluster, once it is certain that the API can listen. */
+async function startNode(
+  options: AgentOptions,
+  hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind">,
+): Promise<{ readonly node: LocalNode; readonly started: Started }> {
+  const { config } = options.loaded;
+  const schema = readSchemaFiles(config.db.schemaPaths);
+  const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
+  const exposed = whyNotListen(config.api);
+  if (exposed !== null) throw new ListenError(exposed);
+  await checkPorts(config.api.addrs, config.telemetry.prometheusAddr);
+  const reseedId = await reseedIdFor(config);
+  const failure = Promise.withResolvers<never>();
+  let failed: (error: AgentError) => void = failure.reject;
+  const readers = Math.min(mostReaders, Math.max(4, availableParallelism()));
+  const node = new LocalNode({
+    ...hooks,
+    net: { ...netOptions(config, reseedId), schema, tls },
+    subscriptions: config.subscriptions,
+    log: options.log.log,
+    version: options.version,
+    readers: fitReaders(config.memoryBytes, readers),
+    liveRoom: fitLive(config.memoryBytes),
+    failed: ({ code, why }) => failed(new AgentError(code, why)),
+  });
+  try {
+    const started = await Promise.race([node.start(), failure.promise]);
+    failed = options.failed;
+    return { node, started };
+  } catch (error) {
+    await node.abandon();
+    throw error;
+  }
+}
+
+function guardMemory(config: NodeConfig, node: LocalNode, api: ApiFront, log: Logger): MemoryGuard {
+  const guard = new MemoryGuard({
+    limitBytes: config.memoryBytes,
+    look: measureMemory,
+    short: (isShort) => api.short(isShort),
+    isWriting: () => node.isWriting(),
+    endTransaction: () => node.endTransaction(),
+    endProcess: (pid) => {
+      if (node.readers.endTooLarge(pid) || node.live.endTooLarge(pid)) return;
+      // Tell the reader's owner first, or it would take the kill for a crash and run the query again.
+      api.workers?.readerTooLarge(pid);
+      signal(pid, "SIGKILL");
+    },
+    giveBack: (pid) => {
+      node.readers.endIdle();
+      if (pid === process.pid) void collect();
+      else signal(pid, giveBackSignal);
+    },
+    log: (message, fields) => log.warn(fields, message),
+  });
+  guard.start();
+  node.asked = () => guard.stir();
+  return guard;
+}
+
 function netOptions(
   config: NodeConfig,
   reseedId: number | null,
-): Omit<ConstructorParameters<typeof LocalNode>[0]["net"], "schema" | "tls"> {
+): Omit<LocalNodeOptions["net"], "schema" | "tls"> {
   const { db, gossip, name, memoryBytes } = config;
   const { addr, externalAddr, bootstrap, clusterId, region, profile, broadcast, transport } =
     gossip;

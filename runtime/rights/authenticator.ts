@@ -84,5 +84,5 @@ function tableSet(names: readonly string[]): TableSet {
 }
 
 export function holds(set: TableSet, table: string): boolean {
-  return set.has("*") || set.has(table);
+  return set.has("*") || set.has(table.toLowerCase());
 }

@@ -4,6 +4,7 @@
  * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 
 const mayName = /\bwith\b/i;
 const mayHide = /\b(?:using|natural)\b/i;
@@ -25,7 +26,7 @@ export class OpenedTables {
     this.#copy = copy;
     const objects = copy.prepare("SELECT type, tbl_name, rootpage, sql FROM sqlite_schema").all();
     for (const { tbl_name: table, rootpage } of objects) {
-      if (rootpage !== 0) this.#byRoot.set(Number(rootpage), String(table).toLowerCase());
+      if (rootpage !== 0) this.#byRoot.set(Number(rootpage), foldCase(String(table)));
     }
     const texts = objects.flatMap(({ type, sql }) => {
       return type === "view" || type === "trigger" ? [String(sql)] : [];
@@ -35,7 +36,7 @@ export class OpenedTables {
     const modules = copy.prepare("SELECT name FROM pragma_module_list").all();
     const virtual = objects.filter(({ type, rootpage }) => type === "table" && rootpage === 0);
     const madeUp = [...modules.map(({ name }) => name), ...virtual.map((row) => row["tbl_name"])];
-    this.#modules = new Set(madeUp.map((name) => String(name).toLowerCase()));
+    this.#modules = new Set(madeUp.map((name) => foldCase(String(name))));
   }
 
   /** The tables that the statement may read. @param named the tables that the authorizer reported. */

@@ -6,6 +6,7 @@
  * SQL that only it accepts (such as UPDATE … LIMIT) from invalid SQL.
  */
 import { constants, DatabaseSync } from "node:sqlite";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import BetterSqlite from "better-sqlite3";
 import { assert } from "../../core/base/assert.ts";
 import type { Definition } from "./easy-statement.ts";
@@ -276,7 +277,7 @@ export class SqlInspector {
   #maintainsVirtualTable(action: number, table: string | null, inside: string | null): boolean {
     if (inside === null || this.#triggers.virtual.size === 0) return false;
     if (this.#triggers.writtenBy(inside).length > 0) return true;
-    return writing.has(action) && this.#triggers.virtual.has((table ?? "").toLowerCase());
+    return writing.has(action) && this.#triggers.virtual.has(foldCase(table ?? ""));
   }
 
   /** Asserts that the transfer optimization is off. That is vital, and SQLite does not promise it. */
@@ -312,7 +313,7 @@ function storedTypes(copy: DatabaseSync, table: string): readonly string[] {
 
 function namesOf(copy: DatabaseSync, type: "table" | "view"): ReadonlySet<string> {
   const rows = copy.prepare("SELECT name FROM sqlite_schema WHERE type = ?").all(type);
-  return new Set(rows.map(({ name }) => String(name).toLowerCase()));
+  return new Set(rows.map(({ name }) => foldCase(String(name))));
 }
 
 function definitionsOf(copy: DatabaseSync): readonly Definition[] {
@@ -386,12 +387,12 @@ class Probe {
       case constants.SQLITE_TRANSACTION:
         return this.#refuse(transactionRefusal.why, transactionRefusal.hint);
       case constants.SQLITE_READ:
-        this.#read((a ?? "").toLowerCase());
+        this.#read(foldCase(a ?? ""));
         return this.#countReference();
       case constants.SQLITE_INSERT:
       case constants.SQLITE_UPDATE:
       case constants.SQLITE_DELETE:
-        return this.#write((a ?? "").toLowerCase(), inside);
+        return this.#write(foldCase(a ?? ""), inside);
       case constants.SQLITE_FUNCTION:
         return (
           b?.toLowerCase() !== "load_extension" || this.#refuse("extensions cannot be loaded", null)

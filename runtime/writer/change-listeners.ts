@@ -3,6 +3,7 @@
  * cost it nothing. A listener is called with null once the store covers its tables, and whenever something may have
  * been missed.
  */
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { ChangeFilter } from "../service/node-service.ts";
 import type { TableChange } from "../store/tables/change-feed.ts";
@@ -83,7 +84,7 @@ export class ChangeListeners {
         if (this.#lost || order === this.#answers) changed(null, this.#versions, commit);
       } else if (tables === null) changed(changes, this.#versions, commit);
       else {
-        const some = changes.filter(({ table }) => tables.has(table.toLowerCase()));
+        const some = changes.filter(({ table }) => tables.has(foldCase(table)));
         if (some.length > 0 || commit !== null) changed(some, this.#versions, commit);
       }
     }

@@ -67,7 +67,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
       process.exit(exitCodes.failure);
     },
   });
-  // Else a node that catches up with 100,000 versions takes a third more.
+  // Otherwise a node that catches up with 100,000 versions needs a third more memory.
   tuneOnceStarted(100);
   freeWhenIdle();
   const { address } = agent.started;

@@ -5,6 +5,7 @@ import {
   schemaFromRows,
   type SchemaRow,
 } from "../../../../core/crdt/schema-rows.ts";
+import { stepsIn } from "../../../../core/crdt/schema-history.ts";
 import { rowsOf, rowsToWrite } from "../../../../core/crdt/schema-to-rows.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 
@@ -48,4 +49,24 @@ describe("a change of the cluster's schema", () => {
     expect(rowsToWrite([...rows, ...others], before, before)).toEqual([]);
     expect(schemaFromRows([...rows, ...others])).toEqual(schemaFromRows(rows));
   });
+});
+
+test.each([
+  '{"anew":[],"held":null}',
+  '{"anew":[null],"held":{}}',
+  '{"anew":[{"from":"a","to":"b"}],"held":{}}',
+  '{"anew":[{"from":"a","to":"b","columns":[1]}],"held":{"x":"y"}}',
+  '{"region":7,"from":[]}',
+])("SC10: a peer's malformed record of a change reads as a plain one: %s", (sql) => {
+  const row = {
+    kind: "change",
+    owner: "",
+    id: "a/1",
+    name: "",
+    sql,
+    place: 1,
+    gone: false,
+  } as const;
+  expect(stepsIn([row])).toMatchObject([{ region: null, anew: [], from: null }]);
+  expect(stepsIn([row])[0]?.held).toEqual({});
 });

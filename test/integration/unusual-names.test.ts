@@ -1,4 +1,7 @@
-/** Names that every JavaScript object has, such as `constructor`, are ordinary names wherever a user chooses one. */
+/**
+ * Names that JavaScript treats differently from SQLite are ordinary names wherever a user chooses one: those that every
+ * object has, and capitals outside ASCII, which SQLite does not fold.
+ */
 import { expect, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
@@ -6,7 +9,7 @@ import { eachPart } from "../../runtime/store/sql/sql-text.ts";
 import { actorId } from "../../core/base/ids.ts";
 import { startedCluster } from "./node-process.ts";
 
-const names = ["constructor", "__proto__", "toString", "hasOwnProperty"];
+const names = ["constructor", "__proto__", "toString", "Ärzte", "İl"];
 
 test.each(Object.getOwnPropertyNames(Object.prototype))(
   "a statement is read to its end after %s",
@@ -38,10 +41,13 @@ test("tables, columns and parameters with such names are written, followed, chan
     const select = `SELECT ${name} FROM ${name} WHERE id = :${name}`;
     const live = reader.subscribe(select, { [`:${name}`]: 1 })[Symbol.asyncIterator]();
     expect((await live.next()).value).toMatchObject({ rows: [] });
+    const updates = reader.updates(name)[Symbol.asyncIterator]();
+    expect((await updates.next()).value).toMatchObject({ type: "begin" });
     const insert = `INSERT INTO ${name} (id, ${name}) VALUES (1, :${name})`;
     await writer.execute(insert, { [`:${name}`]: "a" }, { wait: "all" });
     expect((await live.next()).value).toMatchObject({ rows: [["a"]] });
-    await live.return?.();
+    expect((await updates.next()).value).toMatchObject({ type: "insert", key: [1] });
+    await Promise.all([live.return?.(), updates.return?.(undefined)]);
     const [row] = await (await reader.query(select, [1])).objects().all();
     expect(Object.entries(row ?? {})).toEqual([[name, "a"]]);
   }
