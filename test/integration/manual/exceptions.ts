@@ -72,6 +72,8 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operations.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
     "it asks a store of one's own; test/integration/continuous-backup.test.ts has its like",
   "docs/operations.md: systemctl stop patina": service,
+  "docs/operations.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
+    "it asks a store of one's own; test/integration/reseed.test.ts has its like",
   "docs/templates.md: patina template 'upstreams.liquid:/etc/nginx/conf.d/upstreams.conf:nginx -t && nginx -s reload'":
     proxies,
   "docs/templates.md: patina template backends.liquid:/etc/haproxy/backends.cfg:'systemctl reload haproxy'":
