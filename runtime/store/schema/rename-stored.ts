@@ -21,6 +21,7 @@ import { halfOf } from "../sql/virtual-triggers.ts";
 import { isTable, rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import { asideNameOf, clockNameOf } from "../tables/table-plan.ts";
+import { SchemaRefusedError } from "./apply-schema.ts";
 
 interface Renaming {
   readonly stored: SchemaObject;
@@ -28,7 +29,7 @@ interface Renaming {
   readonly to: TableText;
 }
 
-/** Call inside a transaction, with everything folded. @returns whether the plans must be reloaded. */
+/** Call inside a transaction, with everything folded. @returns whether the plans must be reloaded. @throws SchemaRefusedError */
 export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): boolean {
   const split = splitSchema(sources);
   // The error is reported when the schema is applied.
@@ -46,10 +47,33 @@ export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): 
   const away = renamings.filter(({ from, to }) => from.name !== to.name);
   away.forEach(({ from }, i) => renameTable(db, from.name, `patina_renamed_${i}`));
   away.forEach(({ to }, i) => renameTable(db, `patina_renamed_${i}`, to.name));
-  for (const renaming of renamings) renameColumns(db, renaming);
+  for (const renaming of renamings) {
+    try {
+      renameColumns(db, renaming);
+    } catch (error) {
+      throw asRefusal(error, renaming.to, split.objects);
+    }
+  }
   updateStoredTables(db, stored, renamings, split.objects);
   updateStoredIndexes(db, split.objects);
   return true;
+}
+
+/** SQLite cannot rename every column. Errors of the disk are no refusal: the change is tried again after them. */
+function asRefusal(
+  error: unknown,
+  { name, options }: TableText,
+  next: readonly SchemaObject[],
+): unknown {
+  const { code, message } = error as { readonly code?: string; readonly message: string };
+  if (code !== "SQLITE_ERROR") return error;
+  // SQLite 3.54 misses the INTEGER PRIMARY KEY in a UNIQUE constraint of such a table.
+  const hint = /\bROWID\b/i.test(options)
+    ? "; if a UNIQUE constraint names the key, leave that constraint out first, in a change of its own"
+    : "";
+  const { source = "schema", line = 1 } = next.find((object) => object.name === name) ?? {};
+  const why = `SQLite cannot rename the columns of ${name} (${message})${hint}`;
+  return new SchemaRefusedError({ source, line, name, why });
 }
 
 function renamingsOf(

@@ -46,6 +46,27 @@ describe("the plan of a schema", () => {
     expect(node.changeSchema(next).news).toEqual(steps);
   });
 
+  test("SC06: dec-3 101: a rename that SQLite fails at is refused, and the hint leads to it", () => {
+    const table = (id: string, rest: string) =>
+      files(`CREATE TABLE t (${id} INTEGER PRIMARY KEY, a TEXT${rest}) WITHOUT ROWID`);
+    const a = open("b", table("id", ", UNIQUE (id, a)")[0]?.text ?? "");
+    sql(a.sqlite, "INSERT INTO t VALUES (1, 'x')");
+    const renamed = "n /* patina: was id */";
+    const before = a.sqlite.holdings();
+    for (const destructive of [false, true]) {
+      expect(() => a.changeSchema(table(renamed, ", UNIQUE (n, a)"), { destructive })).toThrow(
+        expect.objectContaining({
+          name: "SchemaRefusedError",
+          message: expect.stringContaining("leave that constraint out first"),
+        }),
+      );
+    }
+    expect(a.sqlite.holdings()).toEqual(before);
+    a.changeSchema(table("id", ""), { destructive: true });
+    a.changeSchema(table(renamed, ", UNIQUE (n, a)"), { destructive: true });
+    expect(ask(a.sqlite, "SELECT n, a FROM t")).toEqual([[1, "x"]]);
+  });
+
   test("SC05: says what else changes beside a new name", () => {
     const next = files(
       hosts
