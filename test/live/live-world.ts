@@ -22,7 +22,7 @@ import { SchemaRefusedError } from "../../runtime/store/schema/apply-schema.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { ChangeListeners, listenTo } from "../../runtime/writer/change-listeners.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";
-import { type SchemaShape, schemaSql } from "../../sim/random-schema/shape.ts";
+import { keyOf, type SchemaShape, schemaSql } from "../../sim/random-schema/shape.ts";
 import { makeStages } from "../../sim/random-schema/stages.ts";
 import { firstRows, makeTransaction } from "../../sim/random-schema/statements.ts";
 import { makeStatement } from "./random-query.ts";
@@ -36,6 +36,8 @@ const settleMs = 20_000;
 interface Following {
   readonly statement: Statement;
   readonly ordered: boolean;
+  /** The primary keys of the schema that it was written for. Its ORDER BY breaks ties by them. */
+  readonly keys: string;
   client: Subscriber;
   live: LiveSubscription | null;
 }
@@ -258,7 +260,19 @@ export class LiveWorld {
     const draw = this.#draw;
     const statement = makeStatement(draw, this.#schema);
     const ordered = draw.chance(35);
-    await this.#subscribe({ statement, ordered, client: new Subscriber(ordered), live: null });
+    const client = new Subscriber(ordered);
+    await this.#subscribe({
+      statement,
+      ordered,
+      keys: this.#keysIn(statement),
+      client,
+      live: null,
+    });
+  }
+
+  #keysIn({ sql }: Statement): string {
+    const tables = this.#schema.tables.filter(({ name }) => sql.includes(name));
+    return tables.map((table) => keyOf(table).map(({ name }) => name)).join(";");
   }
 
   async #subscribe(following: Following): Promise<void> {
@@ -377,8 +391,9 @@ export class LiveWorld {
       if (fresh.length > 0) this.filled++;
       this.changes += client.change ?? 0;
       const told = client.rows.map(({ cells }) => cells);
-      // Without it SQL promises no order, and rows come last that are new.
-      const isSorted = ordered && /ORDER BY/.test(statement.sql);
+      // SQL promises no order without ORDER BY, nor among rows that tie in it.
+      const hasNoTies = following.keys === this.#keysIn(statement);
+      const isSorted = ordered && hasNoTies && /ORDER BY/.test(statement.sql);
       const [a, b] = isSorted ? [told, fresh] : [told.toSorted(), fresh.toSorted()];
       if (a.join("\n") === b.join("\n")) continue;
       throw new Error(`${what}\nhas   ${a.join(" ")}\nnot   ${b.join(" ")}`);
