@@ -87,8 +87,15 @@ export class SchemaWatch {
     const before = this.#others.get(peer);
     if (hash === null) {
       const uniques = before?.differences?.filter(({ what }) => what === uniqueIndex) ?? [];
-      if (before === undefined || uniques.length === 0) this.forget(nowMs, peer);
-      else this.#others.set(peer, { ...before, alike: true, differences: uniques });
+      if (before === undefined) return;
+      if (uniques.length > 0) {
+        this.#others.set(peer, { ...before, alike: true, differences: uniques });
+        return;
+      }
+      this.forget(nowMs, peer);
+      // The hash says nothing of UNIQUE indexes, so a comparison that is still open must go on.
+      if (before.differences === undefined || before.askedMs === -Infinity)
+        this.compare(peer, nowMs);
       return;
     }
     const isKnown = before !== undefined && differs(before);
@@ -167,6 +174,8 @@ export class SchemaWatch {
     const theirs = await this.#options.ask(peer);
     // The entry may have been removed or replaced meanwhile.
     if (this.#others.get(peer) !== other) return;
+    // A schema changed meanwhile, so this answer may be stale. The next look asks again.
+    if (other.askedMs !== nowMs) return;
     if (theirs === null) {
       if (!other.alike) other.differences ??= null;
       else if (other.differences === undefined) this.#others.delete(peer);
