@@ -5,6 +5,7 @@
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
 import { computedConstants } from "./computed-constants.ts";
+import { timeFunctions } from "../store/time-functions.ts";
 
 /** A line of `EXPLAIN`. */
 export interface Instruction {
@@ -25,16 +26,6 @@ const always = new Set([
   "current_date",
   "current_time",
 ]);
-/** Which arguments are times. The first may be omitted, and then means now. */
-const timesOf: Readonly<Record<string, readonly number[]>> = {
-  date: [0],
-  time: [0],
-  datetime: [0],
-  julianday: [0],
-  unixepoch: [0],
-  strftime: [1],
-  timediff: [0, 1],
-};
 const now = /^(?:now|subsec(?:ond)?)$/i;
 /** Matches `strftime` with a format but no time. */
 const formatAlone = /\bstrftime\s*\(\s*(?:'[^']*'|[^',()]+)\s*\)/i;
@@ -53,7 +44,7 @@ export function findNondeterminism(
     const name = /Func/.test(opcode) ? /^\w+/.exec(p4 ?? "")?.[0].toLowerCase() : undefined;
     if (name === undefined) continue;
     if (always.has(name)) return name.startsWith("current") ? name.toUpperCase() : `${name}()`;
-    const times = timesOf[name];
+    const times = timeFunctions[name];
     if (times === undefined) continue;
     if (p2 === 0) return `${name}()`;
     if (times.some((i) => isNow.has(p2 + i))) return `${name}('now')`;

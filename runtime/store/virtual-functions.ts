@@ -5,17 +5,7 @@
 import { createHash } from "node:crypto";
 import Database from "better-sqlite3";
 import type { Db } from "./file/db.ts";
-
-/** The date and time functions, each with the positions of its time arguments. */
-const timeFunctions: Readonly<Record<string, readonly number[]>> = {
-  date: [0],
-  time: [0],
-  datetime: [0],
-  julianday: [0],
-  unixepoch: [0],
-  strftime: [1],
-  timediff: [0, 1],
-};
+import { timeFunctions } from "./time-functions.ts";
 
 export class VirtualFunctions {
   readonly #seed: string;
