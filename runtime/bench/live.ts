@@ -11,9 +11,10 @@ import { freshIds } from "./cluster-driver.ts";
 import { OwnCluster } from "./cluster-own.ts";
 import { LoadConnection, steadily } from "./http-load.ts";
 import { LiveStream, measureDelays } from "./live-load.ts";
+import { costly, measureNeighbours, neighbourSchema } from "./live-neighbours.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 
-const parts = ["delay", "keyed", "fan"] as const;
+const parts = ["delay", "keyed", "fan", "costly"] as const;
 type Part = (typeof parts)[number];
 
 const usage = `usage: npm run bench live -- [PART…] [--against URL,URL…] [--seconds N] [--synchronous full] [--dir DIR]
@@ -21,6 +22,7 @@ const usage = `usage: npm run bench live -- [PART…] [--against URL,URL…] [--
   delay           three nodes, 200 writes a second: from the answer of a write to a subscriber's line
   keyed           1,000 subscriptions by key over 100,000 rows, 1,000 changes a second: CPU of the node
   fan             10,000 clients on one subscription: memory of the node
+  costly          one write makes live queries costly: how long the clients of cheap ones wait
   --against URLS  nodes of another system with this API, to run delay on as well
   --seconds N     how long each load lasts (default 10)
   --synchronous X normal (default) or full, which waits for the disk at each commit
@@ -59,6 +61,10 @@ export async function run(args: readonly string[]): Promise<void> {
   for (const part of parts) {
     if (positionals.length > 0 && !positionals.includes(part)) continue;
     process.stderr.write(`${part}…\n`);
+    if (part === "costly") {
+      rows.push(...(await besideCostly(values.dir, values.synchronous, seconds)));
+      continue;
+    }
     const count = part === "delay" ? 3 : 1;
     const cluster = await OwnCluster.make(values.dir, count, true, "auto", values.synchronous);
     try {
@@ -165,6 +171,23 @@ async function fan(cluster: OwnCluster): Promise<Row[]> {
     ["before them", formatBytes(before), "", ""],
     ["from a write until all have its line", `${tookMs.toFixed(0)} ms`, "", ""],
   ];
+}
+
+async function besideCostly(dir: string, synchronous: string, seconds: number): Promise<Row[]> {
+  const rows: Row[] = [["median / longest wait by key; in full; in a reader", "", "", ""]];
+  for (const [what, queries] of Object.entries(costly)) {
+    const cluster = await OwnCluster.make(dir, 1, true, "auto", synchronous, neighbourSchema);
+    try {
+      const waits = await measureNeighbours(await cluster.start(0), queries, seconds);
+      const texts = waits.map(
+        ([median, longest]) => `${median.toFixed(1)} / ${longest.toFixed(0)}`,
+      );
+      rows.push([`  beside ${what}`, `${texts.join("; ")} ms`, "", ""]);
+    } finally {
+      await cluster.dispose();
+    }
+  }
+  return rows;
 }
 
 async function manyStreams(

@@ -2,16 +2,17 @@
 import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer } from "./messages.ts";
 import type { StartLive } from "./live-process.ts";
+import { usualPace } from "./pace.ts";
 
 /** @param readers the number of reader processes for slow queries; with 0, all run on this thread. */
-export function inThread(readers = 0): StartLive {
+export function inThread(readers = 0, pace = usualPace): StartLive {
   return (answer, ended) => {
     let engine: LiveEngine | null = null;
     return {
       send: (command) => {
         if (command.type === "open") {
           const tell = (told: LiveAnswer): void => queueMicrotask(() => answer(told));
-          engine = new LiveEngine(command.options, readers, tell);
+          engine = new LiveEngine(command.options, readers, tell, pace);
         } else engine?.take(command);
       },
       kill: () => {

@@ -14,6 +14,7 @@ import { SchemaError, type Token, tokenize } from "../../core/crdt/sql-tokens.ts
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../service/node-service.ts";
 import { isPunctuation, isWord, quoteName } from "../store/sql/quoting.ts";
+import { visitFunction } from "./inline-limit.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
 import type { Instruction } from "./nondeterminism.ts";
 
@@ -123,7 +124,7 @@ export function keyedQuery(
     sources: found.map(({ known, name }) => ({
       table: foldCase(known.name),
       keyWidth: known.keyColumns.length,
-      byKey: `${oneRowCte(known)} ${full}`,
+      byKey: `WITH ${found.map((one) => (one.known === known ? oneRowCte : visitedCte)(one.known)).join(", ")} ${full}`,
       constant: constantOf(clauses, known, found.length === 1 ? null : name, parameters),
     })),
   };
@@ -158,7 +159,14 @@ function withNames(sql: string, tokens: readonly Token[]): string {
 function oneRowCte({ name, keyColumns }: LiveTable): string {
   const is = keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`);
   const table = quoteName(name);
-  return `WITH ${table} AS (SELECT * FROM main.${table} WHERE ${is.join(" AND ")})`;
+  return `${table} AS (SELECT * FROM main.${table} WHERE ${is.join(" AND ")})`;
+}
+
+/** A CTE that shadows the table and counts the rows that the join visits. It names what every index has. */
+function visitedCte({ name, keyColumns, hasRowid }: LiveTable): string {
+  const table = quoteName(name);
+  const row = hasRowid ? "_rowid_" : quoteName(keyColumns[0] ?? "");
+  return `${table} AS (SELECT * FROM main.${table} WHERE ${visitFunction}(${row}))`;
 }
 
 interface Clauses {

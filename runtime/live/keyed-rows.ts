@@ -6,6 +6,7 @@ import type { LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
 import { matchRows, plainChanges, type RowChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
+import { mapped, type Steps } from "./steps.ts";
 
 /** A result row from the latest run. */
 export interface FreshRow {
@@ -53,7 +54,11 @@ export class KeyedRows {
     this.#lastRow = options.lastRow;
   }
 
-  /** An immutable snapshot. */
+  get size(): number {
+    return this.#known.size;
+  }
+
+  /** An immutable snapshot. Do not ask for it while steps are pending. */
   get rows(): readonly LiveRow[] {
     this.#snapshot ??= this.#rows.slice();
     return this.#snapshot;
@@ -76,86 +81,95 @@ export class KeyedRows {
   }
 
   /** Only indexes the keys, for a result whose rows are kept elsewhere. @param fresh the same rows, with their keys. */
-  note(rows: readonly LiveRow[], fresh: readonly FreshRow[]): void {
-    this.clear();
-    rows.forEach((row, i) => this.#remember(row.row, fresh[i] as FreshRow));
+  *note(rows: readonly LiveRow[], fresh: readonly FreshRow[]): Steps {
+    yield* this.clear();
+    yield* mapped(rows, (row, i) => this.#remember(row.row, fresh[i] as FreshRow));
   }
 
   /** @param before the rows sent so far, without keys. @returns the changes that turn them into `fresh`. */
-  begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): readonly RowChange[] {
-    this.clear();
-    const match = matchRows(
+  *begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+    const match = yield* matchRows(
       before,
       fresh.map(({ cells }) => cells),
       null,
     );
-    const all = fresh.map((one, i) => {
+    const all = yield* mapped(fresh, (one, i) => {
       const from = match === null ? i : (match[i] as number);
       const was = before[from];
       const row = was?.row ?? ++this.#lastRow;
       return { from, one, row: was?.cells === one.cells ? was : { row, cells: one.cells } };
     });
+    // SQLite has sorted them but for ties, so this takes about one pass.
     all.sort((a, b) => this.#compare(a.one, a.row.row, b.one, b.row.row));
-    for (const { one, row } of all) {
-      this.#rows.push(row);
+    const from = new Int32Array(all.length);
+    this.#rows = yield* mapped(all, ({ from: was, one, row }, i) => {
+      from[i] = was;
       this.#remember(row.row, one);
-    }
-    const from = Int32Array.from(all, (one) => one.from);
-    return this.#options.ordered
-      ? placedChanges(before, this.rows, from)
-      : plainChanges(before, this.rows, from);
+      return row;
+    });
+    this.#snapshot = null;
+    return yield* (this.#options.ordered ? placedChanges : plainChanges)(before, this.rows, from);
   }
 
-  clear(): void {
-    for (const row of this.#known.keys()) this.#forget(row);
+  *clear(): Steps {
     this.#rows = [];
     this.#snapshot = null;
+    for (const row of this.#known.keys()) {
+      this.#forget(row);
+      yield;
+    }
   }
 
   /** @param fresh the whole current result. */
-  replaceAll(fresh: readonly FreshRow[]): readonly RowChange[] {
+  replaceAll(fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
     return this.#replace(this.rows, fresh);
   }
 
   /** @param fresh all current result rows that come from the written rows. */
-  replace(written: WrittenKeys, fresh: readonly FreshRow[]): readonly RowChange[] {
-    const numbers = new Set<number>();
-    written.forEach((keys, table) => {
+  *replace(written: WrittenKeys, fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+    const before = new Map<number, LiveRow>();
+    for (const [table, keys] of written.entries()) {
       for (const key of keys) {
-        for (const row of this.#byKey[table]?.get(key) ?? []) numbers.add(row);
+        for (const row of this.#byKey[table]?.get(key) ?? []) {
+          before.set(row, this.#rows[this.#positionOf(row)] as LiveRow);
+          yield;
+        }
       }
-    });
-    const before = Array.from(numbers, (row) => this.#rows[this.#positionOf(row)] as LiveRow);
-    return this.#replace(before, fresh);
+    }
+    return yield* this.#replace([...before.values()], fresh);
   }
 
-  #replace(before: readonly LiveRow[], fresh: readonly FreshRow[]): readonly RowChange[] {
+  *#replace(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
     const { ordered } = this.#options;
-    const known = before.map(({ row }) => this.#known.get(row) as Known);
+    const known = yield* mapped(before, ({ row }) => this.#known.get(row) as Known);
     const identity = ({ keys }: Known): string => keys.join("\0,");
     // Rows with equal cells are told apart by their keys, which stay the same then.
     const mark = (cells: string, one: Known): string =>
       [cells, identity(one), ...one.sort].join("\n");
-    const from = matchRows(
-      before.map(({ row, cells }, i) => ({ row, cells: mark(cells, known[i] as Known) })),
-      fresh.map((one) => mark(one.cells, one)),
-      { before: known.map(identity), now: fresh.map(identity) },
+    const from = yield* matchRows(
+      yield* mapped(before, ({ row, cells }, i) => ({
+        row,
+        cells: mark(cells, known[i] as Known),
+      })),
+      yield* mapped(fresh, (one) => mark(one.cells, one)),
+      { before: yield* mapped(known, identity), now: yield* mapped(fresh, identity) },
     );
     if (from === null) return [];
     this.#snapshot = null;
-    const stays = new Set(from);
+    const stays = new Uint8Array(before.length);
+    for (const place of from) if (place >= 0) stays[place] = 1;
     const changes: RowChange[] = [];
     const tell = (type: RowChange["type"], row: LiveRow, place: number): void => {
       changes.push({ type, ...row, place: ordered ? place : null });
     };
-    before.forEach((gone, i) => {
-      if (stays.has(i)) return;
+    yield* mapped(before, (gone, i) => {
+      if (stays[i] === 1) return;
       const place = this.#positionOf(gone.row);
       this.#rows.splice(place, 1);
       this.#forget(gone.row);
       tell("delete", gone, place);
     });
-    fresh.forEach((one, i) => {
+    yield* mapped(fresh, (one, i) => {
       const was = before[from[i] as number];
       if (was === undefined) {
         const row = { row: ++this.#lastRow, cells: one.cells };

@@ -40,6 +40,10 @@ export class Listeners {
     if (versions) live.wantVersions = true;
   }
 
+  subscriptionOf(number: number): Subscription | null {
+    return this.#all.get(number)?.live ?? null;
+  }
+
   /** Drops the listeners of a subscription that has ended. */
   forget(live: Subscription): void {
     for (const number of live.listeners) this.#all.delete(number);

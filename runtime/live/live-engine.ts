@@ -4,19 +4,23 @@
  * its own pace, and receives broadcasts once it has caught up.
  */
 import { randomUUID } from "node:crypto";
-import type { LiveChange, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
+import type { LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { plainError } from "../service/result.ts";
+import { Background } from "./background.ts";
 import { Listeners, checkStart } from "./listeners.ts";
 import { leastKept, LiveLog } from "./live-log.ts";
 import { LiveMemory } from "./live-memory.ts";
-import { LiveQuery } from "./live-query.ts";
+import { LiveQuery, type Replacing } from "./live-query.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, Versions } from "./messages.ts";
+import { usualPace } from "./pace.ts";
+import { Publisher } from "./publisher.ts";
 import { QueryRunner } from "./query-runner.ts";
 import { infoOf, type Subscription } from "./subscription.ts";
 import { Subscriptions } from "./subscriptions.ts";
-import { ResultList, type RowChange } from "./result-list.ts";
+import { ResultList } from "./result-list.ts";
 import { resultTooLarge } from "./run-memory.ts";
+import { finish, type Steps } from "./steps.ts";
 import { Turns } from "./turns.ts";
 
 const lookMs = 30_000;
@@ -30,8 +34,8 @@ export class LiveEngine {
   readonly #listeners: Listeners;
   readonly #turns: Turns;
   readonly #memory: LiveMemory;
-  /** To be sent once the log is written. */
-  #unsent: LiveAnswer[] = [];
+  readonly #publisher: Publisher;
+  readonly #background: Background;
   /** For each actor, the version up to which all writes are visible to reads from now on. */
   #versions: Versions = {};
   #watched = "";
@@ -43,22 +47,26 @@ export class LiveEngine {
   #closed = false;
 
   /** @param readers the most reader processes to use; with 0, every query runs here, however long it takes. */
-  constructor(options: LiveOptions, readers: number, send: (answer: LiveAnswer) => void) {
+  constructor(
+    options: LiveOptions,
+    readers: number,
+    send: (answer: LiveAnswer) => void,
+    pace = usualPace,
+  ) {
     this.#options = options;
     this.#send = send;
     const { path, logPath, room } = options;
-    this.#runner = new QueryRunner(path, readers, room.oneBytes);
+    this.#runner = new QueryRunner(path, readers, room.oneBytes, pace);
     this.#log = new LiveLog(logPath);
+    this.#publisher = new Publisher(this.#log, send, pace.changesOfMessage);
+    this.#background = new Background(pace.sliceMs, () => this.#publisher.flush());
     this.#listeners = new Listeners(this.#log, send);
     this.#turns = new Turns({
       runner: this.#runner,
       subscriptions: this.#subscriptions,
       adoptSchema: () => this.#adoptSchema(),
-      run: (live) => {
-        if (live.query.isQuick) this.#runNow(live);
-        else void this.#runLater(live);
-      },
-      ended: () => this.#flush(),
+      run: (live) => this.#run(live),
+      ended: () => this.#publisher.flush(),
     });
     this.#memory = new LiveMemory({
       room,
@@ -90,14 +98,14 @@ export class LiveEngine {
       query.isSlow = slow === "all" || slow.includes(id);
       const live = this.#add(query, { n, id, heardMs });
       live.lastChange = lastChange;
-      live.keptChange = lastChange;
+      live.keptChange = kept.keptChange;
       live.isAwaited = awaited.has(id);
       if (!this.#fits(live)) continue;
-      this.#log.keepRows(n, query, lastChange);
+      if (lastChange > live.keptChange) finish(this.#publisher.keepRows(live));
       this.#turns.mark(live);
     }
     if (wasTooLarge) this.#memory.halve();
-    this.#flush();
+    this.#publisher.flush();
     if (this.#subscriptions.size > 0) this.#turns.lookAtSchema();
   }
 
@@ -113,9 +121,14 @@ export class LiveEngine {
       case "follow":
         void this.#follow(command);
         break;
-      case "read":
-        this.#listeners.read(command.listener, command.after);
+      case "read": {
+        const read = (): void => this.#listeners.read(command.listener, command.after);
+        // A listener that joined amid a run's changes would take half of them for a whole state.
+        const live = this.#listeners.subscriptionOf(command.listener);
+        if (live === null) read();
+        else this.#background.after(live, read);
         break;
+      }
       case "leave":
         this.#listeners.leave(command.listener);
         break;
@@ -128,7 +141,7 @@ export class LiveEngine {
         this.#send({ type: "listed", call: command.call, list: this.#list() });
         break;
       case "readerTooLarge":
-        this.#runner.endTooLarge(command.pid);
+        this.#runner.readers?.endTooLarge(command.pid);
         break;
       case "ping":
         // The node creates tables of its own, and statistics, without announcing a new schema.
@@ -163,6 +176,7 @@ export class LiveEngine {
     this.#closed = true;
     clearInterval(this.#cleanupTimer);
     this.#turns.stop();
+    this.#background.stop();
     this.#runner.close();
   }
 
@@ -186,6 +200,8 @@ export class LiveEngine {
       live.listeners.add(listener);
       try {
         await live.opening;
+        // Its rows and its change number agree only between runs.
+        while (this.#background.has(live)) await this.#whenDone(live);
         if (!this.#subscriptions.has(live)) throw notFound(live.id);
         checkStart(live, start);
       } catch (error) {
@@ -212,6 +228,10 @@ export class LiveEngine {
     if (!isAsleep && live.waiting.length === 0) return null;
     this.#turns.hurry(live);
     return await new Promise<string | null>((resolve) => live.waiting.push(resolve));
+  }
+
+  #whenDone(live: Subscription): Promise<void> {
+    return new Promise((resolve) => this.#background.after(live, resolve));
   }
 
   #find(request: LiveRequest, start: LiveStart): Subscription {
@@ -256,8 +276,9 @@ export class LiveEngine {
     const { n, id, query } = live;
     live.versions = this.#versions;
     const adoptions = this.#adoptions;
+    let replacing: Replacing;
     try {
-      await query.open();
+      replacing = await query.open();
     } catch (error) {
       const isOutdated = this.#isOfFormerSchema(error, adoptions);
       this.#remove(live);
@@ -267,6 +288,7 @@ export class LiveEngine {
     }
     if (this.#closed) return;
     this.#turns.ran(live);
+    await this.#inBackground(live, replacing);
     const why = this.#memory.fit(live);
     if (why !== null) {
       this.#remove(live);
@@ -274,7 +296,7 @@ export class LiveEngine {
     }
     const { request, columns } = query;
     this.#log.begin({ n, id, request, columns, heardMs: live.heardMs });
-    this.#log.keepRows(n, query, 0);
+    await this.#inBackground(live, this.#publisher.keepRows(live));
     this.#log.flush();
     // The first run has worked out more exactly what the query depends on.
     this.#turns.relevance.add(query);
@@ -290,70 +312,80 @@ export class LiveEngine {
     this.#turns.soon();
   }
 
+  /** Never settles if the engine is closed meanwhile. */
+  #inBackground(live: Subscription, steps: Steps<unknown>): Promise<void> {
+    this.#background.start(live, steps, live.cost);
+    return this.#whenDone(live);
+  }
+
   // Runs and their results
 
-  #runNow(live: Subscription): void {
-    const { query } = live;
+  #run(live: Subscription): void {
     const sinceMs = live.staleMs;
     live.staleMs = null;
     try {
-      if (!query.isSurelyShort && this.#lastStartedId !== live.id) {
-        this.#lastStartedId = live.id;
-        this.#send({ type: "begun", id: live.id });
-      }
-      const changes = query.runNow();
-      this.#turns.ran(live);
-      if (changes === null) this.#turns.mark(live);
-      else this.#publish(live, changes, this.#versions);
+      if (live.query.mayRunInline()) this.#runNow(live, sinceMs);
+      else void this.#runLater(live, sinceMs);
     } catch (error) {
       this.#failed(live, error, sinceMs);
     }
   }
 
-  async #runLater(live: Subscription): Promise<void> {
-    const sinceMs = live.staleMs;
-    live.staleMs = null;
-    live.busy = true;
-    live.running = { beganMs: performance.now(), staleMs: sinceMs };
+  #runNow(live: Subscription, sinceMs: number | null): void {
+    const { query } = live;
+    if (!query.isSurelyShort && this.#lastStartedId !== live.id) {
+      this.#lastStartedId = live.id;
+      this.#send({ type: "begun", id: live.id });
+    }
+    const replacing = query.runNow();
+    this.#turns.ran(live);
+    if (replacing === null) {
+      live.staleMs = sinceMs;
+      this.#turns.relevance.setChanging(query, query.isUnderWay);
+      this.#turns.mark(live);
+      return;
+    }
+    this.#beginRun(live, sinceMs);
+    this.#background.start(live, this.#publish(live, replacing, this.#versions), live.cost);
+  }
+
+  async #runLater(live: Subscription, sinceMs: number | null): Promise<void> {
+    this.#beginRun(live, sinceMs);
     const versions = this.#versions;
     const adoptions = this.#adoptions;
     try {
-      const replace = await live.query.runLater();
+      const replacing = await live.query.runLater();
       if (this.#closed || !this.#subscriptions.has(live)) return;
-      const changes = replace();
       this.#turns.ran(live);
-      this.#publish(live, changes, versions);
-      this.#flush();
+      this.#background.start(live, this.#publish(live, replacing, versions), live.cost);
+      this.#publisher.flush();
     } catch (error) {
+      this.#endRun(live);
       // Adopting a schema schedules another run.
       if (!this.#closed && !this.#isOfFormerSchema(error, adoptions))
         this.#failed(live, error, sinceMs);
-    } finally {
-      live.running = null;
-      live.busy = false;
-      this.#turns.soon();
     }
   }
 
-  #publish(live: Subscription, found: readonly RowChange[], versions: Versions): void {
+  #beginRun(live: Subscription, staleMs: number | null): void {
+    live.busy = true;
+    live.running = { beganMs: performance.now(), staleMs };
+    this.#turns.relevance.setChanging(live.query, true);
+  }
+
+  #endRun(live: Subscription): void {
+    live.busy = false;
+    live.running = null;
+    this.#turns.relevance.setChanging(live.query, false);
+    this.#turns.soon();
+  }
+
+  *#publish(live: Subscription, replacing: Replacing, versions: Versions): Steps {
+    const changes = yield* replacing;
     if (!this.#fits(live)) return;
-    const { n: subscription } = live;
-    const news = live.wantVersions ? changedVersions(live.versions, versions) : null;
-    live.versions = versions;
+    yield* this.#publisher.publish(live, changes, versions);
     wake(live, null);
-    if (found.length === 0) {
-      if (news !== null)
-        this.#unsent.push({ type: "changes", subscription, changes: [], versions: news });
-      return;
-    }
-    const changes = found.map((one): LiveChange => ({ ...one, change: ++live.lastChange }));
-    this.#log.add(live.n, changes, Date.now());
-    const { rows } = live.query;
-    // Snapshot the rows, so that the replay at startup stays proportional to their number.
-    if (live.lastChange - live.keptChange > leastKept + 2 * rows.length) this.#snapshotRows(live);
-    // Later subscribers read these changes from the log.
-    if (live.listeners.size > 0)
-      this.#unsent.push({ type: "changes", subscription, changes, versions: news });
+    this.#endRun(live);
   }
 
   /** Makes room for its rows, or else ends it. */
@@ -361,18 +393,6 @@ export class LiveEngine {
     const why = this.#memory.fit(live);
     if (why !== null) this.#end(live, why);
     return why === null;
-  }
-
-  #snapshotRows(live: Subscription): void {
-    this.#log.keepRows(live.n, live.query, live.lastChange);
-    live.keptChange = live.lastChange;
-  }
-
-  #flush(): void {
-    this.#log.flush();
-    const unsent = this.#unsent;
-    this.#unsent = [];
-    for (const answer of unsent) this.#send(answer);
   }
 
   /** Retries if another program has the file locked. Any other error ends only this subscription. */
@@ -393,21 +413,26 @@ export class LiveEngine {
     this.#listeners.forget(live);
     this.#remove(live);
     this.#reportOver(live.id, live.query.request, error);
-    this.#flush();
+    this.#publisher.flush();
   }
 
   #reportOver(id: string, { statement }: LiveRequest, error: unknown): void {
-    this.#unsent.push({ type: "over", id, sql: statement.sql, error: plainError(error) });
+    this.#publisher.later({ type: "over", id, sql: statement.sql, error: plainError(error) });
   }
 
   #remove(live: Subscription): void {
     this.#subscriptions.remove(live);
     this.#turns.remove(live);
-    live.query.close();
-    this.#log.forget(live.n);
+    this.#background.drop(live);
+    this.#background.start({}, this.#forget(live));
     this.#log.flush();
     this.#reportTables();
     this.#reportCount();
+  }
+
+  *#forget({ n, query }: Subscription): Steps {
+    yield* this.#log.forget(n);
+    yield* query.close();
   }
 
   #reportCount(): void {
@@ -436,6 +461,8 @@ export class LiveEngine {
   /** Prepares every query again for the new schema, in which it may read different tables. */
   #adoptSchema(): void {
     this.#adoptions++;
+    for (const live of this.#subscriptions)
+      if (live.opening === null) this.#background.finish(live);
     this.#adopt([...this.#subscriptions].filter(({ opening }) => opening === null));
   }
 
@@ -468,12 +495,25 @@ export class LiveEngine {
         this.#log.heard(live.n, nowMs);
       } else if (live.opening === null && nowMs - live.heardMs > keepMs) this.#remove(live);
     }
-    const isFull = this.#log.bytes > logBytes;
     for (const live of this.#subscriptions) {
-      if (live.lastChange - live.keptChange > leastKept) this.#snapshotRows(live);
-      this.#log.purge(live.n, live.keptChange, isFull ? Infinity : nowMs - keepMs);
+      if (live.busy || live.lastChange - live.keptChange <= leastKept) continue;
+      live.busy = true;
+      this.#background.start(live, this.#publisher.keepRows(live));
+      this.#background.after(live, () => {
+        live.busy = false;
+        this.#turns.soon();
+      });
     }
+    const beforeMs = this.#log.bytes > logBytes ? Infinity : nowMs - keepMs;
+    if (!this.#background.has(this.#log)) this.#background.start(this.#log, this.#purge(beforeMs));
     this.#log.flush();
+  }
+
+  *#purge(beforeMs: number): Steps {
+    for (const { n, keptChange } of this.#subscriptions) {
+      yield* this.#log.purge(n, keptChange, beforeMs);
+      yield;
+    }
   }
 
   #list(): LiveInfo[] {
@@ -485,13 +525,6 @@ export class LiveEngine {
 /** Wakes the callers that wait for the subscription to be up to date. */
 function wake({ waiting }: Subscription, whyOver: string | null): void {
   for (const resolve of waiting.splice(0)) resolve(whyOver);
-}
-
-/** The versions that differ from `before`; null if none do. */
-function changedVersions(before: Versions, now: Versions): Versions | null {
-  if (before === now) return null;
-  const news = Object.entries(now).filter(([actor, version]) => before[actor] !== version);
-  return news.length === 0 ? null : Object.fromEntries(news);
 }
 
 function notFound(id: string, why = ""): ServiceError {

@@ -12,21 +12,27 @@ import Database from "better-sqlite3";
 import type { LiveChange, LiveRequest, LiveRow } from "../service/live.ts";
 import type { Db, Statement } from "../store/file/db.ts";
 import { readBootId } from "../store/engine/renewal.ts";
+import { finish, type Steps } from "./steps.ts";
 
 /** The version of the tables below. A file with another version is recreated. */
-const layout = 1;
-const rowsOfPage = 1000;
+const layout = 2;
+/** Rows or changes that one step writes or deletes. */
+const rowsOfStep = 250;
 /** At least this many changes are kept, however old they are. */
 export const leastKept = 500;
 const busyMs = 5000;
 
+/**
+ * Large writes take several transactions. So a subscription's pages are those of its `at_change`, and a null there
+ * marks one that is still being stored or already being deleted.
+ */
 const tables = `
 CREATE TABLE life (boot TEXT NOT NULL, clean INTEGER NOT NULL);
 CREATE TABLE subscription (
   n INTEGER PRIMARY KEY, id TEXT NOT NULL, request BLOB NOT NULL, columns TEXT,
-  at_change INTEGER NOT NULL, last_row INTEGER NOT NULL, heard_ms REAL NOT NULL
+  at_change INTEGER, last_row INTEGER NOT NULL, heard_ms REAL NOT NULL
 );
-CREATE TABLE page (n INTEGER, page INTEGER, rows TEXT NOT NULL, PRIMARY KEY (n, page)) WITHOUT ROWID;
+CREATE TABLE page (n INTEGER, at_change INTEGER, page INTEGER, rows TEXT NOT NULL, UNIQUE (n, at_change, page));
 CREATE TABLE change (
   n INTEGER, change INTEGER, at_ms REAL NOT NULL, type TEXT NOT NULL, row INTEGER NOT NULL,
   cells TEXT NOT NULL, place INTEGER, PRIMARY KEY (n, change)
@@ -47,6 +53,8 @@ interface KeptRows {
   readonly rows: readonly LiveRow[];
   readonly lastRow: number;
   readonly lastChange: number;
+  /** The change after which its rows were last stored. */
+  readonly keptChange: number;
 }
 
 /** Decides whether a subscription is loaded. @param bytes roughly the text of its rows. */
@@ -54,7 +62,7 @@ type IsWanted = (live: Omit<KeptLive, keyof KeptRows>, bytes: number) => boolean
 
 /** Updates count as if they kept the length of their row. */
 const textBytes = `SELECT
-  (SELECT total(octet_length(rows)) FROM page WHERE n = :n) +
+  (SELECT total(octet_length(rows)) FROM page WHERE n = :n AND at_change = :at) +
   (SELECT total(octet_length(cells) * ((type = 'insert') - (type = 'delete'))) FROM change WHERE n = :n AND change > :at)
   AS bytes`;
 const changesAfter =
@@ -84,34 +92,35 @@ export class LiveLog {
         const request = deserialize(stored.request) as LiveRequest;
         const live = { n, id, request, columns: JSON.parse(stored.columns) as string[], heardMs };
         const { bytes } = this.#statement(textBytes).get({ n, at }) as { readonly bytes: number };
-        if (isWanted(live, bytes)) yield { ...live, ...this.#rowsOf(stored) };
-        else this.forget(n);
+        if (at !== null && isWanted(live, bytes)) yield { ...live, ...this.#rowsOf(stored, at) };
+        else finish(this.forget(n));
       }
     } catch {
       this.#fallBackToMemory();
     }
   }
 
-  #rowsOf({ n, at_change, last_row }: StoredLive): KeptRows {
-    let [lastRow, lastChange] = [last_row, at_change];
-    const snapshot = this.#pages(n);
+  #rowsOf({ n, last_row }: StoredLive, at: number): KeptRows {
+    let [lastRow, lastChange] = [last_row, at];
+    const snapshot = this.#pages(n, at);
     const statement = this.#statement(changesAfter);
     // One at a time: the changes may be many times larger than the rows.
     function* changes(): Generator<LiveChange> {
-      for (const one of statement.iterate(n, at_change, -1) as Iterable<LiveChange>) {
+      for (const one of statement.iterate(n, at, -1) as Iterable<LiveChange>) {
         lastRow = Math.max(lastRow, one.row);
         lastChange = one.change;
         yield one;
       }
     }
     const rows = replay(snapshot, changes());
-    return { rows, lastRow, lastChange };
+    return { rows, lastRow, lastChange, keptChange: at };
   }
 
+  /** The subscription counts as stored once its rows are. */
   begin(live: Omit<KeptLive, keyof KeptRows>): void {
     const { n, id, request, columns, heardMs } = live;
     this.#write(
-      "INSERT INTO subscription VALUES (?, ?, ?, ?, 0, 0, ?)",
+      "INSERT INTO subscription VALUES (?, ?, ?, ?, NULL, 0, ?)",
       n,
       id,
       serialize(request),
@@ -126,23 +135,24 @@ export class LiveLog {
   }
 
   /** Stores a snapshot of the rows after `change`, so that older changes are not needed to rebuild them. */
-  keepRows(
+  *keepRows(
     n: number,
-    list: { readonly rows: readonly LiveRow[]; readonly lastRow: number },
+    { rows, lastRow }: { readonly rows: readonly LiveRow[]; readonly lastRow: number },
     change: number,
-  ): void {
-    this.#write("DELETE FROM page WHERE n = ?", n);
-    const { rows, lastRow } = list;
-    for (let at = 0; at < rows.length; at += rowsOfPage) {
-      const lines = rows.slice(at, at + rowsOfPage).map(({ row, cells }) => `${row} ${cells}`);
-      this.#write("INSERT INTO page VALUES (?, ?, ?)", n, at, lines.join("\n"));
+  ): Steps {
+    for (let at = 0; at < rows.length; at += rowsOfStep) {
+      const lines = rows.slice(at, at + rowsOfStep).map(({ row, cells }) => `${row} ${cells}`);
+      this.#write("REPLACE INTO page VALUES (?, ?, ?, ?)", n, change, at, lines.join("\n"));
+      yield;
     }
-    this.#write(
-      "UPDATE subscription SET at_change = ?, last_row = ? WHERE n = ?",
-      change,
-      lastRow,
-      n,
-    );
+    const update = "UPDATE subscription SET at_change = ?, last_row = ? WHERE n = ?";
+    this.#write(update, change, lastRow, n);
+    yield* this.#deletePages(n, change);
+  }
+
+  *#deletePages(n: number, except: number): Steps {
+    const one = "SELECT rowid FROM page WHERE n = ? AND at_change <> ? LIMIT 1";
+    while (this.#write(`DELETE FROM page WHERE rowid = (${one})`, n, except) > 0) yield;
   }
 
   add(n: number, changes: readonly LiveChange[], atMs: number): void {
@@ -164,21 +174,26 @@ export class LiveLog {
   }
 
   /** Deletes changes up to `to` that are older than `beforeMs`, but always keeps the newest `leastKept`. */
-  purge(n: number, to: number, beforeMs: number): void {
-    this.#write(
-      "DELETE FROM change WHERE n = ? AND change <= min(?, (SELECT max(change) FROM change WHERE n = ?) - ?) AND at_ms < ?",
-      n,
-      to,
-      n,
-      leastKept,
-      beforeMs,
-    );
+  *purge(n: number, to: number, beforeMs: number): Steps {
+    const last = this.#statement("SELECT max(change) FROM change WHERE n = ?").pluck().get(n);
+    yield* this.#deleteChanges(n, Math.min(to, Number(last) - leastKept), beforeMs);
   }
 
-  forget(n: number): void {
-    for (const table of ["subscription", "page", "change"]) {
-      this.#write(`DELETE FROM ${table} WHERE n = ?`, n);
+  *#deleteChanges(n: number, to: number, beforeMs: number): Steps {
+    const sql = "DELETE FROM change WHERE n = ? AND change <= ? AND at_ms < ?";
+    for (;;) {
+      const end = Math.min(to, (this.firstChange(n) ?? 0) + rowsOfStep);
+      if (this.#write(sql, n, end, beforeMs) === 0) return;
+      yield;
     }
+  }
+
+  /** The subscription is no longer restored after the first step. */
+  *forget(n: number): Steps {
+    this.#write("UPDATE subscription SET at_change = NULL WHERE n = ?", n);
+    yield* this.#deletePages(n, -1);
+    yield* this.#deleteChanges(n, Infinity, Infinity);
+    this.#write("DELETE FROM subscription WHERE n = ?", n);
   }
 
   get bytes(): number {
@@ -212,8 +227,9 @@ export class LiveLog {
     this.#db.close();
   }
 
-  #pages(n: number): LiveRow[] {
-    const pages = this.#statement("SELECT rows FROM page WHERE n = ? ORDER BY page").all(n) as {
+  #pages(n: number, at: number): LiveRow[] {
+    const sql = "SELECT rows FROM page WHERE n = ? AND at_change = ? ORDER BY page";
+    const pages = this.#statement(sql).all(n, at) as {
       readonly rows: string;
     }[];
     return pages.flatMap(({ rows }) => {
@@ -224,17 +240,18 @@ export class LiveLog {
     });
   }
 
-  #write(sql: string, ...values: readonly unknown[]): void {
-    const write = (): void => {
+  /** @returns the number of rows changed. */
+  #write(sql: string, ...values: readonly unknown[]): number {
+    const write = (): number => {
       if (!this.#writing) this.#statement("BEGIN").run();
       this.#writing = true;
-      this.#statement(sql).run(...values);
+      return this.#statement(sql).run(...values).changes;
     };
     try {
-      write();
+      return write();
     } catch {
       this.#fallBackToMemory();
-      write();
+      return write();
     }
   }
 
@@ -261,7 +278,7 @@ interface StoredLive {
   readonly id: string;
   readonly request: Buffer;
   readonly columns: string;
-  readonly at_change: number;
+  readonly at_change: number | null;
   readonly last_row: number;
   readonly heard_ms: number;
 }

@@ -2,39 +2,46 @@
  * One live query: its rows from the last run, and how to refresh them. It re-runs only for the written rows if it can
  * (`keyed-query.ts`), and in full otherwise.
  */
+import { assert } from "../../core/base/assert.ts";
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { beginWork } from "../process/clock.ts";
-import type { ProgramLength } from "../readers/bounded-query.ts";
 import type { LiveRequest, LiveRow } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
 import { rowText } from "../service/value-text.ts";
-import { type KeyedQuery, keyedQuery } from "./keyed-query.ts";
+import { countsVisits, mostRowsInline } from "./inline-limit.ts";
+import { type KeyedQuery, type KeyedSource, keyedQuery } from "./keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
+import { KeyedRun, type WrittenRows } from "./keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
-import { keyValues, type QueryRunner, type PreparedQuery } from "./query-runner.ts";
+import { keyValues, type QueryRunner, type PreparedQuery, tooMuch } from "./query-runner.ts";
 import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
 import type { Run } from "./run-memory.ts";
-import { isSmall } from "./small-query.ts";
+import { finish, mapped, type Steps } from "./steps.ts";
 import { type Instruction, findNondeterminism } from "./nondeterminism.ts";
 import { cannotFollow, refuseUnwatchable } from "./unwatchable.ts";
-import { recursiveTimeoutMs } from "./recursive-runs.ts";
+import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
 
 /** The timeout of the first run. */
 const firstMs = 15_000;
 /** The timeout of later runs. */
 const againMs = 60_000;
-/** A query whose last full run took at most this much CPU time runs inline, where it blocks others. */
+/** A query whose last full run took more CPU time than this no longer runs inline, where it blocks others. */
 const quickMs = 5;
+/** After a run that took more than this, it is known to be slow (`live-readers.ts`). */
+const slowMs = 50;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
 
 /** Called when a table row starts or stops contributing to the result. */
 export type Holds = (table: string, key: string, holds: boolean) => void;
+
+/** Adopts the rows of a run, and returns the changes. */
+export type Replacing = Steps<readonly RowChange[]>;
 
 export class LiveQuery implements QueryDependencies {
   readonly #runner: QueryRunner;
@@ -48,7 +55,9 @@ export class LiveQuery implements QueryDependencies {
   /** Holds the rows otherwise. For any keyed query it also tracks which table rows contribute. */
   #byKey: KeyedRows | null = null;
   /** The rows written since the last run, by table; null if any row may have changed. */
-  #written: Map<string, Map<string, readonly Value[]>> | null = null;
+  #written: WrittenRows | null = null;
+  /** A re-run by key that continues in the next turn. */
+  #keyedRun: KeyedRun | null = null;
   /** The CPU time of the last run. */
   tookMs = 0;
   /** Whether the last run was a full run. */
@@ -56,6 +65,10 @@ export class LiveQuery implements QueryDependencies {
   /** The CPU time of the last full run. */
   #fullRunMs = 0;
   #isQuick = true;
+  /** See `mostRowsInline`. */
+  #mostRowsInline: number | null = null;
+  /** Whether a re-run by key cannot block others, whatever the tables hold. */
+  #areKeysSafe = false;
   #isRecursive = false;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
@@ -76,6 +89,10 @@ export class LiveQuery implements QueryDependencies {
     return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).rows : this.#list.rows;
   }
 
+  get size(): number {
+    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).size : this.#list.rows.length;
+  }
+
   /** The highest row number assigned so far. */
   get lastRow(): number {
     return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).lastRow : this.#list.lastRow;
@@ -91,11 +108,11 @@ export class LiveQuery implements QueryDependencies {
   }
 
   /** Analyzes the query and runs it for the first time. @throws ServiceError if it cannot be subscribed to. */
-  async open(): Promise<void> {
+  async open(): Promise<Replacing> {
     const { statement, reads, prompt } = this.request;
     if (isExplaining(statement.sql)) throw plan();
     refuseUnwatchable(statement.sql, reads);
-    const { program, length } = await this.#runner.explain(statement, prompt);
+    const program = await this.#runner.explain(statement, prompt);
     this.#runner.begin();
     try {
       const { schema } = this.#runner;
@@ -105,28 +122,34 @@ export class LiveQuery implements QueryDependencies {
       const untold = reads?.find((name) => schema.isUntold(name));
       if (untold !== undefined) throw cannotFollow(untold);
       this.sources = schema.sources(reads);
-      this.#isRecursive = this.#runner.isRecursive(statement, prompt);
-      this.keyed = prompt ? this.#keyedBy(program, schema) : null;
-      const isShort = (): boolean =>
-        prompt && isSmall(program, texts, (rows) => schema.haveFewer(reads, rows));
-      if (this.#tryNow(length === "long" && isShort() ? "row" : length)) return;
+      this.#analyze(prompt ? program : null, schema);
+      const replacing = this.mayRunInline() ? this.runNow() : null;
+      if (replacing !== null) return replacing;
     } finally {
       this.#runner.end();
     }
-    (await this.runLater(firstMs))();
+    return await this.runLater(firstMs);
   }
 
-  /** Runs the query inline if it is certain to be short. @returns whether it ran. */
-  #tryNow(length: ProgramLength): boolean {
-    const isSure = length === "row" || !this.#runner.hasReaders;
-    if (length === "long" && !isSure) return false;
-    if (!isSure) {
-      const { statement } = this.request;
-      const ready = this.#runner.prepare(statement.sql, null);
-      if (!this.#runner.hasFewRows(ready, statement.parameters)) return false;
-    }
-    this.runNow();
-    return true;
+  /** Works out how the query can be re-run. @param program null if it may not be prepared in this process. */
+  #analyze(program: readonly Instruction[] | null, schema: LiveSchema): void {
+    const { statement, prompt } = this.request;
+    const { sql, parameters } = statement;
+    const texts = [
+      ...schema.textsOf(sql),
+      ...Object.values(parameters).filter((value) => typeof value === "string"),
+    ];
+    this.#isRecursive = this.#runner.isRecursive(statement, prompt);
+    this.#mostRowsInline =
+      program === null || this.#isRecursive ? null : mostRowsInline(program, texts);
+    this.keyed = program === null ? null : this.#keyedBy(program, schema);
+    const isSafe = ({ byKey, keyWidth }: KeyedSource): boolean => {
+      const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
+      const forKey = this.#runner.programOf({ sql: byKey, parameters }, anyKey);
+      return forKey !== null && countsVisits(forKey, texts);
+    };
+    const isAlone = this.#runner.readers === null;
+    this.#areKeysSafe = this.keyed?.sources.every((one) => isAlone || isSafe(one)) === true;
   }
 
   #keyedBy(program: readonly Instruction[], schema: LiveSchema): KeyedQuery | null {
@@ -146,16 +169,14 @@ export class LiveQuery implements QueryDependencies {
   /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
   adopt(schema: LiveSchema, reads: readonly string[] | null): void {
     const { rows, lastRow } = this;
-    this.#byKey?.clear();
+    finish(this.close());
     this.#byKey = null;
     this.#list = new ResultList(rows, lastRow);
     this.#written = null;
     this.request = { ...this.request, reads };
     this.sources = schema.sources(reads);
     const { statement, prompt } = this.request;
-    this.#isRecursive = this.#runner.isRecursive(statement, prompt);
-    const program = prompt ? this.#runner.programOf(statement) : null;
-    this.keyed = program === null ? null : this.#keyedBy(program, schema);
+    this.#analyze(prompt ? this.#runner.programOf(statement) : null, schema);
   }
 
   /** Forces the next run to be a full run. */
@@ -169,7 +190,7 @@ export class LiveQuery implements QueryDependencies {
     if (written === null) return;
     // Rows that were written before the primary key changed may be reported after it.
     const width = this.keyed?.sources.find((source) => source.table === table)?.keyWidth;
-    if (rows === null || width === undefined || rows.some(([, key]) => key.length !== width)) {
+    if (rows === null || !this.#areKeysSafe || rows.some(([, key]) => key.length !== width)) {
       this.#written = null;
       return;
     }
@@ -185,47 +206,65 @@ export class LiveQuery implements QueryDependencies {
     return this.#written === null;
   }
 
+  /** Whether written rows are asked for by their keys. */
+  get asksKeys(): boolean {
+    return this.#areKeysSafe;
+  }
+
+  /** Whether a re-run by key has begun, and continues in the next turn. */
+  get isUnderWay(): boolean {
+    return this.#keyedRun !== null;
+  }
+
   /** Whether the next run is short, whatever the tables hold. */
   get isSurelyShort(): boolean {
     return !this.asksAll && this.keyed?.sources.length === 1;
   }
 
-  /** Whether the next run may happen inline, where it blocks others. */
-  get isQuick(): boolean {
-    if (!this.#runner.hasReaders) return true;
-    if (this.#isRecursive) return false;
-    return this.request.prompt && !this.isSlow && (this.#isQuick || !this.asksAll);
+  /** Whether the next run may happen inline, where it blocks others. Call within a snapshot. */
+  mayRunInline(): boolean {
+    if (this.#runner.readers === null) return true;
+    if (this.isSlow) return false;
+    if (!this.asksAll && this.#byKey !== null) return true;
+    const most = this.#mostRowsInline;
+    return this.#isQuick && most !== null && this.#runner.haveAtMost(this.request.reads, most);
   }
 
-  /** Call within a snapshot. @returns null if a full run turns out to be needed. @throws ServiceError */
-  runNow(): readonly RowChange[] | null {
+  /** Call within a snapshot. @returns null if another run is needed to get a result. @throws ServiceError */
+  runNow(): Replacing | null {
     const run = this.#runner.memory.begin();
+    const workedMs = beginWork();
+    const written = this.#written;
+    const { keyed } = this;
+    const byKey = this.#byKey;
+    const isFull = written === null || keyed === null || byKey === null;
+    this.ranAll = false;
+    this.#runner.allowVisits();
     try {
-      return this.#runNow(run);
+      if (!isFull) return this.#runKeys(keyed, byKey, written, run);
+      const replacing = this.#runAll(run);
+      this.#ranInFull(workedMs());
+      return replacing;
+    } catch (error) {
+      if (error !== tooMuch) throw error;
+      this.#written = null;
+      this.#isQuick = false;
+      return null;
     } finally {
+      this.tookMs = workedMs();
+      if (this.#written === null) this.#keyedRun = null;
       this.#runner.memory.end(run);
     }
   }
 
-  #runNow(run: Run): readonly RowChange[] | null {
-    const workedMs = beginWork();
-    const written = this.#written;
-    this.#written = new Map();
-    if (written === null || this.keyed === null || this.#byKey === null) {
-      const changes = this.#runAll(run);
-      this.tookMs = this.#fullRunMs = workedMs();
-      this.#isQuick = this.tookMs <= quickMs;
-      this.ranAll = true;
-      return changes;
-    }
-    const changes = this.#runKeys(this.keyed, this.#byKey, written, run);
-    this.tookMs = workedMs();
-    this.ranAll = false;
-    if (changes === null) this.#written = null;
-    return changes;
+  #ranInFull(tookMs: number): void {
+    this.tookMs = this.#fullRunMs = tookMs;
+    this.ranAll = true;
+    this.#isQuick = tookMs <= quickMs;
+    this.#keyedRun = null;
   }
 
-  #runAll(run: Run): readonly RowChange[] {
+  #runAll(run: Run): Replacing {
     const { statement } = this.request;
     const before = this.#ready;
     this.#ready = this.#runner.prepare(this.keyed?.full ?? statement.sql, before);
@@ -237,7 +276,7 @@ export class LiveQuery implements QueryDependencies {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
-    return this.#replace(fresh);
+    return this.#replace(this.keyed, fresh);
   }
 
   /** @throws ServiceError if the run has read too much. */
@@ -249,25 +288,28 @@ export class LiveQuery implements QueryDependencies {
   #runKeys(
     { sources, sort }: KeyedQuery,
     byKey: KeyedRows,
-    written: ReadonlyMap<string, ReadonlyMap<string, readonly Value[]>>,
+    written: WrittenRows,
     run: Run,
-  ): readonly RowChange[] | null {
-    const keys = sources.map(({ table }) => new Set(written.get(table)?.keys()));
-    const fresh: FreshRow[] = [];
-    sources.forEach(({ table, byKey: sql }, i) => {
-      for (const key of written.get(table)?.values() ?? []) {
-        const ready = this.#runner.prepare(sql, this.#readyByKey[i] ?? null);
-        this.#readyByKey[i] = ready;
-        this.#runner.eachRow(ready, this.request.statement.parameters, keyValues(key), (row) => {
-          const one = freshRow(this.keyed, row);
-          // A result row that comes from several written rows is found once for each; keep only the first.
-          if (one.keys.some((other, j) => j < i && keys[j]?.has(other) === true)) return;
-          fresh.push(this.#counted(run, one));
-        });
-      }
+  ): Replacing | null {
+    const keyedRun = (this.#keyedRun ??= new KeyedRun(sources));
+    const isDone = keyedRun.advance(written, this.#runner.pace.keysOfTurn, (i, key) => {
+      const { byKey: sql } = sources[i] as KeyedSource;
+      const ready = (this.#readyByKey[i] = this.#runner.prepare(sql, this.#readyByKey[i] ?? null));
+      const rows: FreshRow[] = [];
+      this.#runner.eachRow(ready, this.request.statement.parameters, keyValues(key), (row) => {
+        rows.push(this.#counted(run, freshRow(this.keyed, row)));
+      });
+      return rows;
     });
-    if (sort !== null) return byKey.replace(keys, fresh);
-    return fresh.length === 0 && !byKey.hasAny(keys) ? [] : null;
+    // A result that has outgrown its limit is refused by a full run.
+    if (keyedRun.bytes > this.#runner.memory.limit) throw tooMuch;
+    if (!isDone) return null;
+    this.#keyedRun = null;
+    const { asked, found } = keyedRun;
+    if (sort !== null) return byKey.replace(asked, found);
+    if (found.length === 0 && !byKey.hasAny(asked)) return unchanged();
+    this.#written = null;
+    return null;
   }
 
   get #timeoutMs(): number {
@@ -276,53 +318,65 @@ export class LiveQuery implements QueryDependencies {
     return this.#fullRunMs === 0 ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 
-  /**
-   * Runs in a reader process.
-   * @returns a function that adopts the new rows and returns the changes.
-   * @throws ServiceError
-   */
-  async runLater(timeoutMs = this.#timeoutMs): Promise<() => readonly RowChange[]> {
-    const { statement } = this.request;
-    const { keyed } = this;
+  /** Runs in a reader process. @throws ServiceError */
+  async runLater(timeoutMs = this.#timeoutMs): Promise<Replacing> {
+    const { readers, memory } = this.#runner;
+    assert(readers !== null, "without readers every query runs inline");
+    const { keyed, request } = this;
     this.#written = new Map();
-    const asked = keyed === null ? statement : { ...statement, sql: keyed.full };
-    const run = this.#runner.memory.begin();
-    const take = (row: readonly unknown[]): FreshRow =>
-      this.#counted(run, freshRow(keyed, row as readonly Value[]));
-    const reading = this.#isRecursive
-      ? this.#runner.laterRecursive(asked, timeoutMs, take)
-      : this.#runner.later(asked, timeoutMs, take);
-    const { columns, rows, tookMs } = await reading.finally(() => this.#runner.memory.end(run));
+    this.#keyedRun = null;
+    const run = memory.begin();
+    const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
+    const reading = readers.read({
+      statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
+      timeoutMs,
+      isSlow: this.#fullRunMs > slowMs,
+      isRepeated: this.#fullRunMs > 0,
+      begin: () => {
+        let count = 0;
+        memory.add(run, -run.bytes);
+        return (row) => {
+          if (++count > mostRows) throw runaway("refused", `returns more than ${mostRows} rows`);
+          return this.#counted(run, freshRow(keyed, row as readonly Value[]));
+        };
+      },
+    });
+    const { columns, rows, tookMs } = await reading
+      .catch((error: unknown) => {
+        const isLate = error instanceof ServiceError && error.code === "timeout";
+        if (!isLate || !this.#isRecursive) throw error;
+        throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
+      })
+      .finally(() => memory.end(run));
     // The schema changed meanwhile, so the query will be run again.
-    if (keyed !== this.keyed) return () => [];
-    this.tookMs = this.#fullRunMs = tookMs;
-    this.ranAll = true;
-    this.#isQuick = tookMs <= quickMs;
+    if (keyed !== this.keyed) return unchanged();
+    this.#ranInFull(tookMs);
+    if (rows.length > this.#runner.pace.rowsOfRun) this.#isQuick = false;
     // The added sort and key columns are not for the client.
     this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
-    return () => this.#replace(rows);
+    return this.#replace(keyed, rows);
   }
 
-  /** @param fresh the whole current result. */
-  #replace(fresh: readonly FreshRow[]): readonly RowChange[] {
-    const { keyed } = this;
+  /** @param keyed as it was during the run. @param fresh the whole current result. */
+  *#replace(keyed: KeyedQuery | null, fresh: readonly FreshRow[]): Replacing {
+    if (keyed !== this.keyed) return [];
     if (keyed?.sort == null) {
-      const changes = this.#list.replace(
+      const changes = yield* this.#list.replacing(
         fresh.map(({ cells }) => cells),
         this.request.ordered,
       );
       if (keyed !== null) {
         this.#byKey ??= this.#makeByKey(keyed);
-        this.#byKey.note(this.#list.rows, fresh);
+        yield* this.#byKey.note(this.#list.rows, fresh);
       }
       return changes;
     }
-    if (this.#byKey !== null) return this.#byKey.replaceAll(fresh);
+    if (this.#byKey !== null) return yield* this.#byKey.replaceAll(fresh);
     this.#byKey = this.#makeByKey(keyed);
     const before = this.#list.rows;
     // Otherwise the list would hold on to these rows after they have left the result.
     this.#list = new ResultList();
-    return this.#byKey.begin(before, fresh);
+    return yield* this.#byKey.begin(before, fresh);
   }
 
   #makeByKey({ sources, sort }: KeyedQuery): KeyedRows {
@@ -339,8 +393,8 @@ export class LiveQuery implements QueryDependencies {
   }
 
   /** Releases the table rows that the result was tracking. */
-  close(): void {
-    this.#byKey?.clear();
+  *close(): Steps {
+    if (this.#byKey !== null) yield* this.#byKey.clear();
   }
 
   /** @throws ServiceError if the columns differ from before. */
@@ -367,6 +421,10 @@ function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow 
     return value === null ? "" : encodeKeyText([value]);
   });
   return { cells: rowText(values.slice(0, width)), keys, sort };
+}
+
+function unchanged(): Replacing {
+  return mapped([], (change) => change);
 }
 
 function plan(): ServiceError {

@@ -4,7 +4,6 @@ import { SqlInspector } from "../rights/sql-inspector.ts";
 import type { Statement } from "../store/file/db.ts";
 import { storedStatements } from "../store/file/stored-statements.ts";
 import { type SchemaObject, splitSchema } from "../store/sql/schema-source.ts";
-import { quoteName } from "../store/sql/quoting.ts";
 import { readTrigger } from "../store/sql/trigger-text.ts";
 import { readVirtual } from "../store/sql/virtual-table.ts";
 
@@ -14,6 +13,7 @@ export interface LiveTable {
   readonly local: boolean;
   /** In the order of the PRIMARY KEY clause. */
   readonly keyColumns: readonly string[];
+  readonly hasRowid: boolean;
   /** Whether some column may compare different texts as equal. */
   readonly hasCollations: boolean;
   /** As declared, generated ones included. */
@@ -48,10 +48,12 @@ export class LiveSchema {
     const found = this.#db
       .prepare("SELECT name, type, pk FROM pragma_table_xinfo(?) ORDER BY cid")
       .all(object.name) as { readonly name: string; readonly type: string; readonly pk: number }[];
+    const listed = this.#db.prepare("SELECT wr FROM pragma_table_list(?)").get(object.name);
     const keys = found.filter(({ pk }) => pk > 0).toSorted((a, b) => a.pk - b.pk);
     return {
       name: object.name,
       local: object.local,
+      hasRowid: (listed as { readonly wr: number } | undefined)?.wr === 0,
       hasCollations: /\bcollate\b/i.test(object.sql),
       keyColumns: keys.map((column) => column.name),
       columns: found.map(({ name: column, type }) => ({ name: column, type })),
@@ -87,17 +89,6 @@ export class LiveSchema {
       return text?.statements.some(({ writes }) => writes === name) === true ? [text.table] : [];
     });
     return content === null ? tables : [...tables, foldCase(content)];
-  }
-
-  /** Whether each of these tables has at most `rows` rows. Call within a snapshot. */
-  haveFewer(tables: readonly string[] | null, rows: number): boolean {
-    if (tables === null) return false;
-    return tables.every((name) => {
-      const table = this.table(name);
-      if (table === null) return false;
-      const sql = `SELECT 1 FROM ${quoteName(table.name)} LIMIT 1 OFFSET ?`;
-      return this.#db.prepare(sql).get(rows) === undefined;
-    });
   }
 
   /** Whether this is a local virtual table. Writes to those are not reported. */

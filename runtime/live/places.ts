@@ -4,28 +4,33 @@
  */
 import type { LiveRow } from "../service/live.ts";
 import type { RowChange } from "./result-list.ts";
+import type { Steps } from "./steps.ts";
 
 /** @param from for each current row, its previous index; -1 if it is new. */
-export function placedChanges(
+export function* placedChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],
   from: Int32Array,
-): RowChange[] {
+): Steps<RowChange[]> {
   const isGone = new Uint8Array(before.length).fill(1);
   for (const place of from) if (place >= 0) isGone[place] = 0;
   const changes: RowChange[] = [];
   // Delete from the end, so that earlier rows keep their positions.
   for (let i = before.length - 1; i >= 0; i--) {
-    if (isGone[i] === 1) changes.push({ type: "delete", ...(before[i] as LiveRow), place: i });
+    if (isGone[i] === 0) continue;
+    changes.push({ type: "delete", ...(before[i] as LiveRow), place: i });
+    yield;
   }
   const stays = longestRun(from);
+  yield;
   const slots = new Slots(before.length, from, isGone, stays);
-  now.forEach((row, i) => {
+  for (const [i, row] of now.entries()) {
     const was = from[i] as number;
-    if (was >= 0 && stays[i] === 1 && before[was] === row) return;
+    if (was >= 0 && stays[i] === 1 && before[was] === row) continue;
     const place = slots.put(i, was);
     changes.push({ type: was < 0 ? "insert" : "update", ...row, place });
-  });
+    yield;
+  }
   return changes;
 }
 

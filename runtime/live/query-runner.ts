@@ -2,10 +2,7 @@
  * Runs queries for subscriptions. Quick ones run inline, in the snapshot that all queries of the turn share. The rest
  * run in reader processes, which can be killed if they take too long.
  */
-import type { ProgramLength } from "../readers/bounded-query.ts";
-import { lengthOf } from "../readers/bounded-query.ts";
 import { ReadConnection } from "../readers/read-connection.ts";
-import { ReaderPool } from "../readers/reader-pool.ts";
 import { type Parameters, ServiceError, type Statement } from "../service/node-service.ts";
 import { bound, refuseWrites } from "../service/query-rules.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
@@ -14,17 +11,18 @@ import { rowText } from "../service/value-text.ts";
 import type { Statement as Prepared } from "../store/file/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../store/file/sql-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
+import { visitFunction } from "./inline-limit.ts";
+import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "./live-schema.ts";
 import type { Instruction } from "./nondeterminism.ts";
-import { maxRecursiveRows, RunSlots, runaway } from "./recursive-runs.ts";
+import { type Pace, usualPace } from "./pace.ts";
 import { RunMemory } from "./run-memory.ts";
+import { TableSizes } from "./table-sizes.ts";
 
 const cacheKiB = 8192;
-const fewRows = 1000;
-/** A busy machine may take so long to start a process. */
-const startMs = 60_000;
-/** The size limit of one subscription's result. */
-const maxBytes = 128 * 1024 * 1024;
+
+/** Stops an inline run that does more than `Pace` allows. */
+export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
 
 /** A prepared statement, with the schema version that it is valid for. */
 export interface PreparedQuery {
@@ -40,32 +38,30 @@ const lastCommit = `SELECT max(
 
 export type NamedValues = Readonly<Record<string, SqlValue>>;
 
-interface ReadRows<T> {
-  readonly columns: readonly string[];
-  readonly rows: T[];
-  readonly tookMs: number;
-}
-
 export class QueryRunner {
   readonly memory: RunMemory;
+  readonly pace: Pace;
+  /** Null if every query runs inline, however slow. */
+  readonly readers: LiveReaders | null;
   readonly #connection: ReadConnection;
-  readonly #readers: ReaderPool | null;
-  readonly #recursiveReaders: ReaderPool | null;
-  readonly #recursiveSlots: RunSlots;
+  readonly #sizes: TableSizes;
   #schema: LiveSchema | null = null;
   #depth = 0;
+  /** How many more table rows the running join may visit. */
+  #visitsLeft = Infinity;
 
-  /**
-   * @param maxReaders for recursive queries, and as many again for others; with 0, all run inline, however slow.
-   * @param resultBytes the memory that one result may take.
-   */
-  constructor(path: string, maxReaders: number, resultBytes = Infinity) {
+  /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
+  constructor(path: string, readers: number, resultBytes = Infinity, pace = usualPace) {
     this.memory = new RunMemory(resultBytes);
-    this.#connection = new ReadConnection(path, cacheKiB);
-    const pool = { path, maxReaders, idleMs: 60_000, lastIdleMs: 300_000 };
-    this.#readers = maxReaders === 0 ? null : new ReaderPool(pool);
-    this.#recursiveReaders = maxReaders === 0 ? null : new ReaderPool(pool);
-    this.#recursiveSlots = new RunSlots(maxReaders);
+    this.pace = pace;
+    this.readers = readers === 0 ? null : new LiveReaders(path, readers);
+    this.#connection = new ReadConnection(path, cacheKiB, (db) => {
+      db.function(visitFunction, (_row: unknown) => {
+        if (--this.#visitsLeft < 0) throw tooMuch;
+        return 1;
+      });
+    });
+    this.#sizes = new TableSizes(this.#connection);
   }
 
   /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
@@ -74,7 +70,9 @@ export class QueryRunner {
   }
 
   end(): void {
-    if (--this.#depth === 0) this.#connection.end();
+    if (--this.#depth > 0) return;
+    this.#connection.end();
+    this.#sizes.forget();
   }
 
   /** The last commit in the current snapshot, numbered as in `NodeService.onChange`. */
@@ -84,14 +82,7 @@ export class QueryRunner {
 
   close(): void {
     this.#connection.close();
-    this.#readers?.close();
-    this.#recursiveReaders?.close();
-  }
-
-  /** See `ReaderPool.endTooLarge`. */
-  endTooLarge(pid: number): void {
-    this.#readers?.endTooLarge(pid);
-    this.#recursiveReaders?.endTooLarge(pid);
+    this.readers?.close();
   }
 
   get schemaVersion(): number {
@@ -104,9 +95,19 @@ export class QueryRunner {
     return this.#schema;
   }
 
-  /** Without reader processes, every query runs inline. */
-  get hasReaders(): boolean {
-    return this.#readers !== null;
+  /** Whether these are plain tables with at most so many rows each. Call within a snapshot. */
+  haveAtMost(tables: readonly string[] | null, rows: number): boolean {
+    if (rows === Infinity) return true;
+    const isSmall = (name: string): boolean => {
+      const table = this.schema.table(name);
+      return table !== null && this.#sizes.hasAtMost(table.name, rows);
+    };
+    return tables?.every(isSmall) === true;
+  }
+
+  /** Call before an inline run. */
+  allowVisits(): void {
+    this.#visitsLeft = this.readers === null ? Infinity : this.pace.visitsOfRun;
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
@@ -137,65 +138,54 @@ export class QueryRunner {
 
   /** All rows, as better-sqlite3 returns them. Call within a snapshot. @param named extra values that Patina binds. */
   rows({ statement }: PreparedQuery, parameters: Parameters, named: NamedValues = {}): unknown[][] {
-    const values = bound(parameters);
     try {
-      return (
-        Array.isArray(values)
-          ? statement.all(values, named)
-          : statement.all({ ...values, ...named })
-      ) as unknown[][];
+      return statement.all(...boundWith(parameters, named)) as unknown[][];
     } catch (error) {
       throw failureOf(error);
     }
   }
 
-  /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. */
+  /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. @throws tooMuch */
   eachRow(
     { statement }: PreparedQuery,
     parameters: Parameters,
     named: NamedValues,
     take: (row: readonly Value[]) => void,
   ): void {
-    const values = bound(parameters);
+    let left = this.readers === null ? Infinity : this.pace.rowsOfRun;
     try {
-      const rows = Array.isArray(values)
-        ? statement.iterate(values, named)
-        : statement.iterate({ ...values, ...named });
-      for (const row of rows) take((row as unknown[]).map(fromSqlExact));
+      for (const row of statement.iterate(...boundWith(parameters, named))) {
+        if (--left < 0) throw tooMuch;
+        take((row as unknown[]).map(fromSqlExact));
+      }
     } catch (error) {
       throw failureOf(error);
     }
   }
 
-  /** Whether the query returns few rows, for queries with bounded work per row. Call within a snapshot. */
-  hasFewRows({ statement }: PreparedQuery, parameters: Parameters): boolean {
-    let count = 0;
-    try {
-      for (const _ of statement.iterate(bound(parameters))) if (++count > fewRows) return false;
-      return true;
-    } catch (error) {
-      throw failureOf(error);
-    }
-  }
-
-  /** Returns SQLite's bytecode for the query, and whether it is certain to finish quickly. */
+  /** SQLite's bytecode for the query. */
   async explain(
     { sql, parameters }: Statement,
     isPrompt: boolean,
-  ): Promise<{ readonly program: readonly Instruction[]; readonly length: ProgramLength }> {
+  ): Promise<readonly Instruction[]> {
     const explain = `EXPLAIN ${sql}`;
-    if (!isPrompt && this.#readers !== null) {
-      const { rows } = await this.later({ sql: explain, parameters }, null, (row) => row);
-      const program = rows.map(
-        ([, opcode, p1, p2, p3, p4]) => ({ opcode, p1, p2, p3, p4 }) as unknown as Instruction,
-      );
-      return { program, length: "long" };
+    if (!isPrompt && this.readers !== null) {
+      const { rows } = await this.readers.read({
+        statement: { sql: explain, parameters },
+        timeoutMs: null,
+        isSlow: false,
+        isRepeated: false,
+        begin:
+          () =>
+          ([, opcode, p1, p2, p3, p4]) =>
+            ({ opcode, p1, p2, p3, p4 }) as Instruction,
+      });
+      return rows;
     }
     this.begin();
     try {
       refuseWrites(sql);
-      const program = this.#program(explain, parameters);
-      return { program, length: lengthOf(program) };
+      return this.#program(explain, parameters);
     } catch (error) {
       throw failureOf(error);
     } finally {
@@ -203,15 +193,22 @@ export class QueryRunner {
     }
   }
 
-  #program(explain: string, parameters: Parameters): readonly Instruction[] {
+  #program(
+    explain: string,
+    parameters: Parameters,
+    named: NamedValues = {},
+  ): readonly Instruction[] {
     const statement = this.#connection.prepare(explain).raw(false).safeIntegers(false);
-    return statement.all(bound(parameters)) as Instruction[];
+    return statement.all(...boundWith(parameters, named)) as Instruction[];
   }
 
   /** Call within a snapshot. Returns null if the statement can no longer be prepared. */
-  programOf({ sql, parameters }: Statement): readonly Instruction[] | null {
+  programOf(
+    { sql, parameters }: Statement,
+    named: NamedValues = {},
+  ): readonly Instruction[] | null {
     try {
-      return this.#program(`EXPLAIN ${sql}`, parameters);
+      return this.#program(`EXPLAIN ${sql}`, parameters, named);
     } catch {
       return null;
     }
@@ -230,61 +227,11 @@ export class QueryRunner {
       return false;
     }
   }
+}
 
-  /** In a reader process. @throws ServiceError */
-  async later<T>(
-    statement: Statement,
-    timeoutMs: number | null,
-    take: (row: readonly unknown[]) => T,
-  ): Promise<ReadRows<T>> {
-    return await this.#read(this.#readers, statement, timeoutMs, take);
-  }
-
-  /** As `later`, within the limits of `recursive-runs.ts`. @throws ServiceError */
-  async laterRecursive<T>(
-    statement: Statement,
-    timeoutMs: number,
-    take: (row: readonly unknown[]) => T,
-  ): Promise<ReadRows<T>> {
-    let count = 0;
-    const counted = (row: readonly unknown[]): T => {
-      if (++count > maxRecursiveRows)
-        throw runaway("refused", `returns more than ${maxRecursiveRows} rows`);
-      return take(row);
-    };
-    try {
-      return await this.#recursiveSlots.run(() =>
-        this.#read(this.#recursiveReaders, statement, timeoutMs, counted),
-      );
-    } catch (error) {
-      if (!(error instanceof ServiceError) || error.code !== "timeout") throw error;
-      throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
-    }
-  }
-
-  async #read<T>(
-    readers: ReaderPool | null,
-    statement: Statement,
-    timeoutMs: number | null,
-    take: (row: readonly unknown[]) => T,
-  ): Promise<ReadRows<T>> {
-    if (readers === null) throw new ServiceError("internal", "there are no readers here");
-    // Start a process first, so that its startup does not count against the query's timeout.
-    if (readers.size === 0)
-      await readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: startMs });
-    const { columns, batches, workedMs } = await readers.query({ ...statement, timeoutMs });
-    const rows: T[] = [];
-    let bytes = 0;
-    for await (const batch of batches) {
-      for (const row of batch) {
-        rows.push(take(row));
-        bytes += 8 * row.length;
-        for (const value of row) if (typeof value === "string") bytes += value.length;
-      }
-      if (bytes > maxBytes) throw tooLarge();
-    }
-    return { columns, rows, tookMs: workedMs?.() ?? 0 };
-  }
+function boundWith(parameters: Parameters, named: NamedValues): unknown[] {
+  const values = bound(parameters);
+  return Array.isArray(values) ? [values, named] : [{ ...values, ...named }];
 }
 
 /** Binds a key to the `patina_N` variables of the generated by-key statements. */
@@ -295,12 +242,6 @@ export function keyValues(key: readonly Value[]): NamedValues {
 /** A row that SQLite gave, as a JSON list. */
 export function cellsOf(row: readonly unknown[]): string {
   return rowText(row.map((raw) => fromSqlExact(raw as SqlValue)));
-}
-
-function tooLarge(): ServiceError {
-  return new ServiceError("refused", `the query gives more than ${maxBytes / 2 ** 20} MiB`, {
-    hint: "subscribe to fewer rows or columns",
-  });
 }
 
 function failureOf(error: unknown): unknown {

@@ -47,6 +47,8 @@ export class Relevance<T extends QueryDependencies> {
   readonly #byTable = new Map<string, Interest<T>>();
   /** For each query, the steps that unregister it. */
   readonly #undo = new Map<T, (() => void)[]>();
+  /** Queries whose rows are being replaced, so that `holds` has not been told of all of them yet. */
+  readonly #changing = new Set<T>();
   readonly #mark: Mark<T>;
 
   constructor(mark: Mark<T>) {
@@ -116,6 +118,13 @@ export class Relevance<T extends QueryDependencies> {
     else take(holders, key, one);
   }
 
+  /** While a query's rows are being replaced, any written row may be one of its new ones. */
+  setChanging(one: T, isChanging: boolean): void {
+    const usesHolders = one.keyed?.sources.some(({ constant }) => constant?.isKey === false);
+    if (isChanging && usesHolders === true) this.#changing.add(one);
+    else this.#changing.delete(one);
+  }
+
   changed({ table: name, keys }: TableChange): void {
     const table = foldCase(name);
     for (const one of this.#any) this.#mark(one, table, null);
@@ -123,6 +132,8 @@ export class Relevance<T extends QueryDependencies> {
     if (interest === undefined) return;
     const rows = keys?.map((key): Written => [encodeKeyText(key), key]) ?? null;
     for (const one of interest.all) this.#mark(one, table, rows);
+    for (const one of this.#changing)
+      if (one.sources?.has(table) === true) this.#mark(one, table, rows);
     for (const { isKey, byValue } of interest.columns.values()) {
       if (rows === null) this.#markAll(byValue, table);
       else if (isKey) {

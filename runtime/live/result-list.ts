@@ -4,7 +4,8 @@
  */
 import type { LiveChange, LiveRow } from "../service/live.ts";
 import { placedChanges } from "./places.ts";
-import { bytesOfRows } from "./row-bytes.ts";
+import { bytesOfRow, bytesOfRows } from "./row-bytes.ts";
+import { finish, type Steps } from "./steps.ts";
 
 /** A change before it has its number. */
 export type RowChange = Omit<LiveChange, "change">;
@@ -49,17 +50,30 @@ export class ResultList {
     ordered: boolean,
     identities: Identities | null = null,
   ): RowChange[] {
+    return finish(this.replacing(fresh, ordered, identities));
+  }
+
+  /** As `replace`, in steps. */
+  *replacing(
+    fresh: readonly string[],
+    ordered: boolean,
+    identities: Identities | null = null,
+  ): Steps<RowChange[]> {
     const before = this.#rows;
-    const from = matchRows(before, fresh, identities);
+    const from = yield* matchRows(before, fresh, identities);
     if (from === null) return [];
-    const now: LiveRow[] = fresh.map((cells, i) => {
+    const now: LiveRow[] = [];
+    let bytes = 0;
+    for (const [i, cells] of fresh.entries()) {
       const was = before[from[i] as number];
-      if (was === undefined) return { row: ++this.#lastRow, cells };
-      return was.cells === cells ? was : { row: was.row, cells };
-    });
+      const row = was?.cells === cells ? was : { row: was?.row ?? ++this.#lastRow, cells };
+      now.push(row);
+      bytes += bytesOfRow(row);
+      yield;
+    }
     this.#rows = now;
-    this.#bytes = bytesOfRows(now);
-    return ordered ? placedChanges(before, now, from) : plainChanges(before, now, from);
+    this.#bytes = bytes;
+    return yield* (ordered ? placedChanges : plainChanges)(before, now, from);
   }
 }
 
@@ -67,18 +81,18 @@ export class ResultList {
  * Matches new rows to old ones.
  * @returns each new row's previous index, or -1 if it has none; null if nothing changed.
  */
-export function matchRows(
+export function* matchRows(
   before: readonly LiveRow[],
   fresh: readonly string[],
   identities: Identities | null,
-): Int32Array | null {
+): Steps<Int32Array | null> {
   const least = Math.min(before.length, fresh.length);
   let head = 0;
-  while (head < least && before[head]?.cells === fresh[head]) head++;
+  for (; head < least && before[head]?.cells === fresh[head]; head++) yield;
   if (head === before.length && head === fresh.length) return null;
   let tail = 0;
   const rest = least - head;
-  while (tail < rest && before.at(-1 - tail)?.cells === fresh.at(-1 - tail)) tail++;
+  for (; tail < rest && before.at(-1 - tail)?.cells === fresh.at(-1 - tail); tail++) yield;
   const from = new Int32Array(fresh.length).fill(-1);
   for (let i = 0; i < head; i++) from[i] = i;
   for (let i = 1; i <= tail; i++) from[fresh.length - i] = before.length - i;
@@ -88,58 +102,68 @@ export function matchRows(
     const places = known.get(cells);
     if (places === undefined) known.set(cells, [i]);
     else places.push(i);
+    yield;
   }
   const added: number[] = [];
   for (let i = head; i < fresh.length - tail; i++) {
     const place = known.get(fresh[i] as string)?.pop();
     if (place === undefined) added.push(i);
     else from[i] = place;
+    yield;
   }
-  const gone = [...known.values()].flat();
+  const gone: number[] = [];
+  for (const places of known.values()) for (const place of places) gone.push(place);
   if (added.length === 0 || gone.length === 0) return from;
-  for (const [was, is] of pairs(before, fresh, gone, added, identities)) from[is] = was;
+  for (const [was, is] of yield* pairs(before, fresh, gone, added, identities)) from[is] = was;
   return from;
 }
 
 type Pair = readonly [was: number, is: number];
 
 /** Pairs removed and added rows that are the same row with changed cells. */
-function pairs(
+function* pairs(
   before: readonly LiveRow[],
   fresh: readonly string[],
   gone: readonly number[],
   added: readonly number[],
   identities: Identities | null,
-): readonly Pair[] {
+): Steps<readonly Pair[]> {
   if (identities !== null) {
-    const known = new Map(gone.map((i) => [identities.before[i] as string, i]));
-    return added.flatMap((is) => {
+    const known = new Map<string, number>();
+    for (const was of gone) {
+      known.set(identities.before[was] as string, was);
+      yield;
+    }
+    const found: Pair[] = [];
+    for (const is of added) {
       const key = identities.now[is] as string;
       const was = known.get(key);
+      if (was !== undefined) found.push([was, is]);
       known.delete(key);
-      return was === undefined ? [] : [[was, is] as const];
-    });
+      yield;
+    }
+    return found;
   }
   const width = widthOf(fresh[0] as string);
   // A single value, as from SELECT count(*).
   if (before.length === 1 && fresh.length === 1 && width === 1) return [[0, 0]];
   if (before.length + fresh.length > maxLookedThrough) return [];
   const was = before.map(({ cells }) => cells);
-  const byFirst = pairsBy(was, fresh, gone, added, 1);
+  const byFirst = yield* pairsBy(was, fresh, gone, added, 1);
   if (byFirst !== null || width < 3) return byFirst ?? [];
-  return pairsBy(was, fresh, gone, added, width - 1) ?? [];
+  return (yield* pairsBy(was, fresh, gone, added, width - 1)) ?? [];
 }
 
 /** Pairs rows by their first `count` columns. Returns null if those are not unique, and so not a key. */
-function pairsBy(
+function* pairsBy(
   before: readonly string[],
   fresh: readonly string[],
   gone: readonly number[],
   added: readonly number[],
   count: number,
-): readonly Pair[] | null {
+): Steps<readonly Pair[] | null> {
   if (count >= widthOf(fresh[0] as string)) return null;
-  const [were, are] = [placesBy(before, count), placesBy(fresh, count)];
+  const [were, are] = [yield* placesBy(before, count), yield* placesBy(fresh, count)];
   if (were === null || are === null) return null;
   const left = new Set(gone);
   return added.flatMap((is) => {
@@ -148,9 +172,16 @@ function pairsBy(
   });
 }
 
-function placesBy(rows: readonly string[], count: number): ReadonlyMap<string, number> | null {
-  const places = new Map(rows.map((cells, i) => [leading(cells, count), i]));
-  return places.size === rows.length ? places : null;
+function* placesBy(
+  rows: readonly string[],
+  count: number,
+): Steps<ReadonlyMap<string, number> | null> {
+  const places = new Map<string, number>();
+  for (const [i, cells] of rows.entries()) {
+    if (places.set(leading(cells, count), i).size <= i) return null;
+    yield;
+  }
+  return places;
 }
 
 function widthOf(cells: string): number {
@@ -182,21 +213,24 @@ function endOfCell(cells: string, at: number): number {
 }
 
 /** Changes without positions: deletes first, then inserts and updates in row order. */
-export function plainChanges(
+export function* plainChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],
   from: Int32Array,
-): RowChange[] {
+): Steps<RowChange[]> {
   const changes: RowChange[] = [];
   const stays = new Uint8Array(before.length);
   for (const place of from) if (place >= 0) stays[place] = 1;
-  before.forEach((row, i) => {
-    if (stays[i] === 0) changes.push({ type: "delete", ...row, place: null });
-  });
-  now.forEach((row, i) => {
+  for (const [i, row] of before.entries()) {
+    if (stays[i] === 1) continue;
+    changes.push({ type: "delete", ...row, place: null });
+    yield;
+  }
+  for (const [i, row] of now.entries()) {
     const was = before[from[i] as number];
-    if (was === row) return;
+    if (was === row) continue;
     changes.push({ type: was === undefined ? "insert" : "update", ...row, place: null });
-  });
+    yield;
+  }
   return changes;
 }

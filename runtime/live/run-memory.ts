@@ -5,13 +5,13 @@ import { ServiceError } from "../service/node-service.ts";
 const smallPart = 1 / 32;
 
 export class RunMemory {
-  readonly #limit: number;
+  readonly limit: number;
   readonly #runs = new Set<Run>();
   #bytes = 0;
 
   /** @param limit the largest result of one subscription, in bytes. */
   constructor(limit: number) {
-    this.#limit = limit;
+    this.limit = limit;
   }
 
   /** The caller must `end` the run. */
@@ -25,9 +25,9 @@ export class RunMemory {
   add(run: Run, bytes: number): void {
     run.bytes += bytes;
     this.#bytes += bytes;
-    if (this.#bytes <= this.#limit) return;
-    if (run.bytes > this.#limit) throw resultTooLarge(this.#limit);
-    if (run.bytes <= this.#limit * smallPart) return;
+    if (this.#bytes <= this.limit) return;
+    if (run.bytes > this.limit) throw resultTooLarge(this.limit);
+    if (run.bytes <= this.limit * smallPart) return;
     // The run that has come furthest continues, so one always finishes.
     for (const other of this.#runs) if (other.bytes > run.bytes) throw tooManyRuns();
   }

@@ -30,9 +30,9 @@ export interface Subscription {
   /** The versions reported to listeners as reflected in the rows. */
   versions: Versions;
   wantVersions: boolean;
-  /** Whether a run is in progress in a reader. */
+  /** Whether a run is in progress in a reader, or its rows are still being worked on. */
   busy: boolean;
-  /** The run in progress in a reader, and since when the writes that it covers have waited. */
+  /** The run in progress, and since when the writes that it covers have waited. */
   running: { readonly beganMs: number; readonly staleMs: number | null } | null;
   /** Settled when it has run for the first time. */
   opening: Promise<void> | null;
@@ -84,11 +84,11 @@ export function infoOf(
     sql: query.request.statement.sql,
     ordered: query.request.ordered,
     listeners: listeners.size,
-    rows: query.rows.length,
+    rows: query.size,
     change: lastChange,
     lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
     cost: cost.part(running === null ? 0 : nowMs - running.beganMs),
-    asks: query.keyed === null ? "all" : "keys",
+    asks: query.asksKeys ? "keys" : "all",
   };
 }
 

@@ -10,7 +10,7 @@ import type { Subscription } from "./subscription.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** After this long the process checks for new commands before it runs the next query. */
-const sliceMs = 8;
+const sliceMs = 4;
 /** A query that takes longer than this gets at most a tenth of the time. */
 const cheapMs = 1;
 const restTimes = 9;
@@ -107,13 +107,14 @@ export class Turns {
   ran(live: Subscription): void {
     const { tookMs, ranAll } = live.query;
     live.cost.add(tookMs);
-    if (tookMs > cheapMs && ranAll && this.#options.runner.hasReaders)
+    if (tookMs > cheapMs && ranAll && this.#options.runner.readers !== null)
       live.restsUntilMs = performance.now() + restTimes * tookMs;
   }
 
   remove(live: Subscription): void {
     this.#stale.delete(live);
     this.relevance.remove(live.query);
+    this.relevance.setChanging(live.query, false);
   }
 
   /** Checks whether tables or views have changed. */

@@ -22,9 +22,12 @@ interface Open {
 export class ReadConnection {
   readonly #path: string;
   readonly #cacheKiB: number;
+  readonly #setUp: (db: Db) => void;
   #open: Open | null = null;
 
-  constructor(path: string, cacheKiB: number) {
+  /** @param setUp called for each new connection. */
+  constructor(path: string, cacheKiB: number, setUp: (db: Db) => void = () => {}) {
+    this.#setUp = setUp;
     this.#path = path;
     this.#cacheKiB = cacheKiB;
   }
@@ -76,6 +79,7 @@ export class ReadConnection {
   #connect(): Open {
     if (this.#open !== null) return this.#open;
     const db = openReader(this.#path, { cacheKiB: this.#cacheKiB });
+    this.#setUp(db);
     this.#open = {
       db,
       begin: db.prepare("BEGIN"),

@@ -21,6 +21,8 @@ export interface ReaderPoolOptions {
   readonly idleMs: number;
   /** The same for the last reader. It stays longer, because more queries are likely and a start is slow. */
   readonly lastIdleMs: number;
+  /** A query fails with `StepTooLongError`, and its reader is killed, if one batch takes longer. Default: no limit. */
+  readonly maxStepMs?: number;
   /** Default: this machine. */
   readonly host?: ReaderHost;
 }
@@ -38,6 +40,12 @@ const lookMs = 25;
 const maxFailures = 3;
 /** A query that was running in this many reader crashes is taken to be their cause. */
 const maxCrashes = 2;
+
+export class StepTooLongError extends ServiceError {
+  constructor() {
+    super("timeout", "the query is too slow for these readers");
+  }
+}
 
 export class ReaderPool implements QueryOwner {
   readonly #options: ReaderPoolOptions;
@@ -80,6 +88,11 @@ export class ReaderPool implements QueryOwner {
     } finally {
       this.#backups.delete(to);
     }
+  }
+
+  /** Starts another reader before one is needed, if the limit allows. */
+  startSpare(): void {
+    if (!this.#closed && this.#mayStart()) this.#start();
   }
 
   /** Stops idle readers to free memory. They are restarted when needed. */
@@ -219,6 +232,7 @@ export class ReaderPool implements QueryOwner {
     for (const reader of this.#readers) {
       if (reader.useless) atMs = Math.min(atMs, this.#host.nowMs() + lookMs);
       if (reader.hasWaiting) atMs = Math.min(atMs, reader.headSinceMs + slowMs + 1);
+      atMs = Math.min(atMs, this.#stepEndMs(reader));
       if (reader.idle) atMs = Math.min(atMs, reader.idleSinceMs + this.#idleLimitMs());
     }
     const soonest = Math.max(atMs, this.#host.nowMs() + 1);
@@ -238,7 +252,10 @@ export class ReaderPool implements QueryOwner {
     const nowMs = this.#host.nowMs();
     for (const query of this.#deadlines) if (query.deadlineMs <= nowMs) this.#timeOut(query);
     for (const reader of this.#readers) {
-      if (reader.isStuck()) {
+      const { at } = reader;
+      const isTooLong = at !== null && this.#stepEndMs(reader) <= nowMs;
+      if (isTooLong) this.#cancel(at, new StepTooLongError());
+      if (isTooLong || reader.isStuck()) {
         // SQLite is running the query and cannot be interrupted.
         this.kills++;
         reader.kill();
@@ -254,6 +271,11 @@ export class ReaderPool implements QueryOwner {
       }
     }
     this.#dispatch();
+  }
+
+  #stepEndMs(reader: PooledReader): number {
+    const { maxStepMs = Infinity } = this.#options;
+    return reader.at === null || reader.killed ? Infinity : reader.headSinceMs + maxStepMs;
   }
 
   #idleLimitMs(): number {

@@ -11,6 +11,7 @@ import { actorId } from "../../core/base/ids.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { inThread } from "../../runtime/live/in-thread.ts";
 import { LiveProcess } from "../../runtime/live/live-process.ts";
+import { type Pace, usualPace } from "../../runtime/live/pace.ts";
 import { cellsOf } from "../../runtime/live/query-runner.ts";
 import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
 import type { LiveSubscription } from "../../runtime/service/live.ts";
@@ -42,11 +43,21 @@ interface Following {
   live: LiveSubscription | null;
 }
 
+/** Makes the few rows of these worlds take the paths of many: slices, several turns, readers. */
+export const slowPace: Pace = {
+  sliceMs: 0,
+  keysOfTurn: 1,
+  rowsOfRun: 6,
+  visitsOfRun: 12,
+  changesOfMessage: 2,
+};
+
 const nobody = { type: "failed" } as const;
 
 export class LiveWorld {
   readonly #draw: Draw;
   readonly #readers: number;
+  readonly #pace: Pace;
   readonly #changesSchema: boolean;
   readonly #folder = mkdtempSync(join(tmpdir(), "patina-live-"));
   readonly #path = join(this.#folder, "a.db");
@@ -83,7 +94,8 @@ export class LiveWorld {
   schemaChanges = 0;
 
   /** @param readers as of `inThread`. @param changesSchema whether the cluster's schema changes, which is costly. */
-  constructor(draw: Draw, readers = 0, changesSchema = true) {
+  constructor(draw: Draw, readers = 0, changesSchema = true, pace = usualPace) {
+    this.#pace = pace;
     this.#changesSchema = changesSchema;
     this.#draw = draw;
     this.#readers = readers;
@@ -123,7 +135,7 @@ export class LiveWorld {
       logPath: `${this.#path}-live`,
       keepMs: 600_000,
       logBytes: 1e9,
-      start: inThread(this.#readers),
+      start: inThread(this.#readers, this.#pace),
     });
     live.restore();
     return live;
@@ -288,7 +300,7 @@ export class LiveWorld {
     const request = { statement, reads: found.reads, schemaVersion: 0, prompt: true, ordered };
     const client = new Subscriber(ordered);
     following.client = client;
-    this.#pace(client);
+    this.#slowDown(client);
     try {
       const start = { from: null, skipRows: false, ordered, versions: false };
       following.live = await this.#live.subscribe(request, start, client);
@@ -305,7 +317,7 @@ export class LiveWorld {
   }
 
   /** Some are slow at times. */
-  #pace(client: Subscriber): void {
+  #slowDown(client: Subscriber): void {
     const draw = this.#draw;
     if (!draw.chance(30)) return;
     client.pace = () => {

@@ -2,10 +2,11 @@
  * Looks for live queries whose clients have other rows than the query gives: `npm run search:live -- [HOW MANY
  * STEPS] [SEED]`. With `--readers` queries run in processes of their own, as those do that take long.
  */
+import { usualPace } from "../../runtime/live/pace.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
-import { LiveWorld } from "./live-world.ts";
+import { LiveWorld, slowPace } from "./live-world.ts";
 
 const stepsOfWorld = 60;
 
@@ -20,7 +21,12 @@ if (!(worlds > 0)) wrongUse(`${count} is no number of steps`, usage);
 
 let [found, compared, changes, refused, byKeys, schemaChanges] = [0, 0, 0, 0, 0, 0];
 for (let n = 0; n < worlds; n++) {
-  const world = new LiveWorld(new Draw(createRng(`${seed} ${n}`)), values.readers ? 2 : 0);
+  const world = new LiveWorld(
+    new Draw(createRng(`${seed} ${n}`)),
+    values.readers ? 2 : 0,
+    true,
+    n % 2 === 0 ? usualPace : slowPace,
+  );
   try {
     for (let i = 0; i < stepsOfWorld; i++) await world.step();
   } catch (error) {

@@ -1,16 +1,22 @@
 /** Random live queries over random schemas; `npm run search:live` looks for longer. */
 import { expect, test } from "vitest";
+import { usualPace } from "../../runtime/live/pace.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { deep } from "../depth.ts";
-import { LiveWorld } from "../live/live-world.ts";
+import { LiveWorld, slowPace } from "../live/live-world.ts";
 
 test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema changes, restarts and crashes", async () => {
   const worlds = deep(12);
   let changes = 0;
   let schemaChanges = 0;
   for (let n = 0; n < worlds; n++) {
-    const world = new LiveWorld(new Draw(createRng(`live queries ${n}`)), 0, n % 6 === 4);
+    const world = new LiveWorld(
+      new Draw(createRng(`live queries ${n}`)),
+      0,
+      n % 6 === 4,
+      n % 2 === 0 ? usualPace : slowPace,
+    );
     try {
       for (let i = 0; i < 60; i++) await world.step();
     } catch (error) {

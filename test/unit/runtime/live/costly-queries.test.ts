@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { LiveQuery } from "../../../../runtime/live/live-query.ts";
 import { QueryRunner } from "../../../../runtime/live/query-runner.ts";
-import { RunSlots } from "../../../../runtime/live/recursive-runs.ts";
+import { RunSlots } from "../../../../runtime/live/live-readers.ts";
 import { infoOf, subscriptionOf } from "../../../../runtime/live/subscription.ts";
 import { storeFiles } from "../store/files.ts";
 
@@ -27,7 +27,6 @@ describe("a live query", () => {
     const query = new LiveQuery(runner, request, () => {});
     runner.begin();
     query.adopt(runner.schema, request.reads);
-    runner.end();
     return query;
   };
 
@@ -36,7 +35,7 @@ describe("a live query", () => {
     ["SELECT count(*) FROM v", false],
     ["WITH c AS (SELECT p FROM e) SELECT * FROM c", true],
   ])("%s may run in the shared process: %s", (sql, isQuick) => {
-    expect(queryOf(sql).isQuick).toBe(isQuick);
+    expect(queryOf(sql).mayRunInline()).toBe(isQuick);
   });
 
   test("shows the lag and cost of a run that has not finished", () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { leastKept, LiveLog } from "../../../../runtime/live/live-log.ts";
+import { finish } from "../../../../runtime/live/steps.ts";
 import type { LiveChange, LiveRequest } from "../../../../runtime/service/live.ts";
 
 const request: LiveRequest = {
@@ -31,7 +32,7 @@ test("LQ03: rows, changes and numbers are there after a crash", () => {
   const log = new LiveLog(path);
   log.begin(live);
   const rows = Array.from({ length: 2500 }, (_, i) => ({ row: i + 1, cells: `["line\\n${i}"]` }));
-  log.keepRows(3, { rows, lastRow: 2600 }, 7);
+  finish(log.keepRows(3, { rows, lastRow: 2600 }, 7));
   log.add(3, [change(8, { type: "delete", row: 1, cells: "[]", place: 0 })], 10);
   log.add(3, [change(9, { row: 2601, cells: "[9]", place: 1 })], 11);
   log.add(3, [change(10, { type: "update", row: 2, cells: "[2]", place: 2499 })], 12);
@@ -56,6 +57,7 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
   const path = logPath();
   const log = new LiveLog(path);
   log.begin(live);
+  finish(log.keepRows(3, { rows: [], lastRow: 0 }, 0));
   log.flush();
   log.abandon();
   const file = new Database(path);
@@ -64,6 +66,7 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
   const next = new LiveLog(path);
   expect([...next.load()]).toEqual([]);
   next.begin(live);
+  finish(next.keepRows(3, { rows: [], lastRow: 0 }, 0));
   // A stop in order has all on the disk.
   next.close();
   const last = new Database(path);
@@ -79,13 +82,13 @@ test("LQ03: of old changes the newest are kept, and all that the rows do not hav
   log.begin(live);
   const all = Array.from({ length: 2 * leastKept }, (_, i) => change(i + 1, {}));
   log.add(3, all, 100);
-  log.purge(3, 0, Infinity);
+  finish(log.purge(3, 0, Infinity));
   expect(log.firstChange(3)).toBe(1);
-  log.purge(3, all.length, 100);
+  finish(log.purge(3, all.length, 100));
   expect(log.firstChange(3)).toBe(1);
-  log.purge(3, all.length, Infinity);
+  finish(log.purge(3, all.length, Infinity));
   expect(log.firstChange(3)).toBe(leastKept + 1);
-  log.forget(3);
+  finish(log.forget(3));
   expect([[...log.load()], log.firstChange(3)]).toEqual([[], null]);
   log.close();
 });
@@ -109,4 +112,28 @@ test("LQ03: what the disk does not take is kept in memory, and found by nobody l
   const nowhere = new LiveLog(join(path, "no", "folder"));
   nowhere.begin(live);
   nowhere.close();
+});
+
+test("LQ03: a crash at any step of storing or deleting rows leaves all of them, or no subscription", () => {
+  const rowsOf = (text: string) =>
+    Array.from({ length: 600 }, (_, i) => ({ row: i + 1, cells: text }));
+  const found = new Set<string>();
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    const path = logPath();
+    const log = new LiveLog(path);
+    log.begin(live);
+    const work = (function* () {
+      yield* log.keepRows(3, { rows: rowsOf("[1]"), lastRow: 600 }, 0);
+      yield* log.keepRows(3, { rows: rowsOf("[2]"), lastRow: 600 }, 600);
+      yield* log.forget(3);
+    })();
+    for (let i = 0; i < steps; i++) isDone = work.next().done === true;
+    log.flush();
+    log.abandon();
+    const next = new LiveLog(path);
+    const rows = [...next.load()].flatMap((kept) => kept.rows);
+    found.add(`${rows.length} ${[...new Set(rows.map(({ cells }) => cells))].join()}`);
+    next.close();
+  }
+  expect([...found]).toEqual(["0 ", "600 [1]", "600 [2]"]);
 });

@@ -1,0 +1,93 @@
+/**
+ * Decides whether a query may run in the process that all subscriptions share. SQLite cannot be interrupted, and one
+ * write can make a quick query slow, so the last run proves nothing. The bytecode (sqlite.org/opcode.html) bounds the
+ * worst case instead: every loop is taken to run inside every other.
+ */
+import { lengthOf } from "../readers/bounded-query.ts";
+import type { Instruction } from "./nondeterminism.ts";
+
+/** SQLite runs this many instructions in some ten milliseconds. */
+const mostInstructions = 1_000_000;
+/** The SQL function that joins call for each table row that they visit. It throws after too many. */
+export const visitFunction = "patina_visit";
+
+/** A width or precision of `printf` that is an argument, or large. */
+const wideFormat = /%[-+ #!,.\d]*(?:\*|\d{4})/;
+/** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
+const loopHead =
+  /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
+
+/**
+ * How many rows each table of the query may have. Infinity if the work between two result rows is bounded anyway; null
+ * if the query may be slow on tables of any size. Not for recursive queries.
+ * @param texts of the query, of the views that it may use, and its text parameters.
+ */
+export function mostRowsInline(
+  program: readonly Instruction[],
+  texts: readonly string[],
+): number | null {
+  if (mayInflate(program, texts) || count(program, /^VOpen/) > 0) return null;
+  if (lengthOf(program) !== "long") return Infinity;
+  // A window reads its rows with several cursors, in loops that the bytecode does not show as such.
+  if (count(program, /^OpenDup$/) > 0) return null;
+  const loops = loopsOf(program);
+  const overTables = loops.filter(({ isOverTable }) => isOverTable).length;
+  // A temporary table may hold a row for each round of all loops over tables.
+  const times = 1 + loops.length - overTables;
+  // A list of VALUES is a coroutine that yields each of its rows.
+  const values = count(program, /^Yield$/) ** count(program, /^InitCoroutine$/);
+  const rounds = mostInstructions / program.length / values ** times;
+  return rounds < 1 ? null : Math.floor(rounds ** (1 / (Math.max(1, overTables) * times)));
+}
+
+/** Whether a re-run for one key is short or stops itself: each of its loops over a table counts the rows it visits. */
+export function countsVisits(program: readonly Instruction[], texts: readonly string[]): boolean {
+  if (mayInflate(program, texts)) return false;
+  const opened = cursorsOf(program, /^OpenRead$/);
+  // An index of a table without rowids finds its row by `NotFound`, and always does.
+  const skipsNoRow = ({ opcode, p1 }: Instruction): boolean =>
+    loopHead.test(opcode) || (opcode === "NotFound" && opened.has(p1));
+  return loopsOf(program).every(({ isOverTable, from }) => {
+    const first = program.slice(from).find((one) => !skipsNoRow(one));
+    // Without subqueries, the other loops go through the lists of IN.
+    return !isOverTable || functionOf(first) === visitFunction;
+  });
+}
+
+interface Loop {
+  /** The address at which each round begins. */
+  readonly from: number;
+  /** Whether it reads a table or an index, an automatic one included. */
+  readonly isOverTable: boolean;
+}
+
+function loopsOf(program: readonly Instruction[]): Loop[] {
+  const tables = cursorsOf(program, /^(?:OpenRead|ReopenIdx|OpenAutoindex)$/);
+  // Sorted rows are read once, which costs no more than collecting them did.
+  const sorted = cursorsOf(program, /^Sort$/);
+  return program
+    .filter(({ opcode, p1 }) => (opcode === "Next" || opcode === "Prev") && !sorted.has(p1))
+    .map(({ p1, p2 }) => ({ from: p2, isOverTable: tables.has(p1) }));
+}
+
+function cursorsOf(program: readonly Instruction[], opcodes: RegExp): ReadonlySet<number> {
+  return new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
+}
+
+/** Whether a function may make a huge value from small ones. The others take about as long as reading their input. */
+function mayInflate(program: readonly Instruction[], texts: readonly string[]): boolean {
+  const called = program.map(functionOf);
+  if (called.includes("zeroblob")) return true;
+  if (called.filter((name) => name === "replace").length > 2) return true;
+  const formats = called.includes("printf") || called.includes("format");
+  return formats && texts.some((text) => wideFormat.test(text));
+}
+
+function functionOf(instruction: Instruction | undefined): string | null {
+  if (instruction === undefined || !instruction.opcode.includes("Func")) return null;
+  return /^\w+/.exec(instruction.p4 ?? "")?.[0].toLowerCase() ?? null;
+}
+
+function count(program: readonly Instruction[], opcodes: RegExp): number {
+  return program.filter(({ opcode }) => opcodes.test(opcode)).length;
+}

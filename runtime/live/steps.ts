@@ -1,0 +1,20 @@
+/** Work that can be paused: a generator that yields after each row. `background.ts` runs it in slices. */
+export type Steps<T = void> = Generator<void, T, void>;
+
+/** Runs the work to its end, without a pause. */
+export function finish<T>(steps: Steps<T>): T {
+  for (;;) {
+    const next = steps.next();
+    if (next.done === true) return next.value;
+  }
+}
+
+/** As `Array.prototype.map`, with one step for each element. */
+export function* mapped<T, U>(list: readonly T[], map: (one: T, i: number) => U): Steps<U[]> {
+  const all: U[] = [];
+  for (const one of list) {
+    all.push(map(one, all.length));
+    yield;
+  }
+  return all;
+}

@@ -1,0 +1,42 @@
+import Database from "better-sqlite3";
+import { afterAll, expect, test } from "vitest";
+import { mostRowsInline } from "../../../../runtime/live/inline-limit.ts";
+import type { Instruction } from "../../../../runtime/live/nondeterminism.ts";
+
+const db = new Database(":memory:");
+db.exec(
+  "CREATE TABLE a (id INTEGER PRIMARY KEY, x, y); CREATE TABLE b (id INTEGER PRIMARY KEY, x, y)",
+);
+afterAll(() => void db.close());
+
+const most = (sql: string): number | null =>
+  mostRowsInline(db.prepare(`EXPLAIN ${sql}`).all() as Instruction[], [sql]);
+
+test.each([
+  ["SELECT y FROM a ORDER BY id LIMIT 9", Infinity, Infinity],
+  ["SELECT count(*), max(lower(y)) FROM a", 20_000, 100_000],
+  ["SELECT y FROM a ORDER BY x LIMIT 9", 20_000, 100_000],
+  ["SELECT x, printf('%5d', count(*)) FROM a GROUP BY x", 10_000, 100_000],
+  ["SELECT count(*) FROM a JOIN b ON b.id = a.x", 20_000, 100_000],
+  ["SELECT count(*) FROM a, b WHERE a.x < b.x", 100, 300],
+  ["SELECT count(*) FROM a WHERE x NOT IN (SELECT b.x + a.x FROM b, a)", 10, 50],
+  [
+    "SELECT count(*) FROM (SELECT DISTINCT a.x, b.y FROM a, b) u, (SELECT DISTINCT a.y, b.x FROM a, b)",
+    1,
+    15,
+  ],
+])("LQ07: %s runs in the shared process on tables of %d to %d rows", (sql, least, highest) => {
+  expect(most(sql)).toBeGreaterThanOrEqual(least);
+  expect(most(sql)).toBeLessThanOrEqual(highest);
+});
+
+test.each([
+  "SELECT hex(zeroblob(x)) FROM a",
+  "SELECT printf('%.*c', x, 'x') FROM a",
+  "SELECT format('%99999999d', x) FROM a",
+  "SELECT replace(replace(replace(x, 'a', x), 'a', x), 'a', x) FROM a",
+  "SELECT y, value FROM a, json_each(a.x)",
+  "SELECT max(y) OVER (ORDER BY x ROWS 9 PRECEDING EXCLUDE TIES) FROM a",
+])("LQ07: %s may be slow on a single row, and never runs there", (sql) => {
+  expect(most(sql)).toBeNull();
+});

@@ -1,0 +1,141 @@
+/** What one subscription costs, others do not wait for. Counted in events, not in time. */
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { inThread } from "../../../../runtime/live/in-thread.ts";
+import { LiveProcess } from "../../../../runtime/live/live-process.ts";
+import { LiveQuery } from "../../../../runtime/live/live-query.ts";
+import { type Pace, usualPace } from "../../../../runtime/live/pace.ts";
+import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
+import { ChangeListeners, listenTo } from "../../../../runtime/writer/change-listeners.ts";
+import { Subscriber } from "../../../live/subscriber.ts";
+import { storeFiles } from "../store/files.ts";
+
+const schema = [
+  "CREATE TABLE probe (id INTEGER PRIMARY KEY, n INT)",
+  "CREATE TABLE knob (id INTEGER PRIMARY KEY, n INT)",
+  "CREATE TABLE big (id INTEGER PRIMARY KEY, knob INT, v INT)",
+  "CREATE INDEX big_knob ON big (knob)",
+  "CREATE TABLE named (name TEXT NOT NULL PRIMARY KEY, big INT, up INT)",
+  "CREATE INDEX named_big ON named (big, up)",
+  "CREATE TABLE bare (name TEXT NOT NULL PRIMARY KEY, big INT, up INT) WITHOUT ROWID",
+  "CREATE INDEX bare_big ON bare (big)",
+];
+const upTo = (rows: number): string =>
+  `WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ${rows})`;
+
+describe("live queries", () => {
+  const files = storeFiles(schema);
+  let running: LiveProcess | null = null;
+  // Before the store is closed.
+  afterEach(() => running?.abandon());
+
+  function started(pace: Pace = usualPace) {
+    const store = files.open("a", { synchronous: "off" });
+    const listeners: ChangeListeners = new ChangeListeners((order) =>
+      listenTo(store, order, listeners),
+    );
+    const live = new LiveProcess({
+      node: {
+        onChange: (changed, wish = { tables: null }) => listeners.add(changed, wish),
+        schema: () => ({ statements: schema, hash: "", tables: [], version: 0 }),
+        onSchema: () => () => {},
+      },
+      path: files.path("state.db"),
+      logPath: files.path("live"),
+      keepMs: 600_000,
+      logBytes: 1e9,
+      start: inThread(2, pace),
+    });
+    running = live;
+    const write = (sql: string): void => {
+      expect(store.transact(Date.now(), (transaction) => transaction.run(sql)).type).not.toBe(
+        "failed",
+      );
+    };
+    const follow = async (sql: string): Promise<Subscriber> => {
+      const inspector = new SqlInspector(() => schema);
+      const found = inspector.inspect(sql);
+      inspector.close();
+      const reads = found.type === "statement" ? found.reads : null;
+      const request = {
+        statement: { sql, parameters: [] },
+        reads,
+        schemaVersion: 0,
+        prompt: true,
+        ordered: false,
+      };
+      const client = new Subscriber(false);
+      await live.subscribe(
+        request,
+        { from: null, skipRows: false, ordered: false, versions: false },
+        client,
+      );
+      await expect.poll(() => client.change, { interval: 5 }).toBe(0);
+      return client;
+    };
+    return { live, write, follow };
+  }
+  const cellsOf = (client: Subscriber): string[] => client.rows.map(({ cells }) => cells);
+
+  // Each would block this thread for days, and the test with it.
+  test("LQ07: go on beside queries that one write makes endless", async () => {
+    const { write, follow } = started();
+    write("INSERT INTO probe VALUES (1, 0)");
+    const from = "FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c";
+    await follow(`SELECT count(*) ${from} WHERE a.v + b.v + c.v < n`);
+    await follow("SELECT knob.id FROM knob, big, named, bare WHERE v + named.up + bare.up < n");
+    const cheap = await Promise.all(
+      ["n FROM probe", "max(n) FROM probe", "n FROM probe, json_each('[1]')"].map((sql) =>
+        follow(`SELECT ${sql}`),
+      ),
+    );
+    for (const table of ["big", "named", "bare"])
+      write(`INSERT INTO ${table} ${upTo(10_000)} SELECT x, x, x FROM c`);
+    write("INSERT INTO knob VALUES (1, 0)");
+    for (const n of [1, 2]) {
+      write(`UPDATE probe SET n = ${n}`);
+      await expect.poll(() => cheap.flatMap(cellsOf)).toEqual([`[${n}]`, `[${n}]`, `[${n}]`]);
+    }
+  });
+
+  test("LQ07: are told of a write while another one's many new rows are being sent", async () => {
+    const { write, follow } = started({ ...usualPace, sliceMs: 0 });
+    write(`INSERT INTO big ${upTo(3000)} SELECT x, 1, x FROM c`);
+    const many = await follow("SELECT big.id FROM knob JOIN big ON knob = n");
+    const cheap = await follow("SELECT n FROM probe");
+    write("INSERT INTO knob VALUES (1, 1)");
+    const turn = () => new Promise((resolve) => setImmediate(resolve));
+    while (many.change === 0) await turn();
+    write("INSERT INTO probe VALUES (1, 1)");
+    while (cheap.change === 0) await turn();
+    expect(many.rows.length).toBeLessThan(3000);
+    await expect.poll(() => many.rows.length).toBe(3000);
+  });
+
+  test.each([
+    "SELECT v FROM knob JOIN big ON knob = n WHERE v > 0",
+    "SELECT name FROM big JOIN named ON big = big.id WHERE up = 1 AND knob IN (1, 2) ORDER BY name",
+    "SELECT name FROM knob JOIN big ON knob = n JOIN bare ON big = big.id WHERE up > v",
+    "SELECT printf('%s:%d', name, up) FROM named WHERE big = 7",
+  ])("LQ07: %s is asked by keys, since it can be stopped", async (sql) => {
+    const { live, follow } = started();
+    await follow(sql);
+    expect(await live.list()).toMatchObject([{ asks: "keys" }]);
+  });
+
+  test("LQ01: drop a row that left while a reader was finding it", async () => {
+    const { write, follow } = started();
+    const client = await follow("SELECT id FROM big WHERE knob = 1");
+    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
+      this: LiveQuery,
+    ) {
+      const replacing = await this.runLater();
+      write("UPDATE big SET knob = 2 WHERE id = 7");
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      return replacing;
+    });
+    onTestFinished(() => runs.mockRestore());
+    write(`INSERT INTO big ${upTo(2500)} SELECT x, 1, x FROM c`);
+    await expect.poll(() => client.change).toBe(2501);
+    expect(cellsOf(client)).not.toContain("[7]");
+  });
+});
