@@ -1,10 +1,12 @@
 /** Load for live queries, of any node that speaks Corrosion's API: streams that are read with little work, and writes beside them. */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Figure, freshIds, insert, warmUpSeconds } from "./cluster-driver.ts";
+import { type Figure, freshIds, insert } from "./cluster-driver.ts";
 import { LoadConnection, quantile, steadily } from "./http-load.ts";
 
 const connectionsForWrites = 16;
+/** Not counted. At this rate V8 takes so long to compile what a version runs through. */
+const warmUpSeconds = 10;
 /** After the last write a line may take so long. */
 const lateMs = 2000;
 

@@ -346,6 +346,11 @@ export class SqliteStore implements Store {
     this.#work.guard(() => this.#engine.checkpoint());
   }
 
+  /** Writes buffered clocks and versions to their tables. The store does so by itself when there are many. */
+  fold(): void {
+    this.#work.guard(() => this.#engine.foldNow());
+  }
+
   get collection(): Collection {
     return this.#engine.collected.collection;
   }

@@ -9,6 +9,8 @@ import type { OutcomeTable } from "./outcome-table.ts";
 
 /** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
 const saveEveryMs = 15_000;
+/** Left to the next checkpoint, thousands of versions would be folded at once, and stop the writer for 30 ms. */
+const versionsWorthFolding = 128;
 const forgetEveryMs = 60_000;
 /** How often to check whether versions held back for canary tables are due. */
 const releaseEveryMs = 1000;
@@ -97,6 +99,7 @@ export class Maintenance {
       this.#unsaved = false;
       return "now";
     }
+    if (this.#store.engine.log.tailSize >= versionsWorthFolding) this.#store.fold();
     if (this.#store.forgetDead(clocksAtOnce)) {
       this.#unsaved = true;
       return "now";
