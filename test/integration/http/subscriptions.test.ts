@@ -225,7 +225,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     await write(served, "INSERT INTO kv VALUES ('a', hex(zeroblob(10000000)))");
     const stream = await subscribe(served);
     stream.pause();
-    while ((await queuedBytes(served)) > 0) await new Promise((resolve) => setTimeout(resolve, 50));
+    await expect.poll(() => metric(served, "patina_http_streams")).toBe(0);
     stream.resume();
     expect(await stream.over()).toBe("broken");
   });
