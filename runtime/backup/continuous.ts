@@ -25,6 +25,13 @@ const lookMs = 5000;
 /** Tolerance on the interval, so that a backup that starts slightly early is not skipped. */
 const slackMs = 2000;
 
+/**
+ * A process that does no work for this long waits for a disk or mount that hangs. It would stop all later backups, and
+ * its open read would keep the write-ahead log growing.
+ */
+const stalledMs = 600_000;
+const leastWorkMs = 5;
+
 export class ContinuousBackup {
   readonly #options: ContinuousOptions;
   #child: Child<BackupCommand, BackupAnswer> | null = null;
@@ -87,10 +94,20 @@ export class ContinuousBackup {
         child.kill();
       },
       ended: () => {
+        clearInterval(watching);
         this.#child = null;
         if (!this.#closed) this.#handleAnswer(answer);
       },
     });
+    let workedMs = 0;
+    const watching = setInterval(() => {
+      const before = workedMs;
+      workedMs = child.workedMs() ?? Infinity;
+      if (workedMs === Infinity || workedMs - before >= leastWorkMs) return;
+      const why = `it made no progress for ${stalledMs / 60_000} minutes; check that ${target} answers`;
+      answer = { type: "failed", why };
+      child.kill();
+    }, stalledMs).unref();
     this.#child = child;
     child.send({
       path: db.path,
