@@ -78,6 +78,8 @@ export class Maintenance {
   get forgettable(): boolean {
     let [rows, dead] = [0, 0];
     for (const plan of this.#store.engine.plans.values()) {
+      // No round frees these, so they would ask for one after another.
+      if (plan.schema.regional === true) continue;
       rows += plan.sum.rows;
       dead += plan.dead;
     }
