@@ -35,6 +35,8 @@ export interface Doublecheck {
 export type TaskResult = RunResult & {
   readonly run?: number;
   readonly doublecheck?: Doublecheck;
+  /** The command that repeats a failed `--doublecheck`. */
+  readonly repro?: string;
 };
 
 /** The `patina sim …` command, without the seed, that repeats a run of this plan with this many nodes. */
@@ -144,7 +146,10 @@ function writeDump(run: Run, path: string): void {
 async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {
   const second = await runOnce(plan, seed, { trace: null, dump: null });
   const equal = withoutWallTime(first) === withoutWallTime(second);
-  return { ...first, ok: first.ok && equal, doublecheck: { equal, traceHash: second.traceHash } };
+  const checked = { ...first, doublecheck: { equal, traceHash: second.traceHash } };
+  if (equal) return checked;
+  const repro = `${commandOf(plan, first.nodes)} --seed ${shellWord(seed)} --doublecheck`;
+  return { ...checked, ok: false, repro };
 }
 
 /** The result without its wall-clock time: everything that must be the same in a repeated run. */

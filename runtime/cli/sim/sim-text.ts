@@ -119,10 +119,7 @@ export function sweepText(report: SweepReport, paint: Paint): string[] {
   ];
   for (const result of report.failed.slice(0, mostListed)) {
     lines.push(`run ${result.run}: ${verdict(result, paint)}`, ...violationLines(result, paint));
-    if (result.violations.length === 0)
-      lines.push(
-        `  repeat with: patina sim ${report.scenario} --nodes ${result.nodes} --seed ${result.seed}`,
-      );
+    if (result.repro !== undefined) lines.push(`  repeat with: ${result.repro}`);
   }
   if (failed > mostListed)
     lines.push(`and ${plural(failed - mostListed, "more failed run")}; --json has them all`);
