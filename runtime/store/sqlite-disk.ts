@@ -21,7 +21,7 @@ import type {
   VersionRange,
 } from "../../core/node/store.ts";
 import { storedStatements } from "./file/stored-statements.ts";
-import { SchemaRefusedError } from "./schema/apply-schema.ts";
+import { SchemaRefusedError } from "./schema/schema-refusal.ts";
 import { type FileLook, readFileContents } from "./file/file-contents.ts";
 import type { LocalTransaction } from "./local/local-transaction.ts";
 import { corruptOneCell } from "./check/corrupt-cell.ts";

@@ -22,7 +22,8 @@ import type {
   OwnInserts,
 } from "../../core/node/store.ts";
 import { targetChunkBytes } from "../../core/wire/limits.ts";
-import { type ApplyOptions, installCapture, SchemaRefusedError } from "./schema/apply-schema.ts";
+import { type ApplyOptions, installCapture } from "./schema/apply-schema.ts";
+import { SchemaRefusedError } from "./schema/schema-refusal.ts";
 import { ClusterSchema } from "./schema/cluster-schema.ts";
 import type { Conflict } from "./schema/constraints.ts";
 import { Capture } from "./capture/capture.ts";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { freePagesOf } from "../store/engine/upkeep.ts";
 import { asideCounts } from "../store/engine/counts.ts";
 import { storedSchema, storedStatements } from "../store/file/stored-statements.ts";
-import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../store/schema/schema-refusal.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
 import { describeAsideChange, describeSchemaChange } from "../store/schema/change-summary.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";

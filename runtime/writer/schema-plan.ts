@@ -8,7 +8,7 @@ import { foldCase, parseSchema } from "../../core/crdt/parse-schema.ts";
 import type { SchemaPlan } from "../service/node-service.ts";
 import { storedSchema, storedStatements } from "../store/file/stored-statements.ts";
 import { isWord, quoteName } from "../store/sql/quoting.ts";
-import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../store/schema/schema-refusal.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn } from "../store/schema/rebuilt.ts";
 import { describeSchemaChange } from "../store/schema/change-summary.ts";

@@ -7,7 +7,7 @@ import { writeAgain } from "../../core/node/write-again.ts";
 import { assert } from "../../core/base/assert.ts";
 import { machineMs } from "../process/clock.ts";
 import { storedSchema } from "../store/file/stored-statements.ts";
-import { SchemaRefusedError } from "../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../store/schema/schema-refusal.ts";
 import { deadReferences } from "../store/schema/dead-references.ts";
 import { StoreOpenError } from "../store/engine/open-database.ts";
 import { isAboutRow, StoreError, storeError } from "../store/file/store-error.ts";

@@ -19,7 +19,7 @@ import type { ServiceError, Statement } from "../../runtime/service/node-service
 import { bound } from "../../runtime/service/query-rules.ts";
 import { storedStatements } from "../../runtime/store/file/stored-statements.ts";
 import { openReader } from "../../runtime/store/local/reader.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { ChangeListeners, listenTo } from "../../runtime/writer/change-listeners.ts";
 import type { Draw } from "../../sim/random-schema/draw.ts";

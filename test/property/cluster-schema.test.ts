@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Chunk, CommitOutcome } from "../../core/node/store.ts";
 import { storedStatements } from "../../runtime/store/file/stored-statements.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { deep } from "../depth.ts";
 

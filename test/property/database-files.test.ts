@@ -10,7 +10,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Chunk, Served } from "../../core/node/store.ts";
-import { SchemaRefusedError } from "../../runtime/store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
 import { StoreOpenError } from "../../runtime/store/engine/open-database.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { StoreError } from "../../runtime/store/file/store-error.ts";

@@ -3,7 +3,7 @@
  * and retries until the rest is accepted.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
-import { SchemaRefusedError } from "../../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import {
   formatRefusal,
   type SchemaRefusal,

@@ -3,7 +3,7 @@ import { actorId } from "../../../core/base/ids.ts";
 import type { Value } from "../../client/client.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
-import { SchemaRefusedError } from "../../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { formatRefusal, type SchemaSource } from "../../store/sql/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";

@@ -39,7 +39,8 @@ import {
   releaseQuarantined,
 } from "../merge/quarantine.ts";
 import { receiveVersions } from "../merge/receive.ts";
-import { type ApplyOptions, installCapture, SchemaRefusedError } from "../schema/apply-schema.ts";
+import { type ApplyOptions, installCapture } from "../schema/apply-schema.ts";
+import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { MissingAsideTableError } from "../tables/row-store.ts";
 import { copyToSuccessor, keepDefaults } from "./copy-rows.ts";

@@ -1,11 +1,7 @@
 /** Changes the tables of an open store atomically, together with the in-memory state that describes them. */
 import { goneIn, schemaTable } from "../../../core/crdt/schema-rows.ts";
-import {
-  type ApplyOptions,
-  applySchema,
-  installCapture,
-  SchemaRefusedError,
-} from "../schema/apply-schema.ts";
+import { type ApplyOptions, applySchema, installCapture } from "../schema/apply-schema.ts";
+import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema } from "../schema/cluster-schema.ts";
 import { loadPlans, schemaTraits } from "../schema/stored-objects.ts";
 import { hasConstraints } from "../schema/constraints.ts";

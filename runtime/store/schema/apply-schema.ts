@@ -2,17 +2,16 @@
  * Makes the database match the schema files, in one transaction. Creates new tables, columns, indexes, views and
  * triggers, and recreates changed views and triggers. Never drops anything that holds data.
  */
-import Database from "better-sqlite3";
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
-import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { type TableSchema } from "../../../core/crdt/schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { schemaTable, schemaTableSql } from "../../../core/crdt/schema-rows.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import { schemaChange } from "../../../core/crdt/schema-change.ts";
-import { valuesEqual, type Value } from "../../../core/crdt/value.ts";
-import { addColumns, changeChecks, redefine, workOutColumns } from "./add-columns.ts";
-import { tableStatements, keepAside, literal } from "./aside-schema.ts";
+import { tableStatements, keepAside } from "./aside-schema.ts";
+import { TableAlterer } from "./alter-table.ts";
+import { attempt, refuseObject, SchemaRefusedError, withObjectName } from "./schema-refusal.ts";
 import type { Capture } from "../capture/capture.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import type { Db } from "../file/db.ts";
@@ -22,22 +21,17 @@ import {
   formatBirths,
   hasSchemaTable,
   ownKind,
-  parseBirths,
   type StoredObject,
   storedObjects,
 } from "./stored-objects.ts";
 import { keptTables } from "./kept-tables.ts";
-import { essenceOf } from "./loose-definitions.ts";
 import { keyOfUnfit } from "./unfit-rows.ts";
 import { brokenByRegions } from "./region-references.ts";
 import { brokenBody } from "./schema-bodies.ts";
-import { withKeyNotNull, withKeysNotNull } from "./key-not-null.ts";
-import { type Redefined, tableDiff } from "./schema-diff.ts";
+import { withKeysNotNull } from "./key-not-null.ts";
 import {
-  formatRefusal,
   type ObjectKind,
   type SchemaObject,
-  type SchemaRefusal,
   type SchemaSource,
   splitSchema,
 } from "../sql/schema-source.ts";
@@ -48,27 +42,14 @@ import {
   makeConflictsView,
   MovingRows,
 } from "./aside-tables.ts";
-import { checkExpressions } from "../sql/check-expressions.ts";
-import { defaultClause, givesNull, whyNoExpression, withConstants } from "./expression-defaults.ts";
-import { typeOfAffinity } from "../file/sql-value.ts";
+import { whyNoExpression, withConstants } from "./expression-defaults.ts";
 import { isAboutRow } from "../file/store-error.ts";
-import { asideNameOf, birthsAfter, clockTableSql, type TablePlan } from "../tables/table-plan.ts";
+import { birthsAfter, clockTableSql, type TablePlan } from "../tables/table-plan.ts";
 import { mayHaveRowids, rowidClockTableSql } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { halfOf, VirtualTriggers } from "../sql/virtual-triggers.ts";
-
-/** The schema files cannot be applied; nothing changed. */
-export class SchemaRefusedError extends RangeError {
-  override name = "SchemaRefusedError";
-  readonly refusal: SchemaRefusal;
-
-  constructor(refusal: SchemaRefusal) {
-    super(formatRefusal(refusal));
-    this.refusal = refusal;
-  }
-}
 
 /** Tables to recreate empty. */
 export interface Emptied {
@@ -177,7 +158,7 @@ class Applying {
       const stored = this.#stored.get(foldCase(object.name));
       // A view may become a table; it is gone by now.
       if (stored?.kind !== "table") this.#createTable(object, schema);
-      else if (stored.sql !== object.sql) this.#growTable(object, stored, schema);
+      else if (stored.sql !== object.sql) this.#alterTable(object, stored, schema);
     }
     for (const kind of ["index", "virtual", "view", "trigger"] as const) {
       for (const object of this.#objects) {
@@ -190,10 +171,7 @@ class Applying {
     if (this.#changed) {
       this.#createOwn([...schemas.values()]);
       this.#refuseBroken([...schemas.values()]);
-      this.#search.finish(
-        (object) => this.#made.has(object),
-        (object, work) => this.#try(object, work),
-      );
+      this.#search.finish((object) => this.#made.has(object), attempt);
     }
     return this.#changed;
   }
@@ -203,12 +181,12 @@ class Applying {
     const broken = brokenBody(this.#engine.db, this.#objects);
     if (broken !== null) {
       const { object, why } = broken;
-      this.#refuse(object, `${object.kind} ${object.name}: ${why}`);
+      refuseObject(object, `${object.kind} ${object.name}: ${why}`);
     }
     const apart = brokenByRegions(this.#engine.db, schemas);
     const object = this.#named.get(foldCase(apart?.table ?? ""));
     if (apart !== null && object !== undefined)
-      this.#refuse(object, withObjectName(object, apart.why));
+      refuseObject(object, withObjectName(object, apart.why));
   }
 
   /**
@@ -222,7 +200,7 @@ class Applying {
     const before = this.#stored.get(foldCase(name));
     if (asks === null || (before !== undefined && asksForTime(kind, tokenize(before.sql)) === asks))
       return;
-    this.#refuse(object, withObjectName(object, asks));
+    refuseObject(object, withObjectName(object, asks));
   }
 
   #createIndex(object: SchemaObject, schema: TableSchema): void {
@@ -243,7 +221,7 @@ class Applying {
   ): boolean {
     const { db } = this.#engine;
     // Preparing reveals the errors that do not depend on any row.
-    this.#try(object, () => db.prepare(object.sql));
+    attempt(object, () => db.prepare(object.sql));
     try {
       db.exec(object.sql);
       return true;
@@ -278,10 +256,10 @@ class Applying {
       const { message } = error as Error;
       // These errors do not depend on any row, so moving rows would not help.
       if (/^(error in|no such|near|non-deterministic) | prohibited in /.test(message))
-        this.#refuse(object, withObjectName(object, withHint(message)));
+        refuseObject(object, withObjectName(object, withHint(message)));
       leaveRowids(this.#engine, schema);
       const moving = new MovingRows(db, before);
-      this.#try(object, change);
+      attempt(object, change);
       keepAside(db, schema, uniqueIndexesOf(db, schema));
       moving.back(schema);
     }
@@ -317,7 +295,7 @@ class Applying {
       const schema = withConstants(parsed.tables[0] as TableSchema);
       this.#refuseDefaults(object, parsed.tables[0] as TableSchema);
       if (schema.columns.length > maxColumns) {
-        this.#refuse(
+        refuseObject(
           object,
           `table ${object.name} has more than ${maxColumns} columns; cut it into two`,
         );
@@ -333,7 +311,7 @@ class Applying {
     for (const column of schema.columns) {
       if (known.some(({ name }) => name === column.name)) continue;
       const why = whyNoExpression(schema, column);
-      if (why !== null) this.#refuse(object, why);
+      if (why !== null) refuseObject(object, why);
     }
   }
 
@@ -351,16 +329,16 @@ class Applying {
       }
       if (stored.kind === "virtual" && object.sql !== stored.sql) {
         const why = `virtual table ${stored.name} holds rows and stays as it was; take another name`;
-        this.#refuse(object, why);
+        refuseObject(object, why);
       }
       if (object.kind !== stored.kind || object.local !== (stored.local === 1)) {
         const was = stored.local === 1 ? "local" : "replicated";
-        this.#refuse(object, `table ${stored.name} was ${was} and stays so; take another name`);
+        refuseObject(object, `table ${stored.name} was ${was} and stays so; take another name`);
       }
     }
     for (const object of this.#objects) {
       const why = object.kind === "virtual" ? this.#search.whyNotKept(object) : null;
-      if (why !== null) this.#refuse(object, `virtual table ${object.name}: ${why}`);
+      if (why !== null) refuseObject(object, `virtual table ${object.name}: ${why}`);
     }
     const now = [...this.#engine.plans.values()].map(({ schema }) => schema);
     for (const schema of now) {
@@ -368,7 +346,7 @@ class Applying {
       const object = this.#named.get(foldCase(schema.name));
       if (object === undefined) continue;
       const why = schemaChange([schema], next === undefined ? [] : [next]);
-      if (why !== null) this.#refuse(object, why);
+      if (why !== null) refuseObject(object, why);
     }
   }
 
@@ -405,127 +383,11 @@ class Applying {
     this.#remember(object, formatBirths(birthsAfter(new Map(), schema, 0)), keyed);
   }
 
-  #growTable(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
+  #alterTable(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
     this.#changedTables.add(foldCase(object.name));
-    const now = splitSchema([{ name: "stored", text: stored.sql }]);
-    const before = now.ok ? now.objects[0] : undefined;
-    if (before === undefined)
-      throw new Error(`table ${stored.name} is stored as what it cannot be`);
-    const diff = tableDiff(before, object);
-    if (diff.type === "refused") this.#refuse(object, diff.why);
-    const { added, dropped } = diff.checks;
-    const isRewritten = diff.redefined.length + added.length + dropped.length > 0;
-    if (isRewritten) this.#refuseInvalidSql(object);
-    for (const redefined of diff.redefined) this.#redefine(object, redefined, schema);
-    // A CHECK that comes along may be about a new column.
-    if (diff.added.length > 0) this.#addColumns(object, stored, diff.added, schema);
-    if (added.length + dropped.length > 0)
-      this.#try(object, () => changeChecks(this.#engine.db, object.name, diff.checks));
-    if (isRewritten && schema === null) this.#refuseViolatedChecks(object);
-    const births =
-      schema === null
-        ? "[]"
-        : formatBirths(birthsAfter(parseBirths(stored.since), schema, this.#engine.lastId));
-    this.#engine.db
-      .prepare("UPDATE patina_object SET sql = ?, since = ? WHERE n = ?")
-      .run(object.sql, births, stored.n);
+    const alterer = new TableAlterer(this.#engine, (...change) => this.#runDespiteRows(...change));
+    alterer.alter(object, stored, schema);
     this.#changed = true;
-  }
-
-  /**
-   * Tries the statement on an empty database. SQLite would notice errors in the edited text only when it reloads the
-   * schema.
-   */
-  #refuseInvalidSql(object: SchemaObject): void {
-    const db = new Database(":memory:");
-    try {
-      this.#try(object, () => db.exec(object.sql));
-    } finally {
-      db.close();
-    }
-  }
-
-  /** Refuses CHECKs that existing rows break: local tables allow no exceptions. */
-  #refuseViolatedChecks(object: SchemaObject): void {
-    const { db } = this.#engine;
-    for (const { sql } of checkExpressions(object.sql)) {
-      const broken = db.prepare(
-        `SELECT 1 FROM ${quoteName(object.name)} WHERE NOT (${sql}) LIMIT 1`,
-      );
-      this.#try(object, () => {
-        if (broken.get() !== undefined)
-          throw new Error(`a row breaks CHECK (${sql}); correct it first`);
-      });
-    }
-  }
-
-  /**
-   * Changes a column's definition in place. Rows that were inserted without the column must keep the same value. Key
-   * columns and columns of local tables must keep their type and NOT NULL.
-   */
-  #redefine(
-    object: SchemaObject,
-    { column, was, sql, why }: Redefined,
-    schema: TableSchema | null,
-  ): void {
-    const plan = this.#engine.plans.get(object.name);
-    const valueIn = (table: TableSchema | undefined): Value =>
-      table?.columns.find(({ name }) => name === column)?.defaultValue ?? null;
-    const before = plan?.schema.columns.findIndex(({ name }) => name === column) ?? -1;
-    const isKey = plan?.schema.keyColumns.includes(before) ?? true;
-    const isFixed = schema === null || isKey;
-    const keeps = { type: isFixed || schema.strict, notNull: isFixed };
-    if (essenceOf(was, keeps) !== essenceOf(sql, keeps)) this.#refuse(object, why);
-    const sameDefault = defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql));
-    if (schema === null || plan === undefined) {
-      if (!sameDefault) this.#refuse(object, why);
-    } else {
-      const [value, next] = [valueIn(plan.schema), valueIn(schema)];
-      // Rows with no value in the column show the default, which must be the same on all nodes.
-      if (!valuesEqual(value, next)) {
-        const loosened = next === null && defaultIn(was) === undefined && sameDefault;
-        const mend = loosened
-          ? `write DEFAULT ${literal(this.#engine.db, value)} where NOT NULL was`
-          : "put it back and give the value in the INSERT, or add a column of another name";
-        this.#refuse(object, why.replace(/in place; .*$/s, `in place; ${mend}`));
-      }
-      const isOld = (plan.births.get(idOfColumn(plan.schema, column))?.since ?? 0) === 0;
-      if (!sameDefault && !givesNull(was) && !isOld) this.#refuse(object, why);
-    }
-    const next = schema === null ? sql : withKeyNotNull(sql, schema, column);
-    this.#try(object, () => redefine(this.#engine.db, object.name, next));
-  }
-
-  #addColumns(
-    object: SchemaObject,
-    stored: StoredObject,
-    added: readonly string[],
-    schema: TableSchema | null,
-  ): void {
-    const add = () => addColumns(this.#engine.db, object.name, added);
-    const plan = this.#engine.plans.get(object.name);
-    if (schema === null || plan === undefined) {
-      this.#try(object, add);
-      return;
-    }
-    if (hasAside(this.#engine.db, schema)) this.#growAside(stored, schema);
-    this.#runDespiteRows(object, schema, plan.schema, () => {
-      add();
-      workOutColumns(this.#engine.db, object.name);
-    });
-  }
-
-  #growAside(stored: StoredObject, schema: TableSchema): void {
-    const before = parseBirths(stored.since);
-    for (const i of schema.dataColumns) {
-      const column = schema.columns[i] as ColumnSchema;
-      if (before.has(idOf(column))) continue;
-      const table = quoteName(asideNameOf(schema.name));
-      const value = literal(this.#engine.db, column.defaultValue);
-      this.#run(
-        `ALTER TABLE ${table} ADD COLUMN ${quoteName(column.name)} ${typeOfAffinity(column.affinity)} DEFAULT ${value}`,
-      );
-    }
   }
 
   #createOther(object: SchemaObject): void {
@@ -536,15 +398,7 @@ class Applying {
 
   /** Runs a user's statement, and reports SQLite's error with file and line. */
   #create(object: SchemaObject, sql: string): void {
-    this.#try(object, () => this.#run(sql));
-  }
-
-  #try(object: SchemaObject, change: () => void): void {
-    try {
-      change();
-    } catch (error) {
-      this.#refuse(object, withObjectName(object, withHint((error as Error).message)));
-    }
+    attempt(object, () => this.#run(sql));
   }
 
   #run(sql: string): void {
@@ -569,24 +423,6 @@ class Applying {
       );
     this.#changed = true;
   }
-
-  #refuse(object: SchemaObject, why: string): never {
-    const { source, line, name } = object;
-    throw new SchemaRefusedError({ source, line, name, why });
-  }
-}
-
-function withObjectName({ kind, name }: SchemaObject, why: string): string {
-  return `${kind === "virtual" ? "virtual table" : kind} ${name}: ${why}`;
-}
-
-function idOfColumn({ columns }: TableSchema, name: string): string {
-  const column = columns.find((one) => one.name === name);
-  return column === undefined ? name : idOf(column);
-}
-
-function defaultIn(definition: string): string | undefined {
-  return defaultClause(definition)?.expression;
 }
 
 /** All column names, including generated columns. */

@@ -10,7 +10,8 @@ import type { Op, ReceiveOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
-import { type ApplyOptions, SchemaRefusedError } from "./apply-schema.ts";
+import { type ApplyOptions } from "./apply-schema.ts";
+import { SchemaRefusedError } from "./schema-refusal.ts";
 import {
   type ClusterSource,
   clusterSources,

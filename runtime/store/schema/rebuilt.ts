@@ -14,7 +14,7 @@ import { quoteName } from "../sql/quoting.ts";
 import type { SchemaObject } from "../sql/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
-import { SchemaRefusedError } from "./apply-schema.ts";
+import { SchemaRefusedError } from "./schema-refusal.ts";
 
 export interface Rebuilt {
   readonly from: TableSchema;

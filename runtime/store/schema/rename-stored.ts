@@ -21,7 +21,7 @@ import { halfOf } from "../sql/virtual-triggers.ts";
 import { isTable, rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import { asideNameOf, clockNameOf } from "../tables/table-plan.ts";
-import { SchemaRefusedError } from "./apply-schema.ts";
+import { SchemaRefusedError } from "./schema-refusal.ts";
 
 interface Renaming {
   readonly stored: SchemaObject;

@@ -7,7 +7,7 @@ import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { carryRegion } from "../../../core/node/carry-region.ts";
 import { carryOver } from "../../../core/node/write-unseen.ts";
 import { randomHexId } from "../../process/random.ts";
-import { SchemaRefusedError } from "../../store/schema/apply-schema.ts";
+import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../author-key.ts";

@@ -1,0 +1,168 @@
+/** Changes an existing table in place: new columns, other CHECKs, and definitions that leave every value as it is. */
+import Database from "better-sqlite3";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../core/crdt/schema.ts";
+import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import type { Engine } from "../engine/engine.ts";
+import { typeOfAffinity } from "../file/sql-value.ts";
+import { checkExpressions } from "../sql/check-expressions.ts";
+import { quoteName } from "../sql/quoting.ts";
+import { type SchemaObject, splitSchema } from "../sql/schema-source.ts";
+import { asideNameOf, birthsAfter } from "../tables/table-plan.ts";
+import { addColumns, changeChecks, redefine, workOutColumns } from "./add-columns.ts";
+import { literal } from "./aside-schema.ts";
+import { hasAside } from "./aside-tables.ts";
+import { defaultClause, givesNull } from "./expression-defaults.ts";
+import { withKeyNotNull } from "./key-not-null.ts";
+import { essenceOf } from "./loose-definitions.ts";
+import { type Redefined, tableDiff } from "./schema-diff.ts";
+import { attempt, refuseObject } from "./schema-refusal.ts";
+import { formatBirths, parseBirths, type StoredObject } from "./stored-objects.ts";
+
+/** Makes a change that existing rows may block. @param before the table's columns before the change. */
+export type DespiteRows = (
+  object: SchemaObject,
+  schema: TableSchema,
+  before: TableSchema,
+  change: () => void,
+) => void;
+
+export class TableAlterer {
+  readonly #engine: Engine;
+  readonly #despiteRows: DespiteRows;
+
+  constructor(engine: Engine, despiteRows: DespiteRows) {
+    this.#engine = engine;
+    this.#despiteRows = despiteRows;
+  }
+
+  /** @param schema null for a local table. @throws SchemaRefusedError */
+  alter(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
+    const now = splitSchema([{ name: "stored", text: stored.sql }]);
+    const before = now.ok ? now.objects[0] : undefined;
+    if (before === undefined)
+      throw new Error(`table ${stored.name} is stored as what it cannot be`);
+    const diff = tableDiff(before, object);
+    if (diff.type === "refused") refuseObject(object, diff.why);
+    const { added, dropped } = diff.checks;
+    const isRewritten = diff.redefined.length + added.length + dropped.length > 0;
+    if (isRewritten) this.#refuseInvalidSql(object);
+    for (const redefined of diff.redefined) this.#redefine(object, redefined, schema);
+    // A CHECK that comes along may be about a new column.
+    if (diff.added.length > 0) this.#addColumns(object, stored, diff.added, schema);
+    if (added.length + dropped.length > 0)
+      attempt(object, () => changeChecks(this.#engine.db, object.name, diff.checks));
+    if (isRewritten && schema === null) this.#refuseViolatedChecks(object);
+    const births =
+      schema === null
+        ? "[]"
+        : formatBirths(birthsAfter(parseBirths(stored.since), schema, this.#engine.lastId));
+    this.#engine.db
+      .prepare("UPDATE patina_object SET sql = ?, since = ? WHERE n = ?")
+      .run(object.sql, births, stored.n);
+  }
+
+  /**
+   * Tries the statement on an empty database. SQLite would notice errors in the edited text only when it reloads the
+   * schema.
+   */
+  #refuseInvalidSql(object: SchemaObject): void {
+    const db = new Database(":memory:");
+    try {
+      attempt(object, () => db.exec(object.sql));
+    } finally {
+      db.close();
+    }
+  }
+
+  /** Refuses CHECKs that existing rows break: local tables allow no exceptions. */
+  #refuseViolatedChecks(object: SchemaObject): void {
+    const { db } = this.#engine;
+    for (const { sql } of checkExpressions(object.sql)) {
+      const broken = db.prepare(
+        `SELECT 1 FROM ${quoteName(object.name)} WHERE NOT (${sql}) LIMIT 1`,
+      );
+      attempt(object, () => {
+        if (broken.get() !== undefined)
+          throw new Error(`a row breaks CHECK (${sql}); correct it first`);
+      });
+    }
+  }
+
+  /**
+   * Changes a column's definition in place. Rows that were inserted without the column must keep the same value. Key
+   * columns and columns of local tables must keep their type and NOT NULL.
+   */
+  #redefine(
+    object: SchemaObject,
+    { column, was, sql, why }: Redefined,
+    schema: TableSchema | null,
+  ): void {
+    const plan = this.#engine.plans.get(object.name);
+    const valueIn = (table: TableSchema | undefined): Value =>
+      table?.columns.find(({ name }) => name === column)?.defaultValue ?? null;
+    const before = plan?.schema.columns.findIndex(({ name }) => name === column) ?? -1;
+    const isKey = plan?.schema.keyColumns.includes(before) ?? true;
+    const isFixed = schema === null || isKey;
+    const keeps = { type: isFixed || schema.strict, notNull: isFixed };
+    if (essenceOf(was, keeps) !== essenceOf(sql, keeps)) refuseObject(object, why);
+    const sameDefault = defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql));
+    if (schema === null || plan === undefined) {
+      if (!sameDefault) refuseObject(object, why);
+    } else {
+      const [value, next] = [valueIn(plan.schema), valueIn(schema)];
+      // Rows with no value in the column show the default, which must be the same on all nodes.
+      if (!valuesEqual(value, next)) {
+        const loosened = next === null && defaultIn(was) === undefined && sameDefault;
+        const mend = loosened
+          ? `write DEFAULT ${literal(this.#engine.db, value)} where NOT NULL was`
+          : "put it back and give the value in the INSERT, or add a column of another name";
+        refuseObject(object, why.replace(/in place; .*$/s, `in place; ${mend}`));
+      }
+      const isOld = (plan.births.get(idOfColumn(plan.schema, column))?.since ?? 0) === 0;
+      if (!sameDefault && !givesNull(was) && !isOld) refuseObject(object, why);
+    }
+    const next = schema === null ? sql : withKeyNotNull(sql, schema, column);
+    attempt(object, () => redefine(this.#engine.db, object.name, next));
+  }
+
+  #addColumns(
+    object: SchemaObject,
+    stored: StoredObject,
+    added: readonly string[],
+    schema: TableSchema | null,
+  ): void {
+    const add = () => addColumns(this.#engine.db, object.name, added);
+    const plan = this.#engine.plans.get(object.name);
+    if (schema === null || plan === undefined) {
+      attempt(object, add);
+      return;
+    }
+    if (hasAside(this.#engine.db, schema)) this.#growAside(stored, schema);
+    this.#despiteRows(object, schema, plan.schema, () => {
+      add();
+      workOutColumns(this.#engine.db, object.name);
+    });
+  }
+
+  #growAside(stored: StoredObject, schema: TableSchema): void {
+    const before = parseBirths(stored.since);
+    for (const i of schema.dataColumns) {
+      const column = schema.columns[i] as ColumnSchema;
+      if (before.has(idOf(column))) continue;
+      const table = quoteName(asideNameOf(schema.name));
+      const value = literal(this.#engine.db, column.defaultValue);
+      this.#engine.db.exec(
+        `ALTER TABLE ${table} ADD COLUMN ${quoteName(column.name)} ${typeOfAffinity(column.affinity)} DEFAULT ${value}`,
+      );
+    }
+  }
+}
+
+function idOfColumn({ columns }: TableSchema, name: string): string {
+  const column = columns.find((one) => one.name === name);
+  return column === undefined ? name : idOf(column);
+}
+
+function defaultIn(definition: string): string | undefined {
+  return defaultClause(definition)?.expression;
+}
