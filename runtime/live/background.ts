@@ -1,5 +1,5 @@
 /** Runs long work in slices, taking turns, so that the process answers everybody else between them. */
-import { finish, type Steps } from "./steps.ts";
+import type { Steps } from "./steps.ts";
 
 interface Meter {
   add(ms: number): void;
@@ -42,15 +42,6 @@ export class Background {
     const job = this.#jobs.get(owner);
     if (job === undefined) call();
     else job.waiting.push(call);
-  }
-
-  /** Runs the rest of the owner's job without a pause. */
-  finish(owner: object): void {
-    const job = this.#jobs.get(owner);
-    if (job === undefined) return;
-    finish(job.steps);
-    this.#paused();
-    this.drop(owner);
   }
 
   drop(owner: object): void {

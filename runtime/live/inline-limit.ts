@@ -13,6 +13,20 @@ export const visitFunction = "patina_visit";
 
 /** A width or precision of `printf` that is an argument, or large. */
 const wideFormat = /%[-+ #!,.\d]*(?:\*|\d{4})/;
+/** Functions whose time is the product of two lengths, with the bit of the argument that is usually a short constant. */
+const patternBits = new Map([
+  ...["like(2)", "like(3)", "glob(2)"].map((name) => [name, 1] as const),
+  ...[
+    "instr(2)",
+    "trim(2)",
+    "ltrim(2)",
+    "rtrim(2)",
+    "replace(3)",
+    "unhex(2)",
+    "json_patch(2)",
+    "jsonb_patch(2)",
+  ].map((name) => [name, 2] as const),
+]);
 /** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
@@ -26,7 +40,7 @@ export function mostRowsInline(
   program: readonly Instruction[],
   texts: readonly string[],
 ): number | null {
-  if (mayInflate(program, texts) || count(program, /^VOpen/) > 0) return null;
+  if (mayBeSlow(program, texts) || count(program, /^VOpen/) > 0) return null;
   if (lengthOf(program) !== "long") return Infinity;
   // A window reads its rows with several cursors, in loops that the bytecode does not show as such.
   if (count(program, /^OpenDup$/) > 0) return null;
@@ -42,7 +56,7 @@ export function mostRowsInline(
 
 /** Whether a re-run for one key is short or stops itself: each of its loops over a table counts the rows it visits. */
 export function countsVisits(program: readonly Instruction[], texts: readonly string[]): boolean {
-  if (mayInflate(program, texts)) return false;
+  if (mayBeSlow(program, texts)) return false;
   const opened = cursorsOf(program, /^OpenRead$/);
   // An index of a table without rowids finds its row by `NotFound`, and always does.
   const skipsNoRow = ({ opcode, p1 }: Instruction): boolean =>
@@ -74,8 +88,13 @@ function cursorsOf(program: readonly Instruction[], opcodes: RegExp): ReadonlySe
   return new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
 }
 
-/** Whether a function may make a huge value from small ones. The others take about as long as reading their input. */
-function mayInflate(program: readonly Instruction[], texts: readonly string[]): boolean {
+/**
+ * Whether a function may make a huge value from small ones, or compare two long values at every position. The others
+ * take about as long as reading their input.
+ */
+function mayBeSlow(program: readonly Instruction[], texts: readonly string[]): boolean {
+  // `p1` of a call has a bit for each constant argument.
+  if (program.some(({ p1, p4 }) => ((patternBits.get(p4 ?? "") ?? 0) & ~p1) !== 0)) return true;
   const called = program.map(functionOf);
   if (called.includes("zeroblob")) return true;
   if (called.filter((name) => name === "replace").length > 2) return true;

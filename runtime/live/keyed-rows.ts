@@ -120,6 +120,11 @@ export class KeyedRows {
     }
   }
 
+  /** Reports that the rows of this table contribute no longer. Quicker than `clear`, for rows that are dropped. */
+  release(table: number): void {
+    for (const key of this.#byKey[table]?.keys() ?? []) this.#options.holding(table, key, false);
+  }
+
   /** @param fresh the whole current result. */
   replaceAll(fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
     return this.#replace(this.rows, fresh);
@@ -178,9 +183,16 @@ export class KeyedRows {
       }
       const { sort } = this.#known.get(was.row) as Known;
       const isSame = was.cells === one.cells;
-      if (isSame && sort.every((value, n) => value === one.sort[n])) return;
+      const keepsPlace = sort.every((value, n) => value === one.sort[n]);
+      if (isSame && keepsPlace) return;
       const row = isSame ? was : { row: was.row, cells: one.cells };
       const old = this.#positionOf(was.row);
+      if (keepsPlace) {
+        this.#rows[old] = row;
+        this.#remember(row.row, one);
+        tell("update", row, old);
+        return;
+      }
       this.#rows.splice(old, 1);
       const place = this.#insert(row, one);
       if (!isSame || (ordered && place !== old)) tell("update", row, place);

@@ -96,10 +96,7 @@ export class Listeners {
       this.leave(number);
       return null;
     }
-    let changes = this.#log.changes(live.n, after, pageRows);
-    let length = 0;
-    const end = changes.findIndex(({ cells }) => (length += cells.length) > pageLength);
-    if (end >= 0) changes = changes.slice(0, end + 1);
+    const changes = this.#log.changes(live.n, after, pageRows, pageLength);
     listener.after = changes.at(-1)?.change ?? after;
     return [{ type: "changes", changes }];
   }

@@ -302,12 +302,8 @@ export class LiveEngine {
     this.#turns.relevance.add(query);
     live.opening = null;
     live.busy = false;
-    if (adoptions !== this.#adoptions) {
-      // The schema changed during the first run.
-      this.#runner.begin();
-      this.#adopt([live]);
-      this.#runner.end();
-    }
+    // The schema changed during the first run.
+    if (adoptions !== this.#adoptions) this.#adoptLate(live);
     this.#reportTables();
     this.#turns.soon();
   }
@@ -356,6 +352,12 @@ export class LiveEngine {
     try {
       const replacing = await live.query.runLater();
       if (this.#closed || !this.#subscriptions.has(live)) return;
+      if (replacing === null) {
+        // Adopting the schema has scheduled another run.
+        live.staleMs = sinceMs;
+        this.#endRun(live);
+        return;
+      }
       this.#turns.ran(live);
       this.#background.start(live, this.#publish(live, replacing, versions), live.cost);
       this.#publisher.flush();
@@ -460,14 +462,27 @@ export class LiveEngine {
 
   /** Prepares every query again for the new schema, in which it may read different tables. */
   #adoptSchema(): void {
+    const lives = [...this.#subscriptions].filter(({ opening }) => opening === null);
     this.#adoptions++;
-    for (const live of this.#subscriptions)
-      if (live.opening === null) this.#background.finish(live);
-    this.#adopt([...this.#subscriptions].filter(({ opening }) => opening === null));
+    const working = new Set(lives.filter((live) => this.#background.has(live)));
+    this.#adopt(lives.filter((live) => !working.has(live)));
+    for (const live of working) this.#background.after(live, () => this.#adoptLate(live));
   }
 
-  #adopt(lives: readonly Subscription[]): void {
+  /** For a subscription that was being worked on when the schema changed. */
+  #adoptLate(live: Subscription): void {
+    if (!this.#subscriptions.has(live)) return;
+    this.#runner.begin();
+    this.#adopt([live]);
+    this.#runner.end();
+    this.#turns.soon();
+  }
+
+  #adopt(all: readonly Subscription[]): void {
     const { schema } = this.#runner;
+    // New statistics count as a schema for SQLite, and follow every large write.
+    const lives = all.filter(({ query }) => query.schemaText !== schema.text || readsSchema(query));
+    if (lives.length === 0) return;
     const reads = schema.readsOf(lives.map(({ query }) => query.request.statement.sql));
     lives.forEach((live, i) => {
       live.query.adopt(schema, reads[i] ?? null);
@@ -520,6 +535,10 @@ export class LiveEngine {
     const nowMs = performance.now();
     return Array.from(this.#subscriptions, (live) => infoOf(live, nowMs));
   }
+}
+
+function readsSchema({ request: { reads } }: LiveQuery): boolean {
+  return reads?.some((name) => name === "sqlite_schema" || name.startsWith("pragma_")) ?? true;
 }
 
 /** Wakes the callers that wait for the subscription to be up to date. */

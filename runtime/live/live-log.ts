@@ -12,7 +12,7 @@ import Database from "better-sqlite3";
 import type { LiveChange, LiveRequest, LiveRow } from "../service/live.ts";
 import type { Db, Statement } from "../store/file/db.ts";
 import { readBootId } from "../store/engine/renewal.ts";
-import { finish, type Steps } from "./steps.ts";
+import { finish, partsOf, type Steps } from "./steps.ts";
 
 /** The version of the tables below. A file with another version is recreated. */
 const layout = 2;
@@ -134,15 +134,18 @@ export class LiveLog {
     this.#write("UPDATE subscription SET heard_ms = ? WHERE n = ?", ms, n);
   }
 
-  /** Stores a snapshot of the rows after `change`, so that older changes are not needed to rebuild them. */
+  /** Stores a snapshot of the rows after `change`, so that older changes are not needed. Call once for each change. */
   *keepRows(
     n: number,
     { rows, lastRow }: { readonly rows: readonly LiveRow[]; readonly lastRow: number },
     change: number,
   ): Steps {
-    for (let at = 0; at < rows.length; at += rowsOfStep) {
-      const lines = rows.slice(at, at + rowsOfStep).map(({ row, cells }) => `${row} ${cells}`);
-      this.#write("REPLACE INTO page VALUES (?, ?, ?, ?)", n, change, at, lines.join("\n"));
+    // Left by a crash, they may be cut differently.
+    this.#write("DELETE FROM page WHERE n = ? AND at_change = ?", n, change);
+    let page = 0;
+    for (const part of partsOf(rows, rowsOfStep)) {
+      const lines = part.map(({ row, cells }) => `${row} ${cells}`);
+      this.#write("INSERT INTO page VALUES (?, ?, ?, ?)", n, change, page++, lines.join("\n"));
       yield;
     }
     const update = "UPDATE subscription SET at_change = ?, last_row = ? WHERE n = ?";
@@ -162,9 +165,19 @@ export class LiveLog {
     }
   }
 
-  /** Up to `most` changes after `after`. */
-  changes(n: number, after: number, most: number): LiveChange[] {
-    return this.#statement(changesAfter).all(n, after, most) as LiveChange[];
+  /** Up to `most` changes after `after`. They end with the one that takes their text past `mostLength`. */
+  changes(n: number, after: number, most: number, mostLength = Infinity): LiveChange[] {
+    const found: LiveChange[] = [];
+    let length = 0;
+    for (const one of this.#statement(changesAfter).iterate(
+      n,
+      after,
+      most,
+    ) as Iterable<LiveChange>) {
+      found.push(one);
+      if ((length += one.cells.length) > mostLength) break;
+    }
+    return found;
   }
 
   /** The number of the oldest stored change; null if there is none. */

@@ -20,7 +20,7 @@ import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList, type RowChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
 import type { Run } from "./run-memory.ts";
-import { finish, mapped, type Steps } from "./steps.ts";
+import { mapped, type Steps } from "./steps.ts";
 import { type Instruction, findNondeterminism } from "./nondeterminism.ts";
 import { cannotFollow, refuseUnwatchable } from "./unwatchable.ts";
 import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
@@ -49,6 +49,8 @@ export class LiveQuery implements QueryDependencies {
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
+  /** The schema that it was last analyzed for; null before that. */
+  schemaText: string | null = null;
   columns: readonly string[] = [];
   /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
   #list: ResultList;
@@ -58,6 +60,8 @@ export class LiveQuery implements QueryDependencies {
   #written: WrittenRows | null = null;
   /** A re-run by key that continues in the next turn. */
   #keyedRun: KeyedRun | null = null;
+  /** The last run in a reader. Its rows take memory until they have replaced the former ones. */
+  #readRows: Run | null = null;
   /** The CPU time of the last run. */
   tookMs = 0;
   /** Whether the last run was a full run. */
@@ -69,6 +73,10 @@ export class LiveQuery implements QueryDependencies {
   #mostRowsInline: number | null = null;
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
+  /** The schema version that those two were worked out for. */
+  #boundUnder = -1;
+  /** Counts schemas, so that the rows of a run under an earlier one are not used. */
+  #analyses = 0;
   #isRecursive = false;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
@@ -128,21 +136,31 @@ export class LiveQuery implements QueryDependencies {
     } finally {
       this.#runner.end();
     }
-    return await this.runLater(firstMs);
+    const replacing = await this.runLater(firstMs);
+    assert(replacing !== null, "a query adopts no schema before its first run has ended");
+    return replacing;
   }
 
   /** Works out how the query can be re-run. @param program null if it may not be prepared in this process. */
   #analyze(program: readonly Instruction[] | null, schema: LiveSchema): void {
-    const { statement, prompt } = this.request;
+    this.#analyses++;
+    this.schemaText = schema.text;
+    this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
+    this.keyed = program === null ? null : this.#keyedBy(program, schema);
+    this.#boundWork(program, schema);
+  }
+
+  /** Works out where it may run. That depends on SQLite's plan, which changes with the statistics. */
+  #boundWork(program: readonly Instruction[] | null, schema: LiveSchema): void {
+    this.#boundUnder = this.#runner.schemaVersion;
+    const { statement } = this.request;
     const { sql, parameters } = statement;
     const texts = [
       ...schema.textsOf(sql),
       ...Object.values(parameters).filter((value) => typeof value === "string"),
     ];
-    this.#isRecursive = this.#runner.isRecursive(statement, prompt);
     this.#mostRowsInline =
       program === null || this.#isRecursive ? null : mostRowsInline(program, texts);
-    this.keyed = program === null ? null : this.#keyedBy(program, schema);
     const isSafe = ({ byKey, keyWidth }: KeyedSource): boolean => {
       const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
       const forKey = this.#runner.programOf({ sql: byKey, parameters }, anyKey);
@@ -150,6 +168,7 @@ export class LiveQuery implements QueryDependencies {
     };
     const isAlone = this.#runner.readers === null;
     this.#areKeysSafe = this.keyed?.sources.every((one) => isAlone || isSafe(one)) === true;
+    if (!this.#areKeysSafe) this.#written = null;
   }
 
   #keyedBy(program: readonly Instruction[], schema: LiveSchema): KeyedQuery | null {
@@ -169,7 +188,9 @@ export class LiveQuery implements QueryDependencies {
   /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
   adopt(schema: LiveSchema, reads: readonly string[] | null): void {
     const { rows, lastRow } = this;
-    finish(this.close());
+    this.keyed?.sources.forEach(({ constant }, i) => {
+      if (constant?.isKey === false) this.#byKey?.release(i);
+    });
     this.#byKey = null;
     this.#list = new ResultList(rows, lastRow);
     this.#written = null;
@@ -224,7 +245,9 @@ export class LiveQuery implements QueryDependencies {
   /** Whether the next run may happen inline, where it blocks others. Call within a snapshot. */
   mayRunInline(): boolean {
     if (this.#runner.readers === null) return true;
-    if (this.isSlow) return false;
+    if (this.isSlow || !this.request.prompt) return false;
+    if (this.#boundUnder !== this.#runner.schemaVersion)
+      this.#boundWork(this.#runner.programOf(this.request.statement), this.#runner.schema);
     if (!this.asksAll && this.#byKey !== null) return true;
     const most = this.#mostRowsInline;
     return this.#isQuick && most !== null && this.#runner.haveAtMost(this.request.reads, most);
@@ -239,7 +262,7 @@ export class LiveQuery implements QueryDependencies {
     const byKey = this.#byKey;
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
-    this.#runner.allowVisits();
+    this.#runner.beginRun();
     try {
       if (!isFull) return this.#runKeys(keyed, byKey, written, run);
       const replacing = this.#runAll(run);
@@ -276,7 +299,7 @@ export class LiveQuery implements QueryDependencies {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
-    return this.#replace(this.keyed, fresh);
+    return this.#replace(fresh);
   }
 
   /** @throws ServiceError if the run has read too much. */
@@ -318,14 +341,15 @@ export class LiveQuery implements QueryDependencies {
     return this.#fullRunMs === 0 ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 
-  /** Runs in a reader process. @throws ServiceError */
-  async runLater(timeoutMs = this.#timeoutMs): Promise<Replacing> {
+  /** Runs in a reader process. @returns null if the schema has changed meanwhile. @throws ServiceError */
+  async runLater(timeoutMs = this.#timeoutMs): Promise<Replacing | null> {
     const { readers, memory } = this.#runner;
     assert(readers !== null, "without readers every query runs inline");
     const { keyed, request } = this;
+    const analyses = this.#analyses;
     this.#written = new Map();
     this.#keyedRun = null;
-    const run = memory.begin();
+    const run = (this.#readRows = memory.begin());
     const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
@@ -341,25 +365,33 @@ export class LiveQuery implements QueryDependencies {
         };
       },
     });
-    const { columns, rows, tookMs } = await reading
-      .catch((error: unknown) => {
-        const isLate = error instanceof ServiceError && error.code === "timeout";
-        if (!isLate || !this.#isRecursive) throw error;
-        throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
-      })
-      .finally(() => memory.end(run));
-    // The schema changed meanwhile, so the query will be run again.
-    if (keyed !== this.keyed) return unchanged();
+    const { columns, rows, tookMs } = await reading.catch((error: unknown) => {
+      memory.end(run);
+      const isLate = error instanceof ServiceError && error.code === "timeout";
+      if (!isLate || !this.#isRecursive) throw error;
+      throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
+    });
+    if (analyses !== this.#analyses) {
+      memory.end(run);
+      return null;
+    }
     this.#ranInFull(tookMs);
-    if (rows.length > this.#runner.pace.rowsOfRun) this.#isQuick = false;
+    const { rowsOfRun, bytesOfRun } = this.#runner.pace;
+    if (rows.length > rowsOfRun || run.bytes > bytesOfRun) this.#isQuick = false;
     // The added sort and key columns are not for the client.
     this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
-    return this.#replace(keyed, rows);
+    return this.#replaceRead(rows, run);
   }
 
-  /** @param keyed as it was during the run. @param fresh the whole current result. */
-  *#replace(keyed: KeyedQuery | null, fresh: readonly FreshRow[]): Replacing {
-    if (keyed !== this.keyed) return [];
+  *#replaceRead(rows: readonly FreshRow[], run: Run): Replacing {
+    const changes = yield* this.#replace(rows);
+    this.#runner.memory.end(run);
+    return changes;
+  }
+
+  /** @param fresh the whole current result. */
+  *#replace(fresh: readonly FreshRow[]): Replacing {
+    const { keyed } = this;
     if (keyed?.sort == null) {
       const changes = yield* this.#list.replacing(
         fresh.map(({ cells }) => cells),
@@ -394,6 +426,7 @@ export class LiveQuery implements QueryDependencies {
 
   /** Releases the table rows that the result was tracking. */
   *close(): Steps {
+    if (this.#readRows !== null) this.#runner.memory.end(this.#readRows);
     if (this.#byKey !== null) yield* this.#byKey.clear();
   }
 

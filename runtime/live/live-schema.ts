@@ -17,10 +17,19 @@ export interface LiveTable {
   /** Whether some column may compare different texts as equal. */
   readonly hasCollations: boolean;
   /** As declared, generated ones included. */
-  readonly columns: readonly { readonly name: string; readonly type: string }[];
+  readonly columns: readonly {
+    readonly name: string;
+    readonly type: string;
+    readonly isStored: boolean;
+  }[];
 }
 
+/** `hidden` of a generated column that is not stored, in `pragma_table_xinfo`. */
+const virtualColumn = 2;
+
 export class LiveSchema {
+  /** Of the users' tables, indexes, views and triggers. Statistics and internal tables are not in it. */
+  readonly text: string;
   readonly #db: { prepare(sql: string): Statement };
   readonly #statements: readonly string[];
   readonly #objects: ReadonlyMap<string, SchemaObject>;
@@ -30,6 +39,7 @@ export class LiveSchema {
   constructor(db: { prepare(sql: string): Statement }) {
     this.#db = db;
     this.#statements = storedStatements(db);
+    this.text = this.#statements.join(";\n");
     const split = splitSchema(this.#statements.map((text, i) => ({ name: `stored ${i}`, text })));
     const objects = split.ok ? split.objects : [];
     this.#objects = new Map(objects.map((object) => [foldCase(object.name), object]));
@@ -46,8 +56,13 @@ export class LiveSchema {
     const object = this.#objects.get(name);
     if (object?.kind !== "table") return null;
     const found = this.#db
-      .prepare("SELECT name, type, pk FROM pragma_table_xinfo(?) ORDER BY cid")
-      .all(object.name) as { readonly name: string; readonly type: string; readonly pk: number }[];
+      .prepare("SELECT name, type, pk, hidden FROM pragma_table_xinfo(?) ORDER BY cid")
+      .all(object.name) as {
+      readonly name: string;
+      readonly type: string;
+      readonly pk: number;
+      readonly hidden: number;
+    }[];
     const listed = this.#db.prepare("SELECT wr FROM pragma_table_list(?)").get(object.name);
     const keys = found.filter(({ pk }) => pk > 0).toSorted((a, b) => a.pk - b.pk);
     return {
@@ -56,7 +71,11 @@ export class LiveSchema {
       hasRowid: (listed as { readonly wr: number } | undefined)?.wr === 0,
       hasCollations: /\bcollate\b/i.test(object.sql),
       keyColumns: keys.map((column) => column.name),
-      columns: found.map(({ name: column, type }) => ({ name: column, type })),
+      columns: found.map(({ name: column, type, hidden }) => ({
+        name: column,
+        type,
+        isStored: hidden !== virtualColumn,
+      })),
     };
   }
 

@@ -8,6 +8,8 @@ export interface Pace {
   readonly rowsOfRun: number;
   /** The same for the table rows that a join visits. */
   readonly visitsOfRun: number;
+  /** The same for the bytes of its values. */
+  readonly bytesOfRun: number;
   /** The most changes in one message. */
   readonly changesOfMessage: number;
 }
@@ -17,5 +19,6 @@ export const usualPace: Pace = {
   keysOfTurn: 100,
   rowsOfRun: 2000,
   visitsOfRun: 20_000,
+  bytesOfRun: 2 * 1024 * 1024,
   changesOfMessage: 200,
 };

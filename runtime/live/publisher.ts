@@ -3,7 +3,7 @@ import type { LiveChange } from "../service/live.ts";
 import { leastKept, type LiveLog } from "./live-log.ts";
 import type { LiveAnswer, Versions } from "./messages.ts";
 import type { RowChange } from "./result-list.ts";
-import type { Steps } from "./steps.ts";
+import { partsOf, type Steps } from "./steps.ts";
 import type { Subscription } from "./subscription.ts";
 
 export class Publisher {
@@ -22,11 +22,12 @@ export class Publisher {
   /** @param versions those that the rows reflect after these changes. They are sent with the last change. */
   *publish(live: Subscription, found: readonly RowChange[], versions: Versions): Steps {
     const { n: subscription } = live;
-    for (let at = 0, isLast = false; !isLast; ) {
-      if (at > 0) yield;
-      const part = found.slice(at, (at += this.#changesOfMessage));
-      isLast = at >= found.length;
-      const news = isLast && live.wantVersions ? changedVersions(live.versions, versions) : null;
+    let left = found.length;
+    for (const part of left === 0 ? [[]] : partsOf(found, this.#changesOfMessage)) {
+      if (left < found.length) yield;
+      left -= part.length;
+      const news =
+        left === 0 && live.wantVersions ? changedVersions(live.versions, versions) : null;
       const changes = part.map((one): LiveChange => ({ ...one, change: ++live.lastChange }));
       this.#log.add(subscription, changes, Date.now());
       // Later subscribers read these changes from the log.

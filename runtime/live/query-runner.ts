@@ -4,7 +4,7 @@
  */
 import { ReadConnection } from "../readers/read-connection.ts";
 import { type Parameters, ServiceError, type Statement } from "../service/node-service.ts";
-import { bound, refuseWrites } from "../service/query-rules.ts";
+import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
 import { errorOf } from "../service/result.ts";
 import { rowText } from "../service/value-text.ts";
@@ -49,6 +49,8 @@ export class QueryRunner {
   #depth = 0;
   /** How many more table rows the running join may visit. */
   #visitsLeft = Infinity;
+  /** How many more bytes of values the running query may return. */
+  #bytesLeft = Infinity;
 
   /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
   constructor(path: string, readers: number, resultBytes = Infinity, pace = usualPace) {
@@ -100,14 +102,16 @@ export class QueryRunner {
     if (rows === Infinity) return true;
     const isSmall = (name: string): boolean => {
       const table = this.schema.table(name);
-      return table !== null && this.#sizes.hasAtMost(table.name, rows);
+      return table !== null && this.#sizes.of(table) <= rows;
     };
     return tables?.every(isSmall) === true;
   }
 
   /** Call before an inline run. */
-  allowVisits(): void {
-    this.#visitsLeft = this.readers === null ? Infinity : this.pace.visitsOfRun;
+  beginRun(): void {
+    if (this.readers === null) return;
+    this.#visitsLeft = this.pace.visitsOfRun;
+    this.#bytesLeft = this.pace.bytesOfRun;
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
@@ -155,8 +159,10 @@ export class QueryRunner {
     let left = this.readers === null ? Infinity : this.pace.rowsOfRun;
     try {
       for (const row of statement.iterate(...boundWith(parameters, named))) {
-        if (--left < 0) throw tooMuch;
-        take((row as unknown[]).map(fromSqlExact));
+        if (--left < 0 || this.#bytesLeft < 0) throw tooMuch;
+        const values = (row as unknown[]).map(fromSqlExact);
+        for (const value of values) this.#bytesLeft -= sizeOf(value);
+        take(values);
       }
     } catch (error) {
       throw failureOf(error);

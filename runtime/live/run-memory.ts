@@ -23,6 +23,7 @@ export class RunMemory {
 
   /** @throws ServiceError `refused` if the result is too large; `overloaded` if the run must wait for a larger one. */
   add(run: Run, bytes: number): void {
+    if (!this.#runs.has(run)) throw new ServiceError("not_found", "the subscription has ended");
     run.bytes += bytes;
     this.#bytes += bytes;
     if (this.#bytes <= this.limit) return;

@@ -18,3 +18,19 @@ export function* mapped<T, U>(list: readonly T[], map: (one: T, i: number) => U)
   }
   return all;
 }
+
+/** Rows of one step have at most about this much text. */
+const lengthOfStep = 128 * 1024;
+
+/** Cuts rows into parts of at most `most`, and shorter ones where rows are wide. */
+export function* partsOf<T extends { readonly cells: string }>(
+  rows: readonly T[],
+  most: number,
+): Generator<T[]> {
+  for (let from = 0, to = 0; from < rows.length; from = to) {
+    for (let length = 0; to < rows.length && to - from < most && length < lengthOfStep; to++) {
+      length += (rows[to] as T).cells.length;
+    }
+    yield rows.slice(from, to);
+  }
+}

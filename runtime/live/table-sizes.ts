@@ -1,18 +1,28 @@
 /** Tells whether tables are small, at a cost that does not grow with a large one. */
 import type { Statement } from "../store/file/db.ts";
 import { quoteName } from "../store/sql/quoting.ts";
+import type { LiveTable } from "./live-schema.ts";
 
 /** No query is quick on more rows, so they are not counted. */
 const largeRows = 100_000;
-/** A large table is taken to stay so for this long. */
-const largeMs = 10_000;
+/** This many bytes of values take about as long to work on as one more row. */
+const bytesOfRow = 200;
+/** A table is measured again after this long, or when the database has grown by so many pages. */
+const measuredMs = 10_000;
+const grownPages = 500;
+
+interface Measure {
+  readonly untilMs: number;
+  readonly pages: number;
+  /** Of all its values; Infinity for a large table. */
+  readonly bytes: number;
+}
 
 export class TableSizes {
   readonly #db: { prepare(sql: string): Statement };
-  /** Counts of the current snapshot. */
-  readonly #rows = new Map<string, number>();
-  /** For tables that were counted before, when to look again if they were large; 0 if they were small. */
-  readonly #largeUntilMs = new Map<string, number>();
+  /** Sizes in the current snapshot. */
+  readonly #sizes = new Map<string, number>();
+  readonly #measures = new Map<string, Measure>();
 
   constructor(db: { prepare(sql: string): Statement }) {
     this.#db = db;
@@ -20,26 +30,45 @@ export class TableSizes {
 
   /** Call when a snapshot ends. */
   forget(): void {
-    if (this.#rows.size > 0) this.#rows.clear();
+    if (this.#sizes.size > 0) this.#sizes.clear();
   }
 
-  /** Call within a snapshot. */
-  hasAtMost(table: string, rows: number): boolean {
-    let count = this.#rows.get(table);
-    if (count === undefined) this.#rows.set(table, (count = this.#count(table)));
-    return count <= rows;
+  /** Its rows, with wide ones counted several times. Infinity for a large table. Call within a snapshot. */
+  of(table: LiveTable): number {
+    let size = this.#sizes.get(table.name);
+    if (size !== undefined) return size;
+    size = this.#bytesOf(table) / bytesOfRow;
+    // This reads only the pages of an index, and is many times faster than measuring.
+    if (size < Infinity) size += this.#number(`count(*) FROM ${quoteName(table.name)}`);
+    this.#sizes.set(table.name, size);
+    return size;
   }
 
-  /** Infinity for a large table. */
-  #count(table: string): number {
-    const untilMs = this.#largeUntilMs.get(table);
-    if (untilMs !== undefined && untilMs > performance.now()) return Infinity;
-    const name = quoteName(table);
-    // A plain count reads only the pages of an index, and is many times faster than one with a limit.
-    const from = untilMs === 0 ? name : `(SELECT 1 FROM ${name} LIMIT ${largeRows})`;
-    const counting = this.#db.prepare(`SELECT count(*) AS patina_rows FROM ${from}`);
-    const count = counting.pluck().get() as number;
-    this.#largeUntilMs.set(table, count < largeRows ? 0 : performance.now() + largeMs);
-    return count < largeRows ? count : Infinity;
+  #bytesOf({ name, columns }: LiveTable): number {
+    const known = this.#measures.get(name);
+    const nowMs = performance.now();
+    const isFresh = known !== undefined && nowMs < known.untilMs;
+    if (isFresh && known.bytes === Infinity) return Infinity;
+    const pages = this.#pragma("page_count") - this.#pragma("freelist_count");
+    if (isFresh && pages - known.pages < grownPages) return known.bytes;
+    const from = quoteName(name);
+    // SQLite knows the length of a value without reading it.
+    const lengths = columns
+      .filter(({ isStored }) => isStored)
+      .map((column) => `total(octet_length(${quoteName(column.name)}))`);
+    const isLarge =
+      this.#number(`EXISTS (SELECT 1 FROM ${from} LIMIT 1 OFFSET ${largeRows})`) === 1;
+    const bytes = isLarge ? Infinity : this.#number(`${lengths.join(" + ")} FROM ${from}`);
+    this.#measures.set(name, { untilMs: nowMs + measuredMs, pages, bytes });
+    return bytes;
+  }
+
+  /** The comment keeps the statement apart from a client's in the cache, since `pluck` changes it. */
+  #number(select: string): number {
+    return this.#db.prepare(`SELECT /* size */ ${select}`).pluck().get() as number;
+  }
+
+  #pragma(name: string): number {
+    return this.#db.prepare(`PRAGMA /* size */ ${name}`).pluck().get() as number;
   }
 }

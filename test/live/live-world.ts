@@ -49,6 +49,7 @@ export const slowPace: Pace = {
   keysOfTurn: 1,
   rowsOfRun: 6,
   visitsOfRun: 12,
+  bytesOfRun: 300,
   changesOfMessage: 2,
 };
 

@@ -15,6 +15,7 @@ const most = (sql: string): number | null =>
 test.each([
   ["SELECT y FROM a ORDER BY id LIMIT 9", Infinity, Infinity],
   ["SELECT count(*), max(lower(y)) FROM a", 20_000, 100_000],
+  ["SELECT instr(x, 'a'), trim(y) FROM a WHERE x LIKE '%' || 'a' || '%'", 20_000, 100_000],
   ["SELECT y FROM a ORDER BY x LIMIT 9", 20_000, 100_000],
   ["SELECT x, printf('%5d', count(*)) FROM a GROUP BY x", 10_000, 100_000],
   ["SELECT count(*) FROM a JOIN b ON b.id = a.x", 20_000, 100_000],
@@ -35,6 +36,10 @@ test.each([
   "SELECT printf('%.*c', x, 'x') FROM a",
   "SELECT format('%99999999d', x) FROM a",
   "SELECT replace(replace(replace(x, 'a', x), 'a', x), 'a', x) FROM a",
+  "SELECT instr(x, y) FROM a",
+  "SELECT id FROM a WHERE x LIKE '%' || y || '%'",
+  "SELECT json_patch(x, y) FROM a",
+  "SELECT trim(x, y) FROM a",
   "SELECT y, value FROM a, json_each(a.x)",
   "SELECT max(y) OVER (ORDER BY x ROWS 9 PRECEDING EXCLUDE TIES) FROM a",
 ])("LQ07: %s may be slow on a single row, and never runs there", (sql) => {

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { LiveRoom } from "../../../../runtime/config/memory.ts";
 import { LiveEngine } from "../../../../runtime/live/live-engine.ts";
 import { LiveProcess } from "../../../../runtime/live/live-process.ts";
+import { usualPace } from "../../../../runtime/live/pace.ts";
 import { bytesOfRows } from "../../../../runtime/live/row-bytes.ts";
 import { RunMemory } from "../../../../runtime/live/run-memory.ts";
 import type { ServiceError } from "../../../../runtime/service/node-service.ts";
@@ -50,7 +51,10 @@ class World {
           if (command.type !== "open") this.engine?.take(command);
           else {
             const tell: typeof answer = (told) => queueMicrotask(() => answer(told));
-            this.engine = new LiveEngine(command.options, 0, tell);
+            this.engine = new LiveEngine(command.options, 0, tell, {
+              ...usualPace,
+              sliceMs: Infinity,
+            });
           }
         },
         kill: () => {

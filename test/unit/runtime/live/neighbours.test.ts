@@ -51,7 +51,7 @@ describe("live queries", () => {
         "failed",
       );
     };
-    const follow = async (sql: string): Promise<Subscriber> => {
+    const follow = async (sql: string, versions = false): Promise<Subscriber> => {
       const inspector = new SqlInspector(() => schema);
       const found = inspector.inspect(sql);
       inspector.close();
@@ -66,13 +66,13 @@ describe("live queries", () => {
       const client = new Subscriber(false);
       await live.subscribe(
         request,
-        { from: null, skipRows: false, ordered: false, versions: false },
+        { from: null, skipRows: false, ordered: false, versions },
         client,
       );
       await expect.poll(() => client.change, { interval: 5 }).toBe(0);
       return client;
     };
-    return { live, write, follow };
+    return { live, write, follow, store };
   }
   const cellsOf = (client: Subscriber): string[] => client.rows.map(({ cells }) => cells);
 
@@ -121,6 +121,53 @@ describe("live queries", () => {
     await follow(sql);
     expect(await live.list()).toMatchObject([{ asks: "keys" }]);
   });
+
+  test("LQ01: tell no version whose changes a run under a former schema has not brought", async () => {
+    const { write, follow, store } = started();
+    const client = await follow("SELECT id FROM big", true);
+    const rowsAtVersions: number[] = [];
+    const take = client.take.bind(client);
+    client.take = (event) => {
+      if (event.type === "applied") rowsAtVersions.push(client.rows.length);
+      return take(event);
+    };
+    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
+      this: LiveQuery,
+    ) {
+      const running = this.runLater();
+      store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
+      await follow("SELECT n FROM probe");
+      return await running;
+    });
+    onTestFinished(() => runs.mockRestore());
+    write(`INSERT INTO big ${upTo(2500)} SELECT x, 1, x FROM c`);
+    await expect.poll(() => rowsAtVersions.length).toBeGreaterThan(0);
+    expect(rowsAtVersions[0]).toBe(2500);
+  });
+
+  test("LQ07: are not run again for new statistics", async () => {
+    const { write, follow, store } = started();
+    const [, other] = [await follow("SELECT id FROM big"), await follow("SELECT n FROM probe")];
+    const adoptions = vi.spyOn(LiveQuery.prototype, "adopt");
+    onTestFinished(() => adoptions.mockRestore());
+    store.engine.db.exec("CREATE TABLE patina_other (x); ANALYZE");
+    write("INSERT INTO probe VALUES (1, 1)");
+    await expect.poll(() => other.change).toBe(1);
+    expect(adoptions).not.toHaveBeenCalled();
+  });
+
+  test.each(["SELECT up FROM named", "SELECT length(group_concat(up)) FROM named"])(
+    "LQ07: %s is left to a reader once its few rows are wide",
+    async (sql) => {
+      const { write, follow } = started();
+      const client = await follow(sql);
+      const runs = vi.spyOn(LiveQuery.prototype, "runLater");
+      onTestFinished(() => runs.mockRestore());
+      write(`INSERT INTO named ${upTo(4)} SELECT x, 1, 'a' || hex(zeroblob(2500000)) FROM c`);
+      await expect.poll(() => client.change).toBeGreaterThan(0);
+      expect(runs).toHaveBeenCalled();
+    },
+  );
 
   test("LQ01: drop a row that left while a reader was finding it", async () => {
     const { write, follow } = started();
