@@ -10,18 +10,32 @@ const root = import.meta.dirname;
 // Where `.ci/run` wants the counts.
 const report = process.env["PATINA_TEST_REPORT"];
 
+const needsOwnProcess = /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv/;
+
 /**
- * Tests that leave nothing behind in their process run in one after the other: a third to a half of their time went
- * into loading the same modules. Those that put something in the place of a module are not among them.
+ * Tests that leave nothing behind in their process share it: a third to a half of their time would go into
+ * loading the same modules. Those that replace a module, or change the environment, are not among them.
  */
 const together = globSync(
   [
     "test/unit/!(runtime)/**/*.test.ts",
     "test/unit/runtime/!(process|transport)/**/*.test.ts",
-    "test/{golden,property,seeds}/**/*.test.ts",
+    "test/{arch,contract,golden,integration,property,seeds}/**/*.test.ts",
   ],
   { cwd: root },
-).filter((file) => !/\bvi\.(m|doM)ock\(/.test(readFileSync(join(root, file), "utf8")));
+).filter((file) => !needsOwnProcess.test(readFileSync(join(root, file), "utf8")));
+
+/**
+ * Node.js loads these itself: through Vitest each use of an import is a call, which slows simulations by a sixth. They
+ * import nothing else of the project. Not while files are watched, since Vitest would miss their changes.
+ */
+const native = process.argv.includes("run")
+  ? ["core", "sim", "runtime/store", "runtime/security", "runtime/process"].map((folder) =>
+      join(root, folder, "/"),
+    )
+  : [];
+// The workers keep what they have stripped of types there too.
+process.env["NODE_COMPILE_CACHE"] = compileCache;
 
 export default defineConfig({
   plugins: [builtPrograms()],
@@ -35,7 +49,7 @@ export default defineConfig({
     hookTimeout: 120_000,
     // Nodes that are asked more often spend on that what they need for what is waited for.
     expect: { poll: { timeout: 30_000, interval: 100 } },
-    env: { NODE_COMPILE_CACHE: compileCache },
+    server: { deps: { external: native.map((folder) => new RegExp(`^${RegExp.escape(folder)}`)) } },
     pool: "forks",
     // Nodes in processes of their own wait much: as many workers as cores would leave these idle.
     maxWorkers: availableParallelism() + 1,

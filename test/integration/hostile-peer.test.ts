@@ -77,8 +77,15 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   send("host", encodeCredentials([own.bytes]));
   const unsigned = write(a.actorId, 2, "unsigned");
   const forged = write(b.actorId, 1, "forged");
-  send("gossip", encodePush(unsigned, 1));
-  send("gossip", encodePush({ ...forged, seal: signer.seal(forged) }, 1));
+  // Amid the garbage they may be dropped unread.
+  const logAfterForgeries = (): string => {
+    send("gossip", encodePush(unsigned, 1));
+    send("gossip", encodePush({ ...forged, seal: signer.seal(forged) }, 1));
+    return cluster.log(0);
+  };
+  await expect
+    .poll(logAfterForgeries, { interval: 1000 })
+    .toContain("what no signature proves was turned away");
   await sleep(3500);
 
   const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1");
@@ -87,7 +94,6 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   for (const node of [a, b]) {
     expect(await node.rows("SELECT k FROM kv ORDER BY k")).toEqual([["after"], ["good"]]);
   }
-  expect(cluster.log(0)).toContain("what no signature proves was turned away");
   // What it writes in its own name is its right: it is a member.
   const honest = write(own.actor, 1, "own");
   const push = encodePush({ ...honest, seal: signer.seal(honest) }, 1);

@@ -1,6 +1,6 @@
 /** What is on the disk when, and what is not kept in memory. */
-import * as fs from "node:fs";
-import { mkdtempSync, rmSync } from "node:fs";
+import fs, { mkdtempSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -9,11 +9,6 @@ import type { Db } from "../../../../runtime/store/file/db.ts";
 import { openDatabase } from "../../../../runtime/store/engine/open-database.ts";
 import { openReader } from "../../../../runtime/store/local/reader.ts";
 import { syncFile } from "../../../../runtime/store/file/sync.ts";
-
-vi.mock("node:fs", async (original) => {
-  const real = await original<typeof fs>();
-  return { ...real, openSync: vi.fn(real.openSync) };
-});
 
 function opened(): { readonly path: string; readonly writer: Db; readonly reader: Db } {
   const folder = mkdtempSync(join(tmpdir(), "patina-disk-"));
@@ -52,7 +47,12 @@ test("a commit waits for the disk, and on macOS for the disk's own cache", () =>
 
 test("a file is synced by a handle that may write, since Windows refuses others", () => {
   const { path } = opened();
-  vi.mocked(fs.openSync).mockClear();
+  const opens = vi.spyOn(fs, "openSync");
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    opens.mockRestore();
+    syncBuiltinESMExports();
+  });
   syncFile(path);
-  expect(vi.mocked(fs.openSync).mock.calls).toEqual([[path, "r+"]]);
+  expect(opens.mock.calls).toEqual([[path, "r+"]]);
 });
