@@ -36,12 +36,29 @@ export class Statistics {
     this.#engine.inTransaction(() => {
       const usual = db.pragma("analysis_limit", { simple: true }) as number;
       db.pragma(`analysis_limit = ${entries}`);
-      for (const table of due) db.exec(`ANALYZE main.${quoteName(table)}`);
+      for (const table of due) this.#analyse(table);
       db.pragma(`analysis_limit = ${usual}`);
       // Other connections reload statistics only after a schema change.
       db.exec("CREATE VIEW patina_looked AS SELECT 1; DROP VIEW patina_looked");
     });
     return true;
+  }
+
+  #analyse(table: string): void {
+    const { db, plans } = this.#engine;
+    const rows = plans.get(table)?.sum.rows;
+    const hasIndex = db.prepare("SELECT 1 FROM pragma_index_list(?)").get(table) !== undefined;
+    if (rows === undefined || hasIndex) {
+      db.exec(`ANALYZE main.${quoteName(table)}`);
+      return;
+    }
+    // Without an index SQLite would read the whole table to count its rows. This creates `sqlite_stat1`, and loads it.
+    const load = "ANALYZE main.sqlite_schema";
+    db.exec(load);
+    db.prepare("DELETE FROM sqlite_stat1 WHERE tbl = ?").run(table);
+    if (rows > 0)
+      db.prepare("INSERT INTO sqlite_stat1 VALUES (?, NULL, ?)").run(table, String(rows));
+    db.exec(load);
   }
 
   #dueTables(): string[] {

@@ -1,5 +1,5 @@
 /** Statistics for SQLite's planner, which no client may make. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../runtime/writer/node-store.ts";
 import { storeFiles } from "./files.ts";
@@ -30,6 +30,21 @@ describe("statistics", () => {
   const planOf = (store: NodeStore, question: string): unknown => {
     return ask(store.sqlite, `EXPLAIN QUERY PLAN ${question}`)[0]?.[3];
   };
+
+  test("BK37: a table without an index has the statistics that SQLite would make, without being read", () => {
+    const path = files.path("plain.db");
+    const plain = ["CREATE TABLE plain (id INTEGER PRIMARY KEY, v)"];
+    const store = new NodeStore({ path, actor: actorId("a".repeat(32)), schema: plain }, () => {});
+    onTestFinished(() => store.sqlite.close());
+    sql(store.sqlite, `${numbers(900)} INSERT INTO plain SELECT i, i FROM n`);
+    const { db } = store.sqlite.engine;
+    const runs = vi.spyOn(db, "exec");
+    store.maintenance.run(0, true);
+    expect(runs.mock.calls.join()).not.toContain('"plain"');
+    const written = db.prepare("SELECT * FROM sqlite_stat1").all();
+    db.exec("ANALYZE plain");
+    expect(written).toEqual(db.prepare("SELECT * FROM sqlite_stat1").all());
+  });
 
   test("BK37: the planner takes the index that tells much, soon after the rows have come and after a start", () => {
     let store = open();
