@@ -15,6 +15,7 @@ import { writeDuring } from "./steady-writes.ts";
 
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
 const rowBytes = 1000;
+const settleMs = 5000;
 const rowsAtOnce = 20_000;
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -53,6 +54,8 @@ export async function run(args: readonly string[]): Promise<void> {
     };
     const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
       writeDuring(what, work, rate, write);
+    // Upkeep after the fill is over by then.
+    await sleep(settleMs);
     const kept = join(dir, "kept");
     mkdirSync(kept);
     const parts: Readonly<Record<string, () => Promise<unknown>>> = {

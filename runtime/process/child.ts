@@ -110,6 +110,15 @@ export class Child<In, Out> {
     });
   }
 
+  /** Stops the child until `resume`. Does nothing where a stopped child would outlive its parent. */
+  pause(): void {
+    if (launcher().length > 0) this.#process.kill("SIGSTOP");
+  }
+
+  resume(): void {
+    if (launcher().length > 0) this.#process.kill("SIGCONT");
+  }
+
   kill(): void {
     this.#process.kill("SIGKILL");
   }

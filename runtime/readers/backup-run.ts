@@ -34,7 +34,7 @@ export class BackupRun {
       },
       ended: () => finish(),
     });
-    const sync = new GentleSync(partialOf(to));
+    const sync = new GentleSync(partialOf(to), this.#child);
     this.#child.send({ type: "open", path: from });
     this.#child.send({ type: "backup", id: 1, path: to, origin });
     this.done = ended.then(async () => {

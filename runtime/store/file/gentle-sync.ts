@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** A disk writes this much in a few milliseconds. */
 const pieceBytes = 2 ** 21;
-const lookMs = 20;
+const lookMs = 5;
 
 const moment = new Int32Array(new SharedArrayBuffer(4));
 
@@ -27,13 +27,21 @@ export function writeGently(path: string, bytes: Uint8Array): void {
   }
 }
 
-/** Repeatedly syncs a file that another process is writing, until `done` is called. */
+interface Pausable {
+  pause(): void;
+  resume(): void;
+}
+
+/**
+ * Repeatedly syncs a file that another process is writing, until `done` is called. That process is paused meanwhile, or
+ * it would keep the disk busy all the time.
+ */
 export class GentleSync {
   #done = false;
 
   /** @param path the file need not exist yet. */
-  constructor(path: string) {
-    void this.#run(path).catch(() => {
+  constructor(path: string, writer: Pausable) {
+    void this.#run(path, writer).catch(() => {
       // The writing process hits the same error and reports it.
     });
   }
@@ -42,13 +50,15 @@ export class GentleSync {
     this.#done = true;
   }
 
-  async #run(path: string): Promise<void> {
+  async #run(path: string, writer: Pausable): Promise<void> {
     let file: FileHandle | null = null;
     try {
       while (!this.#done) {
         await sleep(lookMs);
         file ??= await open(path, "r").catch(() => null);
-        await file?.datasync();
+        if (file === null) continue;
+        writer.pause();
+        await file.datasync().finally(() => writer.resume());
       }
     } finally {
       await file?.close();
