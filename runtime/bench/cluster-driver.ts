@@ -13,7 +13,7 @@ export const benchSchema =
 export interface Figure {
   readonly label: string;
   readonly value: number;
-  readonly unit: "µs" | "ms" | "a second" | "s";
+  readonly unit: "µs" | "ms" | "a second" | "s" | "%";
   /** What was asked for: at most (ms) or at least (a second). */
   readonly goal?: number;
 }
@@ -44,12 +44,14 @@ const anyId = 1e9;
 /**
  * One-row transactions and small queries from so many connections, each as fast as it can.
  * @param cpuSeconds what the node has taken so far, where that can be told.
+ * @param mainSeconds the same for its main process, which does the part that workers cannot.
  */
 export async function measureThroughput(
   url: string,
   connections: number,
   seconds: number,
   cpuSeconds?: () => number,
+  mainSeconds?: () => number,
 ): Promise<Figure[]> {
   const inserts = (): Load => {
     return { path: "/v1/transactions", body: insert("ID"), firstId: freshIds(), ids: anyId };
@@ -62,14 +64,17 @@ export async function measureThroughput(
   const asked = { path: "/v1/queries", body: query, firstId: load.firstId, ids: writes.requests };
   await takeLoad(url, asked, connections, warmUpSeconds);
   const before = cpuSeconds?.() ?? 0;
+  const mainBefore = mainSeconds?.() ?? 0;
   const reads = await takeLoad(url, asked, connections, seconds);
   const used = cpuSeconds === undefined ? null : cpuSeconds() - before;
-  const cpu =
+  const mainPart = ((mainSeconds?.() ?? 0) - mainBefore) / (used ?? 1);
+  const cpu: Figure[] =
     used === null
       ? []
       : [
           cpuFigure("one-row transactions", afterWrites - atFirst, writes),
           cpuFigure("small queries", used, reads),
+          { label: "of that, in the main process", value: 100 * mainPart, unit: "%" },
         ];
   return [
     { label: "one-row transactions", value: writes.perSecond, unit: "a second", goal: 4000 },

@@ -18,6 +18,7 @@ import { buildProgram, measureBareProcesses, measureIdle } from "./idle.ts";
 import type { TransportKind } from "../transport/transport.ts";
 import { quantile } from "./http-load.ts";
 import { measurePropagation } from "./propagation.ts";
+import { cpuOf } from "./process-use.ts";
 
 const parts = ["three", "http", "thirty", "idle", "catch-up", "join", "swim"] as const;
 type Part = (typeof parts)[number];
@@ -138,7 +139,13 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
         await cluster.startAll();
         const [node] = cluster.urls as [string];
         const [url] = against;
-        const own = await measureThroughput(node, 32, seconds, () => cluster.cpu());
+        const own = await measureThroughput(
+          node,
+          32,
+          seconds,
+          () => cluster.cpu(),
+          () => cpuOf(cluster.node(0).pid),
+        );
         const other = url === undefined ? [] : await measureThroughput(url, 32, seconds);
         return [...sideBySide(own, other), ...sideBySide(await measureBareServer(32, seconds), [])];
       }
@@ -257,6 +264,7 @@ function sideBySide(own: readonly Figure[], other: readonly Figure[]): Row[] {
 
 function text(value: number, unit: Figure["unit"]): string {
   if (unit === "µs") return `${value.toFixed(0)} µs`;
+  if (unit === "%") return `${value.toFixed(1)} %`;
   if (unit === "s") return `${value.toFixed(2)} s`;
   if (unit === "ms") return `${value.toFixed(value < 1 ? 2 : value < 100 ? 1 : 0)} ms`;
   return `${formatCount(Math.round(value))}/s`;

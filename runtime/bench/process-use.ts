@@ -43,7 +43,8 @@ export function cpuOfTree(pid: number): number {
   return cpuSeconds;
 }
 
-function cpuOf(pid: number): number {
+/** Of one process, without those below it. */
+export function cpuOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
