@@ -38,8 +38,8 @@ export class GroupRunner {
   readonly #outcomes: OutcomeTable;
   readonly #begins: (group: number, member: number) => void;
   #lastGroup = 0;
-  /** Withdrawn members of groups that are queued or about to arrive. */
-  readonly #withdrawn = new Set<string>();
+  /** Withdrawn members, by group. These groups are queued or about to arrive. */
+  readonly #withdrawn = new Map<number, Set<number>>();
 
   /** @param begins called for each member of a group before its first statement */
   constructor(
@@ -59,7 +59,8 @@ export class GroupRunner {
 
   /** Cancels a member, unless its group has already run. */
   withdraw(group: number, member: number): void {
-    if (group > this.#lastGroup) this.#withdrawn.add(`${group}/${member}`);
+    if (group <= this.#lastGroup) return;
+    this.#withdrawn.set(group, (this.#withdrawn.get(group) ?? new Set<number>()).add(member));
   }
 
   /** Runs transactions one after another and commits them together. */
@@ -72,7 +73,7 @@ export class GroupRunner {
       this.#runMember(group, attempt, transaction);
     });
     const outcomes = this.#store.commitGroup(wallMs, runs);
-    this.#withdrawn.clear();
+    this.#withdrawn.delete(group);
     const answer: GroupAnswer = { committed: [], results: [] };
     attempts.forEach((attempt, i) => {
       const outcome = outcomes[i] as MemberOutcome;
@@ -95,7 +96,7 @@ export class GroupRunner {
       attempt.result = timedOut(0);
       return;
     }
-    if (this.#withdrawn.has(`${group}/${index}`)) {
+    if (this.#withdrawn.get(group)?.has(index) === true) {
       attempt.idle = true;
       attempt.result = failedResult(0, refusals.withdrawn, 0);
       return;

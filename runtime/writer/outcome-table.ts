@@ -13,7 +13,7 @@ import type { CommittedGroup } from "./messages.ts";
 import { packResult, unpackResult } from "./packed-result.ts";
 import { failedResult, type PlainResult } from "../service/result.ts";
 
-/** One group can be in flight when the process dies; in the first release it was two. */
+/** Two groups can be in flight when the process dies. */
 const groupsKept = 4;
 export const maxGroupMembers = 64;
 

@@ -51,7 +51,7 @@ export interface Recovered {
  * @param wasKilled whether the process was killed on purpose
  */
 export function recover(
-  lost: Group | null,
+  lost: readonly Group[],
   committed: readonly CommittedGroup[],
   wasKilled: boolean,
   nowMs: number,
@@ -59,10 +59,12 @@ export function recover(
   const replies: (readonly [Waiting, PlainResult])[] = [];
   const refused: (readonly [Waiting, Refusal])[] = [];
   const again: Waiting[] = [];
-  const results = committed.find(({ group }) => group === lost?.group)?.results ?? [];
-  lost?.members.forEach((member, i) => {
+  const attempts = lost.flatMap(({ group, members }) => {
+    const results = committed.find((one) => one.group === group)?.results ?? [];
+    return members.map((member, i) => [member, results[i]] as const);
+  });
+  attempts.forEach(([member, result]) => {
     if (member.answered) return;
-    const result = results[i];
     const { deadlineMs } = member.transaction;
     member.crashes++;
     if (result !== undefined) replies.push([member, result]);

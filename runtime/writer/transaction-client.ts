@@ -30,6 +30,11 @@ export interface TransactionClientOptions {
 
 /** A transaction that has run for less than this is not blamed for a memory shortage. */
 const longMs = 50;
+/**
+ * With this many waiting, they are sent before the group in flight is answered, so that the store need not wait for this
+ * thread. Fewer keep gathering: sharing a commit makes each cheaper.
+ */
+const worthSendingAhead = 8;
 
 export class TransactionClient {
   readonly #options: TransactionClientOptions;
@@ -38,8 +43,8 @@ export class TransactionClient {
   #pipe: FramePipe<TransactAnswer> | null = null;
   /** Whether the current store process has sent its `hello`. */
   #ready = false;
-  /** The group in flight. The next group fills up until this one is answered: sharing a commit makes each cheaper. */
-  #inFlight: Group | null = null;
+  /** At most two groups, in the order in which the store answers. */
+  #inFlight: Group[] = [];
   /** When the store last answered a group. */
   #answeredMs = machineMs();
   #killed = false;
@@ -81,7 +86,7 @@ export class TransactionClient {
 
   /** Whether a transaction is in flight or queued. */
   get isAsked(): boolean {
-    return this.#inFlight !== null || this.#queue.size > 0;
+    return this.#inFlight.length + this.#queue.size > 0;
   }
 
   /**
@@ -90,10 +95,10 @@ export class TransactionClient {
    */
   busyMs(ofNode: number): number {
     const nowMs = machineMs();
-    if (this.#inFlight !== null) {
-      const { group, members } = this.#inFlight;
+    if (this.#inFlight.length > 0) {
       const at = readProgress(this.#options.progressPath);
-      if (group === at.group && !at.job) {
+      const members = this.#membersOf(at.group);
+      if (members.length > 0 && !at.job) {
         return earliestOf(members) < Infinity ? 0 : nowMs - at.sinceMs;
       }
     }
@@ -132,8 +137,7 @@ export class TransactionClient {
    */
   endTooLarge(): boolean {
     const at = readProgress(this.#options.progressPath);
-    const member =
-      this.#inFlight?.group === at.group ? this.#inFlight.members[at.member] : undefined;
+    const member = this.#membersOf(at.group)[at.member];
     if (!this.#ready || at.job || member === undefined || machineMs() - at.sinceMs < longMs) {
       return false;
     }
@@ -145,7 +149,7 @@ export class TransactionClient {
   /** Refuses new transactions. Resolves when all are answered, or after `graceMs`. */
   async drain(graceMs: number): Promise<void> {
     this.#closing = true;
-    if (this.#queue.size === 0 && this.#inFlight === null) return;
+    if (!this.isAsked) return;
     let timer: NodeJS.Timeout | null = null;
     await new Promise<void>((resolve) => {
       this.#idle = resolve;
@@ -159,8 +163,7 @@ export class TransactionClient {
     this.#closing = true;
     this.#ready = false;
     this.#socket.close();
-    const lost = this.#inFlight?.members ?? [];
-    this.#inFlight = null;
+    const lost = this.#inFlight.splice(0).flatMap(({ members }) => members);
     for (const waiting of [...lost, ...this.#queue.takeAll()]) this.#refuse(waiting, why);
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#idle?.();
@@ -168,16 +171,28 @@ export class TransactionClient {
 
   // Groups in flight
 
+  #membersOf(group: number): readonly Waiting[] {
+    return this.#inFlight.find((one) => one.group === group)?.members ?? [];
+  }
+
+  #maySend(): boolean {
+    const [first, second] = this.#inFlight;
+    if (first === undefined) return true;
+    // After a crash each runs by itself, so that another crash is blamed on the right one.
+    const isSuspect = first.members[0]?.crashes !== 0;
+    return second === undefined && !isSuspect && this.#queue.size >= worthSendingAhead;
+  }
+
   #pump(): void {
-    if (!this.#ready || this.#inFlight !== null) return;
-    this.#inFlight = this.#queue.next();
-    if (this.#inFlight === null) {
+    if (!this.#ready || !this.#maySend()) return;
+    const next = this.#queue.next();
+    if (next === null) {
       this.#idle?.();
       return;
     }
-    const { group } = this.#inFlight;
-    const members = this.#inFlight.members.map(({ transaction }) => transaction);
-    this.#pipe?.send({ type: "group", group, members } satisfies TransactCommand);
+    this.#inFlight.push(next);
+    const members = next.members.map(({ transaction }) => transaction);
+    this.#pipe?.send({ type: "group", group: next.group, members } satisfies TransactCommand);
   }
 
   /** A transaction that was already sent is cancelled only if the store has not started it. */
@@ -187,10 +202,11 @@ export class TransactionClient {
       this.#refuse(waiting, refusals.withdrawn);
       return;
     }
-    if (this.#inFlight === null) return;
-    const { group, members } = this.#inFlight;
-    const member = members.indexOf(waiting);
-    this.#pipe?.send({ type: "withdraw", group, member } satisfies TransactCommand);
+    for (const { group, members } of this.#inFlight) {
+      const member = members.indexOf(waiting);
+      if (member >= 0)
+        this.#pipe?.send({ type: "withdraw", group, member } satisfies TransactCommand);
+    }
   }
 
   #answer(answer: TransactAnswer): void {
@@ -202,9 +218,8 @@ export class TransactionClient {
       this.listeners.take(answer.changes, answer.versions, answer.commit);
       return;
     }
-    if (this.#inFlight === null) return;
-    const { members } = this.#inFlight;
-    this.#inFlight = null;
+    const members = this.#inFlight.shift()?.members;
+    if (members === undefined) return;
     this.#answeredMs = machineMs();
     this.#options.answering();
     if (answer.type === "group") {
@@ -250,9 +265,7 @@ export class TransactionClient {
 
   /** @param committed the last groups, as the database has them. */
   #onHello(committed: readonly CommittedGroup[]): void {
-    const lost = this.#inFlight;
-    this.#inFlight = null;
-    const found = recover(lost, committed, this.#killed, machineMs());
+    const found = recover(this.#inFlight.splice(0), committed, this.#killed, machineMs());
     this.#killed = false;
     for (const { group } of committed) this.#queue.numberAfter(group);
     for (const [member, result] of found.replies) this.#reply(member, result);
@@ -279,9 +292,9 @@ export class TransactionClient {
 
   #earliestMs(): number {
     const earliest = this.#queue.earliestMs();
-    // The group in flight gets no answer from a process that is dead or being killed for a timeout.
+    // Groups in flight get no answer from a process that is dead or being killed for a timeout.
     if (this.#killed || !this.#ready) return earliest;
-    return Math.min(earliest, earliestOf(this.#inFlight?.members ?? []));
+    return Math.min(earliest, ...this.#inFlight.map(({ members }) => earliestOf(members)));
   }
 
   #onDeadline(): void {
@@ -301,16 +314,19 @@ export class TransactionClient {
    * @returns whether an overdue member has started
    */
   #expireInFlight(nowMs: number): boolean {
-    if (this.#inFlight === null) return false;
-    const { group, members } = this.#inFlight;
+    if (this.#inFlight.length === 0) return false;
     const at = readProgress(this.#options.progressPath);
-    const last = group === at.group ? at.member : -1;
     let begun = false;
-    members.forEach((member, i) => {
-      if (member.answered || (member.transaction.deadlineMs ?? Infinity) > nowMs) return;
-      if (i <= last) begun = true;
-      else this.#refuse(member, refusals.timedOut);
-    });
+    for (const { group, members } of this.#inFlight) {
+      // The store is past this group, so its answer is on the way.
+      if (group < at.group) continue;
+      const last = group === at.group ? at.member : -1;
+      members.forEach((member, i) => {
+        if (member.answered || (member.transaction.deadlineMs ?? Infinity) > nowMs) return;
+        if (i <= last) begun = true;
+        else this.#refuse(member, refusals.timedOut);
+      });
+    }
     return begun;
   }
 }

@@ -117,7 +117,7 @@ describe("after the end of a process", () => {
 
   test("what was committed is answered, what was late is refused, the rest runs again alone", () => {
     const members = [transaction(0), transaction(1, { deadlineMs: 50 }), transaction(2)];
-    const found = recover(group(members), [{ group: 9, results: [result] }], true, 60);
+    const found = recover([group(members)], [{ group: 9, results: [result] }], true, 60);
     expect(found.replies).toEqual([[members[0], result]]);
     expect(found.refused.map(([member, { code }]) => [idOf(member), code])).toEqual([
       [1, "timeout"],
@@ -128,20 +128,20 @@ describe("after the end of a process", () => {
   test("a transaction that ends the process again and again is the reason for it", () => {
     const member = transaction(0);
     for (const expected of [1, 1, 0]) {
-      const found = recover(group([member]), [], false, 0);
+      const found = recover([group([member])], [], false, 0);
       expect(found.again).toHaveLength(expected);
     }
-    expect(recover(group([member]), [], false, 0).refused[0]?.[1].code).toBe("store_failed");
+    expect(recover([group([member])], [], false, 0).refused[0]?.[1].code).toBe("store_failed");
   });
 
   test("one that took too much memory is refused, and not run again", () => {
-    const found = recover(group([transaction(1, { isTooLarge: true })]), [], true, 0);
+    const found = recover([group([transaction(1, { isTooLarge: true })])], [], true, 0);
     expect(found.again).toEqual([]);
     expect(found.refused[0]?.[1].message).toContain("limits.memory");
   });
 
   test("what was answered is left alone", () => {
-    const found = recover(group([transaction(1, { answered: true })]), [], true, 0);
+    const found = recover([group([transaction(1, { answered: true })])], [], true, 0);
     expect([...found.again, ...found.replies, ...found.refused]).toEqual([]);
   });
 });

@@ -75,3 +75,52 @@ test("groups are numbered above those that the database knows, though the clock 
   expect(await transact(null)).toBe("committed");
   expect(groups).toEqual([known + 1]);
 });
+
+test("many that wait are sent ahead, and each runs once if the store dies with two groups", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "patina-played-"));
+  const progressPath = join(folder, "progress");
+  beginProgress(progressPath);
+  const client = new TransactionClient({
+    progressPath,
+    answering: () => {},
+    restart: (why) => expect.fail(why),
+    ended: ({ why }) => expect.fail(why),
+  });
+  onTestFinished(() => {
+    client.close();
+    rmSync(folder, { recursive: true });
+  });
+  const connect = (groups: readonly CommittedGroup[], take: (group: GroupCommand) => void) => {
+    const store = new FramePipe<GroupCommand>(
+      connectPrivateSocket(client.key),
+      (command) => {
+        if (command.type === "group") take(command);
+      },
+      () => {},
+    );
+    store.send({ type: "hello", groups } satisfies TransactAnswer);
+    onTestFinished(() => store.close());
+    return store;
+  };
+  const transact = (i: number) =>
+    client.transact({
+      statements: [{ sql: `${i}`, parameters: [] }],
+      timeoutMs: null,
+      idempotencyKey: null,
+    });
+  const sent: GroupCommand[] = [];
+  const first = connect([], (group) => sent.push(group));
+  const answers = [transact(0)];
+  await expect.poll(() => sent.length).toBe(1);
+  for (let i = 1; i < 20; i++) answers.push(transact(i));
+  await expect.poll(() => sent.map(({ members }) => members.length)).toEqual([1, 8]);
+
+  first.close();
+  const again: number[] = [];
+  const second = connect([{ group: sent[0]?.group ?? 0, results: [committed] }], ({ members }) => {
+    for (const { statements } of members) again.push(Number(statements[0]?.[0]));
+    second.send({ type: "group", results: members.map(() => committed) } satisfies TransactAnswer);
+  });
+  for (const answer of answers) expect((await answer).type).toBe("committed");
+  expect(again).toEqual(Array.from({ length: 19 }, (_, i) => i + 1));
+});
