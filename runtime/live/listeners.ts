@@ -35,7 +35,8 @@ export class Listeners {
 
   add(number: number, live: Subscription, { from, skipRows, versions }: LiveStart): void {
     const { query, lastChange } = live;
-    const rows = from !== null || skipRows ? null : { all: query.rows, at: -1, change: lastChange };
+    const rows =
+      from !== null || skipRows ? null : { all: query.result.rows, at: -1, change: lastChange };
     this.#all.set(number, { live, versions, rows, after: from ?? lastChange });
     if (versions) live.wantVersions = true;
   }

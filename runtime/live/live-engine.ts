@@ -11,10 +11,11 @@ import { Background } from "./background.ts";
 import { Listeners, checkStart } from "./listeners.ts";
 import { leastKept, LiveLog } from "./live-log.ts";
 import { LiveMemory } from "./live-memory.ts";
-import { LiveQuery, type Replacing } from "./live-query.ts";
+import { LiveQuery } from "./live-query.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, Versions } from "./messages.ts";
 import { usualPace } from "./pace.ts";
 import { Publisher } from "./publisher.ts";
+import type { Replacing } from "./query-rows.ts";
 import { QueryRunner } from "./query-runner.ts";
 import { infoOf, type Subscription } from "./subscription.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -114,10 +115,14 @@ export class LiveEngine {
       case "schema":
         this.#turns.lookAtSchema();
         break;
-      case "changed":
-        this.#versions = { ...this.#versions, ...command.versions };
+      case "changed": {
+        const versions = { ...this.#versions, ...command.versions };
+        // The report may start a waiting turn, whose snapshot lacks these versions if it is older.
+        if (!this.#turns.waitsForEarlier(command.commit)) this.#versions = versions;
         this.#turns.heard(command.changes, command.commit);
+        this.#versions = versions;
         break;
+      }
       case "follow":
         void this.#follow(command);
         break;

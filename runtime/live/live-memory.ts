@@ -36,7 +36,7 @@ export class LiveMemory {
   fit(live: Subscription): ServiceError | null {
     const { room, subscriptions, end } = this.#options;
     subscriptions.weigh(live);
-    if (live.query.bytes > room.oneBytes) return resultTooLarge(room.oneBytes);
+    if (live.query.result.bytes > room.oneBytes) return resultTooLarge(room.oneBytes);
     this.#dropUnused(subscriptions.bytes - room.allBytes, live);
     const rank = live.opening === null ? live.bytes : live.bytes * displaceTimes;
     while (subscriptions.bytes > room.allBytes) {

@@ -1,23 +1,22 @@
 /**
- * One live query: its rows from the last run, and how to refresh them. It re-runs only for the written rows if it can
+ * One live query: how and where it is run. It re-runs only for the written rows if it can
  * (`keyed-query.ts`), and in full otherwise.
  */
 import { assert } from "../../core/base/assert.ts";
-import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { beginWork } from "../process/clock.ts";
-import type { LiveRequest, LiveRow } from "../service/live.ts";
+import type { LiveRequest } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
-import { rowText } from "../service/value-text.ts";
 import { countsVisits, mostRowsInline } from "./inline-limit.ts";
 import { type KeyedQuery, type KeyedSource, keyedQuery } from "./keyed-query.ts";
-import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
+import type { FreshRow, KeyedRows } from "./keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "./keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, type PreparedQuery, tooMuch } from "./query-runner.ts";
+import { freshRow, type Holds, QueryRows, type Replacing } from "./query-rows.ts";
 import type { QueryDependencies, Written } from "./relevance.ts";
-import { ResultList, type RowChange } from "./result-list.ts";
+import { ResultList } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
 import type { Run } from "./run-memory.ts";
 import { mapped, type Steps } from "./steps.ts";
@@ -37,25 +36,15 @@ const slowMs = 50;
 const msOfKey = 0.02;
 const fewKeys = 20;
 
-/** Called when a table row starts or stops contributing to the result. */
-export type Holds = (table: string, key: string, holds: boolean) => void;
-
-/** Adopts the rows of a run, and returns the changes. */
-export type Replacing = Steps<readonly RowChange[]>;
-
 export class LiveQuery implements QueryDependencies {
   readonly #runner: QueryRunner;
-  readonly #holds: Holds;
+  readonly result: QueryRows;
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
   /** The schema that it was last analyzed for; null before that. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
-  /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
-  #list: ResultList;
-  /** Holds the rows otherwise. For any keyed query it also tracks which table rows contribute. */
-  #byKey: KeyedRows | null = null;
   /** The rows written since the last run, by table; null if any row may have changed. */
   #written: WrittenRows | null = null;
   /** A re-run by key that continues in the next turn. */
@@ -86,33 +75,9 @@ export class LiveQuery implements QueryDependencies {
   /** @param list the result of its last run. */
   constructor(runner: QueryRunner, request: LiveRequest, holds: Holds, list = new ResultList()) {
     this.#runner = runner;
-    this.#holds = holds;
+    this.result = new QueryRows(request.ordered, holds, list);
     this.request = request;
     this.sources = request.reads === null ? null : new Set(request.reads);
-    this.#list = list;
-  }
-
-  /** Immutable: the next run creates a new array. */
-  get rows(): readonly LiveRow[] {
-    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).rows : this.#list.rows;
-  }
-
-  get size(): number {
-    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).size : this.#list.rows.length;
-  }
-
-  /** The highest row number assigned so far. */
-  get lastRow(): number {
-    return this.#rowsAreKeyed ? (this.#byKey as KeyedRows).lastRow : this.#list.lastRow;
-  }
-
-  /** The estimated memory of its rows. */
-  get bytes(): number {
-    return this.#byKey?.bytes ?? this.#list.bytes;
-  }
-
-  get #rowsAreKeyed(): boolean {
-    return this.#byKey !== null && this.keyed !== null && this.keyed.sort !== null;
   }
 
   /** Analyzes the query and runs it for the first time. @throws ServiceError if it cannot be subscribed to. */
@@ -187,12 +152,7 @@ export class LiveQuery implements QueryDependencies {
 
   /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
   adopt(schema: LiveSchema, reads: readonly string[] | null): void {
-    const { rows, lastRow } = this;
-    this.keyed?.sources.forEach(({ constant }, i) => {
-      if (constant?.isKey === false) this.#byKey?.release(i);
-    });
-    this.#byKey = null;
-    this.#list = new ResultList(rows, lastRow);
+    this.result.forgetKeys();
     this.#written = null;
     this.request = { ...this.request, reads };
     this.sources = schema.sources(reads);
@@ -248,7 +208,7 @@ export class LiveQuery implements QueryDependencies {
     if (this.isSlow || !this.request.prompt) return false;
     if (this.#boundUnder !== this.#runner.schemaVersion)
       this.#boundWork(this.#runner.programOf(this.request.statement), this.#runner.schema);
-    if (!this.asksAll && this.#byKey !== null) return true;
+    if (!this.asksAll && this.result.byKey !== null) return true;
     const most = this.#mostRowsInline;
     return this.#isQuick && most !== null && this.#runner.haveAtMost(this.request.reads, most);
   }
@@ -259,7 +219,7 @@ export class LiveQuery implements QueryDependencies {
     const workedMs = beginWork();
     const written = this.#written;
     const { keyed } = this;
-    const byKey = this.#byKey;
+    const byKey = this.result.byKey;
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
     this.#runner.beginRun();
@@ -299,7 +259,7 @@ export class LiveQuery implements QueryDependencies {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
-    return this.#replace(fresh);
+    return this.result.replaceAll(this.keyed, fresh);
   }
 
   /** @throws ServiceError if the run has read too much. */
@@ -384,50 +344,15 @@ export class LiveQuery implements QueryDependencies {
   }
 
   *#replaceRead(rows: readonly FreshRow[], run: Run): Replacing {
-    const changes = yield* this.#replace(rows);
+    const changes = yield* this.result.replaceAll(this.keyed, rows);
     this.#runner.memory.end(run);
     return changes;
-  }
-
-  /** @param fresh the whole current result. */
-  *#replace(fresh: readonly FreshRow[]): Replacing {
-    const { keyed } = this;
-    if (keyed?.sort == null) {
-      const changes = yield* this.#list.replacing(
-        fresh.map(({ cells }) => cells),
-        this.request.ordered,
-      );
-      if (keyed !== null) {
-        this.#byKey ??= this.#makeByKey(keyed);
-        yield* this.#byKey.note(this.#list.rows, fresh);
-      }
-      return changes;
-    }
-    if (this.#byKey !== null) return yield* this.#byKey.replaceAll(fresh);
-    this.#byKey = this.#makeByKey(keyed);
-    const before = this.#list.rows;
-    // Otherwise the list would hold on to these rows after they have left the result.
-    this.#list = new ResultList();
-    return yield* this.#byKey.begin(before, fresh);
-  }
-
-  #makeByKey({ sources, sort }: KeyedQuery): KeyedRows {
-    return new KeyedRows({
-      tables: sources.length,
-      descending: (sort ?? []).map(({ isDescending }) => isDescending),
-      ordered: this.request.ordered,
-      lastRow: this.#list.lastRow,
-      holding: (table, key, holds) => {
-        const source = sources[table];
-        if (source?.constant?.isKey === false) this.#holds(source.table, key, holds);
-      },
-    });
   }
 
   /** Releases the table rows that the result was tracking. */
   *close(): Steps {
     if (this.#readRows !== null) this.#runner.memory.end(this.#readRows);
-    if (this.#byKey !== null) yield* this.#byKey.clear();
+    if (this.result.byKey !== null) yield* this.result.byKey.clear();
   }
 
   /** @throws ServiceError if the columns differ from before. */
@@ -440,20 +365,6 @@ export class LiveQuery implements QueryDependencies {
       { hint: "subscribe again" },
     );
   }
-}
-
-/** Splits the values into the query's own cells, the sort values and the keys. */
-function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow {
-  if (keyed === null) return { cells: rowText(values), keys: [], sort: [] };
-  const { width, more, sources } = keyed;
-  let at = width + more;
-  const keys = sources.map(({ keyWidth }) => encodeKeyText(values.slice(at, (at += keyWidth))));
-  const sort = (keyed.sort ?? []).map(({ column }) => {
-    const value = values[column] ?? null;
-    // NULL sorts first.
-    return value === null ? "" : encodeKeyText([value]);
-  });
-  return { cells: rowText(values.slice(0, width)), keys, sort };
 }
 
 function unchanged(): Replacing {

@@ -37,13 +37,14 @@ export class Publisher {
     live.versions = versions;
     // Keeps the replay at startup proportional to the number of rows.
     const since = live.lastChange - live.keptChange;
-    if (since > leastKept && since > leastKept + 2 * live.query.size) yield* this.keepRows(live);
+    if (since > leastKept && since > leastKept + 2 * live.query.result.size)
+      yield* this.keepRows(live);
   }
 
   /** Stores the rows, so that the changes so far are not needed to restore them. */
   *keepRows(live: Subscription): Steps {
     const { n, query, lastChange } = live;
-    yield* this.#log.keepRows(n, query, lastChange);
+    yield* this.#log.keepRows(n, query.result, lastChange);
     live.keptChange = lastChange;
   }
 

@@ -40,6 +40,10 @@ export class ResultList {
     return this.#rows;
   }
 
+  get size(): number {
+    return this.#rows.length;
+  }
+
   get lastRow(): number {
     return this.#lastRow;
   }

@@ -84,7 +84,7 @@ export function infoOf(
     sql: query.request.statement.sql,
     ordered: query.request.ordered,
     listeners: listeners.size,
-    rows: query.size,
+    rows: query.result.size,
     change: lastChange,
     lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
     cost: cost.part(running === null ? 0 : nowMs - running.beganMs),

@@ -30,7 +30,7 @@ export class Subscriptions implements Iterable<Subscription> {
 
   /** Call when its rows have changed. */
   weigh(live: Subscription): void {
-    const bytes = emptyBytes + live.text.length + live.query.bytes;
+    const bytes = emptyBytes + live.text.length + live.query.result.bytes;
     this.#bytes += bytes - live.bytes;
     live.bytes = bytes;
   }

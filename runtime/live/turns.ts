@@ -72,6 +72,11 @@ export class Turns {
     if (this.#commit >= this.#awaited.commit) this.#awaited.go();
   }
 
+  /** Whether a turn waits with a snapshot from before this commit. */
+  waitsForEarlier(commit: number | null): boolean {
+    return commit !== null && commit > (this.#awaited?.commit ?? Infinity);
+  }
+
   #changed(changes: Changes): void {
     if (changes !== null) for (const change of changes) this.relevance.changed(change);
     else {
