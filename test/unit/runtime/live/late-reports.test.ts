@@ -13,7 +13,7 @@ import { listenTo } from "../../../../runtime/writer/change-listeners.ts";
 type Changed = Extract<LiveCommand, { type: "changed" }>;
 
 /** @returns sums of amounts that a client sees after each run; what is reported waits in `reports`. */
-async function followed(sql = "SELECT id, amount FROM account") {
+async function followed(sql = "SELECT id, amount FROM account", wantsVersions = false) {
   const folder = mkdtempSync(join(tmpdir(), "patina-late-"));
   const path = join(folder, "a.db");
   const schemaWith = (factor: number): string[] => [
@@ -41,6 +41,8 @@ async function followed(sql = "SELECT id, amount FROM account") {
     amounts.set(id, amount);
   };
   const sum = (): void => void sums.push([...amounts.values()].reduce((a, b) => a + b, 0));
+  /** The amounts at each version that was told as applied. */
+  const applied = new Map<unknown, number[]>();
   let answered: ((answer: LiveAnswer) => void) | null = null;
   const options = {
     path,
@@ -60,6 +62,7 @@ async function followed(sql = "SELECT id, amount FROM account") {
       if (answer.joined !== null) sum();
     } else if (answer.type === "changes" && answer.subscription === 1) {
       for (const { cells } of answer.changes) note(cells);
+      applied.set(answer.versions?.[store.actor], [...amounts.values()]);
       sum();
     }
     answered?.(answer);
@@ -79,7 +82,7 @@ async function followed(sql = "SELECT id, amount FROM account") {
   const follow = async (listener: number, query: string): Promise<void> => {
     const statement = { sql: query, parameters: [] };
     const asked = { statement, reads: ["account"], schemaVersion: 0, prompt: true, ordered: false };
-    const start = { from: null, skipRows: false, ordered: false, versions: false };
+    const start = { from: null, skipRows: false, ordered: false, versions: wantsVersions };
     const following = next("following");
     engine.take({ type: "follow", call: listener, listener, asked, start });
     await following;
@@ -94,7 +97,7 @@ async function followed(sql = "SELECT id, amount FROM account") {
     store.migrate(1_780_000_000_000, schemaWith(factor));
     engine.take({ type: "schema" });
   };
-  return { write, report, next, sums, amounts, follow, showTimes };
+  return { write, report, reports, applied, next, sums, amounts, follow, showTimes };
 }
 
 const move = (from: number, to: number): [string, string] => [
@@ -136,4 +139,19 @@ test("LQ04: a view that changes while a report is awaited is followed as it is t
   showTimes(2);
   report();
   await expect.poll(() => sums.at(-1)).toBe(60);
+});
+
+test("LQ04: a version is told as applied only with its changes, though a report was lost before it", async () => {
+  const { write, report, reports, next, applied } = await followed(undefined, true);
+  write(...move(1, 2));
+  report();
+  await next("changes");
+  write(...move(1, 2));
+  report();
+  write(...move(2, 3));
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  write(...move(3, 1));
+  reports.splice(0, 2, { ...(reports[1] as Changed), changes: null });
+  report();
+  await expect.poll(() => applied.get(5)).toEqual([9, 11, 10]);
 });
