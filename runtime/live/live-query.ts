@@ -14,7 +14,7 @@ import type { FreshRow, KeyedRows } from "./keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "./keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, type PreparedQuery, tooMuch } from "./query-runner.ts";
-import { freshRow, type Holds, QueryRows, type Replacing } from "./query-rows.ts";
+import { areSortable, freshRow, type Holds, QueryRows, type Replacing } from "./query-rows.ts";
 import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
@@ -259,6 +259,14 @@ export class LiveQuery implements QueryDependencies {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
+    return this.#replaceAll(fresh);
+  }
+
+  #replaceAll(fresh: readonly FreshRow[]): Replacing {
+    if (this.keyed?.sort != null && !areSortable(fresh)) {
+      this.keyed = { ...this.keyed, sort: null };
+      this.result.forgetKeys();
+    }
     return this.result.replaceAll(this.keyed, fresh);
   }
 
@@ -289,7 +297,7 @@ export class LiveQuery implements QueryDependencies {
     if (!isDone) return null;
     this.#keyedRun = null;
     const { asked, found } = keyedRun;
-    if (sort !== null) return byKey.replace(asked, found);
+    if (sort !== null && areSortable(found)) return byKey.replace(asked, found);
     if (found.length === 0 && !byKey.hasAny(asked)) return unchanged();
     this.#written = null;
     return null;
@@ -344,7 +352,7 @@ export class LiveQuery implements QueryDependencies {
   }
 
   *#replaceRead(rows: readonly FreshRow[], run: Run): Replacing {
-    const changes = yield* this.result.replaceAll(this.keyed, rows);
+    const changes = yield* this.#replaceAll(rows);
     this.#runner.memory.end(run);
     return changes;
   }

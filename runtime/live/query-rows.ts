@@ -102,6 +102,14 @@ export class QueryRows {
   }
 }
 
+/** Stands for a text that may not have been valid UTF-8. SQLite sorts its bytes, which are lost in reading it. */
+const unknownOrder = "\uFFFD";
+
+/** Whether these rows can be sorted without SQLite. */
+export function areSortable(rows: readonly FreshRow[]): boolean {
+  return !rows.some(({ sort }) => sort.includes(unknownOrder));
+}
+
 /** Splits the values into the query's own cells, the sort values and the keys. */
 export function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow {
   if (keyed === null) return { cells: rowText(values), keys: [], sort: [] };
@@ -111,7 +119,10 @@ export function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): Fr
   const sort = (keyed.sort ?? []).map(({ column }) => {
     const value = values[column] ?? null;
     // NULL sorts first.
-    return value === null ? "" : encodeKeyText([value]);
+    if (value === null) return "";
+    return typeof value === "string" && value.includes("\uFFFD")
+      ? unknownOrder
+      : encodeKeyText([value]);
   });
   return { cells: rowText(values.slice(0, width)), keys, sort };
 }

@@ -130,7 +130,9 @@ export class Relevance<T extends QueryDependencies> {
     for (const one of this.#any) this.#mark(one, table, null);
     const interest = this.#byTable.get(table);
     if (interest === undefined) return;
-    const rows = keys?.map((key): Written => [encodeKeyText(key), key]) ?? null;
+    // The key of a local table may hold NULL, and then names no single row.
+    const isExact = keys?.every((key) => !key.includes(null)) === true;
+    const rows = isExact ? keys.map((key): Written => [encodeKeyText(key), key]) : null;
     for (const one of interest.all) this.#mark(one, table, rows);
     for (const one of this.#changing)
       if (one.sources?.has(table) === true) this.#mark(one, table, rows);

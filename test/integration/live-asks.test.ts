@@ -175,6 +175,27 @@ test("a query that nobody follows is run when somebody comes back, who hears wha
   expect(fresh.change).toBe(2);
 });
 
+test("LQ01: texts that are no UTF-8 are in SQLite's order", async () => {
+  const node = small();
+  await write(node, "INSERT INTO users (id, name) VALUES (1, 'a')");
+  const client = new Subscriber(true);
+  const statement = {
+    sql: "SELECT id FROM users ORDER BY CAST(unhex(nick) AS TEXT)",
+    parameters: [],
+  };
+  const request = { statement, reads: ["users"], schemaVersion: 0, prompt: true, ordered: true };
+  await node.live.subscribe(
+    request,
+    { from: null, skipRows: false, ordered: true, versions: false },
+    client,
+  );
+  const ids = (): string => client.rows.map(({ cells }) => cells).join();
+  await write(node, "INSERT INTO users (id, nick) VALUES (2, 'fb41'), (3, '8642')");
+  await expect.poll(ids).toBe("[1],[3],[2]");
+  await write(node, "INSERT INTO users (id, nick) VALUES (4, '9a43')");
+  await expect.poll(ids).toBe("[1],[3],[4],[2]");
+});
+
 test("a search is run again for the rows that it finds, and for no others", async () => {
   const node = small();
   const client = await follow(node, "SELECT name FROM found WHERE found MATCH 'ann'");

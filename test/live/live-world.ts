@@ -354,8 +354,9 @@ export class LiveWorld {
     try {
       following.live = await this.#live.resume(live.id, start, client);
     } catch (error) {
-      // A reload has changed what the query gives while nobody followed it.
-      if (!/columns of the query|no such|ambiguous/.test((error as Error).message)) throw error;
+      // While nobody followed it, the query has got other columns or has begun to fail.
+      const isOther = /columns of the query|no such|ambiguous/.test((error as Error).message);
+      if (!isOther && !("type" in this.#fresh(following.statement))) throw error;
       this.#following = this.#following.filter((one) => one !== following);
       await this.#subscribe(following);
     }

@@ -1,5 +1,5 @@
 /** Random live queries over random schemas; `npm run search:live` looks for longer. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { usualPace } from "../../runtime/live/pace.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
@@ -30,3 +30,13 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
   expect(changes).toBeGreaterThan(worlds * 50);
   expect(schemaChanges).toBeGreaterThan(0);
 }, 60_000);
+
+test.each([
+  ["a NULL in the key of a local table whose updates are followed", "a1 83"],
+  ["an order of texts that are no UTF-8", "a6 97"],
+])("LQ01, LQ06: the search once found %s", async (_, seed) => {
+  const world = new LiveWorld(new Draw(createRng(seed)), 0, true, slowPace);
+  onTestFinished(() => world.close());
+  for (let i = 0; i < 60; i++) await world.step();
+  expect(world.compared).toBeGreaterThan(0);
+});

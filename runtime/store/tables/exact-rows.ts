@@ -63,7 +63,10 @@ export class ExactRows {
   add(table: string, key: readonly Value[]): void {
     let rows = this.#rows.get(table);
     if (rows === undefined) this.#rows.set(table, (rows = new Map()));
-    const text = encodeKeyText(key);
+    // SQLite allows NULL in the key of a local table. Rows with such a key are reported as one.
+    const text = key.includes(null)
+      ? JSON.stringify(key.map((value) => (value === null ? null : encodeKeyText([value]))))
+      : encodeKeyText(key);
     if (!rows.has(text)) rows.set(text, { key, wasThere: false });
   }
 
