@@ -123,3 +123,11 @@ test("a sweep for people tells the faults by kind and how long agreement took", 
   expect(stdout).toMatch(/faults +3 crash, 3 partition/);
   expect(stdout).toMatch(/agreement +after .* in the median/);
 });
+
+test("a run that fails without a violation names the file that repeats it", async () => {
+  const path = folder.path("expects.json");
+  writeFileSync(path, JSON.stringify({ ...smallScenario, expect: { violations: 1 } }));
+  const { stdout } = await patina(["sim", path, "--runs", "2", "--jobs", "1", "--doublecheck"]);
+  expect(stdout).toContain(`repeat with: patina sim ${path} --nodes`);
+  expect(stdout).toContain(" --doublecheck");
+});

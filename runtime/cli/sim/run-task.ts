@@ -35,7 +35,7 @@ export interface Doublecheck {
 export type TaskResult = RunResult & {
   readonly run?: number;
   readonly doublecheck?: Doublecheck;
-  /** The command that repeats a failed `--doublecheck`. */
+  /** The command that repeats a run which failed without a violation. */
   readonly repro?: string;
 };
 
@@ -67,7 +67,7 @@ export async function runOfSweep(plan: RunPlan, seed: string, run: number): Prom
   const first = await runOnce(plan, seed, { trace: null, dump: null });
   const result: TaskResult = {
     run,
-    ...(plan.doublecheck ? await withDoublecheck(plan, seed, first) : first),
+    ...withRepro(plan, seed, plan.doublecheck ? await withDoublecheck(plan, seed, first) : first),
   };
   if (!result.ok && (plan.trace !== null || plan.dump !== null)) {
     const numbered = (path: string | null): string | null =>
@@ -146,10 +146,14 @@ function writeDump(run: Run, path: string): void {
 async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {
   const second = await runOnce(plan, seed, { trace: null, dump: null });
   const equal = withoutWallTime(first) === withoutWallTime(second);
-  const checked = { ...first, doublecheck: { equal, traceHash: second.traceHash } };
-  if (equal) return checked;
-  const repro = `${commandOf(plan, first.nodes)} --seed ${shellWord(seed)} --doublecheck`;
-  return { ...checked, ok: false, repro };
+  return { ...first, ok: first.ok && equal, doublecheck: { equal, traceHash: second.traceHash } };
+}
+
+/** A violation names the command that repeats it. This adds one to a run that failed without any. */
+function withRepro(plan: RunPlan, seed: string, result: TaskResult): TaskResult {
+  if (result.ok || result.violations.length > 0) return result;
+  const flag = plan.doublecheck ? " --doublecheck" : "";
+  return { ...result, repro: `${commandOf(plan, result.nodes)} --seed ${shellWord(seed)}${flag}` };
 }
 
 /** The result without its wall-clock time: everything that must be the same in a repeated run. */
