@@ -12,6 +12,7 @@ import { Listeners, checkStart } from "./listeners.ts";
 import { leastKept, LiveLog } from "./live-log.ts";
 import { LiveMemory } from "./live-memory.ts";
 import { LiveQuery } from "./live-query.ts";
+import { describesSchema } from "./live-schema.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, Versions } from "./messages.ts";
 import { usualPace } from "./pace.ts";
 import { Publisher } from "./publisher.ts";
@@ -543,7 +544,7 @@ export class LiveEngine {
 }
 
 function readsSchema({ request: { reads } }: LiveQuery): boolean {
-  return reads?.some((name) => name === "sqlite_schema" || name.startsWith("pragma_")) ?? true;
+  return reads?.some(describesSchema) ?? true;
 }
 
 /** Wakes the callers that wait for the subscription to be up to date. */

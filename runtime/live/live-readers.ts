@@ -3,7 +3,7 @@
  * the pool for short ones unless its query is known to be slow. If it takes too long there, it is stopped and begun
  * again in the other pool, whose processes have the lowest priority.
  */
-import { lowerPriority } from "../process/priority.ts";
+import { leastPriority, lowerPriority } from "../process/priority.ts";
 import { type ReaderHost, thisMachine } from "../readers/reader-host.ts";
 import { ReaderPool, StepTooLongError } from "../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
@@ -14,7 +14,6 @@ const shortStepMs = 100;
 const startMs = 60_000;
 /** The size limit of one subscription's result. */
 const maxBytes = 128 * 1024 * 1024;
-const leastPriority = 19;
 
 export interface ReadRows<T> {
   readonly columns: readonly string[];

@@ -27,6 +27,11 @@ export interface LiveTable {
 /** `hidden` of a generated column that is not stored, in `pragma_table_xinfo`. */
 const virtualColumn = 2;
 
+/** @param table as SQLite reports it among what a query reads. */
+export function describesSchema(table: string): boolean {
+  return table === "sqlite_schema" || table.startsWith("pragma_");
+}
+
 export class LiveSchema {
   /** Of the users' tables, indexes, views and triggers. Statistics and internal tables are not in it. */
   readonly text: string;
@@ -88,7 +93,7 @@ export class LiveSchema {
     const sources = new Set<string>();
     for (const name of reads) {
       // These change only with the schema, and a schema change re-runs all queries.
-      if (name === "sqlite_schema" || name.startsWith("pragma_")) continue;
+      if (describesSchema(name)) continue;
       const tables = this.table(name) === null ? this.#fedBy(name) : [name];
       if (tables === null) return null;
       for (const table of tables) sources.add(table);

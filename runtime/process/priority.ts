@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 
 const gives = 5;
-const leastPriority = 19;
+export const leastPriority = 19;
 
 /**
  * If Linux divides CPU time among sessions first (sched(7), autogroup), a priority counts only within a session, and a
