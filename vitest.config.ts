@@ -10,11 +10,13 @@ const root = import.meta.dirname;
 // Where `.ci/run` wants the counts.
 const report = process.env["PATINA_TEST_REPORT"];
 
-const needsOwnProcess = /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv/;
+const needsOwnProcess =
+  /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv|CpuUsage\(|near-cost/;
 
 /**
  * Tests that leave nothing behind in their process share it: a third to a half of their time would go into
- * loading the same modules. Those that replace a module, or change the environment, are not among them.
+ * loading the same modules. Not among them: those that replace a module or change the environment, and those that measure
+ * CPU time, which would include collecting the garbage of others.
  */
 const together = globSync(
   [

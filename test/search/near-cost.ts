@@ -61,14 +61,14 @@ export class NearCost {
   }
 
   #workMs(sql: string): number {
-    const before = process.cpuUsage();
+    const before = process.threadCpuUsage();
     const parameters = Array.from(sql.matchAll(/\?/g), () => 1);
     const statement = this.#binder.bind({ sql, parameters });
     if (this.#easy.isEasy(sql)) {
       const { type } = this.#inspector.inspect(sql);
       if (type === "statement") this.#near.query(statement);
     }
-    const { user, system } = process.cpuUsage(before);
+    const { user, system } = process.threadCpuUsage(before);
     return (user + system) / 1000;
   }
 }

@@ -25,13 +25,13 @@ const mostTimes = 28;
 function workMs(work: () => void): number {
   let least = Infinity;
   for (let i = 0; i < 3; i++) {
-    const before = process.cpuUsage();
+    const before = process.threadCpuUsage();
     try {
       work();
     } catch {
       // To refuse a text is as good as to read it.
     }
-    const { user, system } = process.cpuUsage(before);
+    const { user, system } = process.threadCpuUsage(before);
     least = Math.min(least, (user + system) / 1000);
     if (least < leastMs * 8) break;
   }
