@@ -120,7 +120,7 @@ export async function listSubscriptions(
 }
 
 function infoBody(info: LiveInfo): object {
-  const { id, hash, sql, ordered, listeners, rows, change, lagSeconds, cost, asks } = info;
+  const { id, hash, sql, ordered, listeners, rows, change, lagSeconds, cost, asks, runs } = info;
   return {
     id,
     hash,
@@ -132,6 +132,7 @@ function infoBody(info: LiveInfo): object {
     lag: lagSeconds,
     cost,
     asks,
+    runs,
   };
 }
 

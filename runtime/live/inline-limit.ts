@@ -10,6 +10,8 @@ import type { Instruction } from "./nondeterminism.ts";
 const mostInstructions = 1_000_000;
 /** The SQL function that joins call for each table row that they visit. It throws after too many. */
 export const visitFunction = "patina_visit";
+/** The SQL function that is given the length of each value before any other function gets the value. It throws too. */
+export const widthFunction = "patina_width";
 
 /** A width or precision of `printf` that is an argument, or large. */
 const wideFormat = /%[-+ #!,.\d]*(?:\*|\d{4})/;
@@ -66,6 +68,10 @@ export function countsVisits(program: readonly Instruction[], texts: readonly st
     // Without subqueries, the other loops go through the lists of IN.
     return !isOverTable || functionOf(first) === visitFunction;
   });
+}
+
+export function callsFunctions(program: readonly Instruction[]): boolean {
+  return program.some((instruction) => functionOf(instruction) !== null);
 }
 
 interface Loop {

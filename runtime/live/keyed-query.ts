@@ -14,7 +14,7 @@ import { SchemaError, type Token, tokenize } from "../../core/crdt/sql-tokens.ts
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../service/node-service.ts";
 import { isPunctuation, isWord, quoteName } from "../store/sql/quoting.ts";
-import { visitFunction } from "./inline-limit.ts";
+import { callsFunctions, visitFunction, widthFunction } from "./inline-limit.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
 import type { Instruction } from "./nondeterminism.ts";
 
@@ -116,6 +116,9 @@ export function keyedQuery(
   const sorted = (sorting?.more ?? []).map(([from, to]) => sql.slice(from, to));
   const at = clauses.fromAt;
   const full = `${sql.slice(0, at)}, ${[...sorted, ...keys].join(", ")} ${sql.slice(at)}`;
+  const used = callsFunctions(program) ? tokens : [];
+  const cteOf = (table: LiveTable, isAsked: boolean): string =>
+    shadowCte(table, [isAsked ? keyTerm(table) : visitTerm(table), ...widthTerms(table, used)]);
   return {
     full,
     sort: sorting?.terms ?? null,
@@ -124,7 +127,7 @@ export function keyedQuery(
     sources: found.map(({ known, name }) => ({
       table: foldCase(known.name),
       keyWidth: known.keyColumns.length,
-      byKey: `WITH ${found.map((one) => (one.known === known ? oneRowCte : visitedCte)(one.known)).join(", ")} ${full}`,
+      byKey: `WITH ${found.map((one) => cteOf(one.known, one.known === known)).join(", ")} ${full}`,
       constant: constantOf(clauses, known, found.length === 1 ? null : name, parameters),
     })),
   };
@@ -155,18 +158,32 @@ function withNames(sql: string, tokens: readonly Token[]): string {
   return text;
 }
 
-/** A CTE that shadows the table and holds only one of its rows. */
-function oneRowCte({ name, keyColumns }: LiveTable): string {
-  const is = keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`);
+/** A CTE that shadows the table. SQLite checks its terms before the query's own. */
+function shadowCte({ name }: LiveTable, terms: readonly string[]): string {
   const table = quoteName(name);
-  return `${table} AS (SELECT * FROM main.${table} WHERE ${is.join(" AND ")})`;
+  return `${table} AS (SELECT * FROM main.${table} WHERE ${terms.join(" AND ")})`;
 }
 
-/** A CTE that shadows the table and counts the rows that the join visits. It names what every index has. */
-function visitedCte({ name, keyColumns, hasRowid }: LiveTable): string {
-  const table = quoteName(name);
-  const row = hasRowid ? "_rowid_" : quoteName(keyColumns[0] ?? "");
-  return `${table} AS (SELECT * FROM main.${table} WHERE ${visitFunction}(${row}))`;
+/** Holds for the one row that is asked for. */
+function keyTerm({ keyColumns }: LiveTable): string {
+  return keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`).join(" AND ");
+}
+
+/** Counts the rows that the join visits. It names what every index has. */
+function visitTerm({ keyColumns, hasRowid }: LiveTable): string {
+  return `${visitFunction}(${hasRowid ? "_rowid_" : quoteName(keyColumns[0] ?? "")})`;
+}
+
+/** Counts the bytes of the columns that these tokens may use. SQLite knows a value's length without reading it. */
+function widthTerms({ columns }: LiveTable, tokens: readonly Token[]): string[] {
+  if (tokens.length === 0) return [];
+  const names = new Set(tokens.map((token) => (token.kind === "name" ? foldCase(token.name) : "")));
+  const stored = columns.filter(({ isStored }) => isStored);
+  // A generated column may use any other.
+  const used = stored.filter(
+    ({ name }) => stored.length < columns.length || names.has(foldCase(name)),
+  );
+  return used.map(({ name }) => `${widthFunction}(octet_length(${quoteName(name)}))`);
 }
 
 interface Clauses {

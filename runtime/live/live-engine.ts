@@ -41,8 +41,8 @@ export class LiveEngine {
   /** For each actor, the version up to which all writes are visible to reads from now on. */
   #versions: Versions = {};
   #watched = "";
-  /** How many schemas have been adopted. */
-  #adoptions = 0;
+  /** How often the schema has changed. */
+  #schemaChanges = 0;
   /** The subscription whose potentially slow query was started last. */
   #lastStartedId = "";
   readonly #cleanupTimer: NodeJS.Timeout;
@@ -66,7 +66,7 @@ export class LiveEngine {
     this.#turns = new Turns({
       runner: this.#runner,
       subscriptions: this.#subscriptions,
-      adoptSchema: () => this.#adoptSchema(),
+      schemaChanged: () => this.#schemaChanged(),
       run: (live) => this.#run(live),
       ended: () => this.#publisher.flush(),
     });
@@ -281,12 +281,12 @@ export class LiveEngine {
   async #open(live: Subscription): Promise<void> {
     const { n, id, query } = live;
     live.versions = this.#versions;
-    const adoptions = this.#adoptions;
+    const schemaChanges = this.#schemaChanges;
     let replacing: Replacing;
     try {
       replacing = await query.open();
     } catch (error) {
-      const isOutdated = this.#isOfFormerSchema(error, adoptions);
+      const isOutdated = this.#isOfFormerSchema(error, schemaChanges);
       this.#remove(live);
       throw isOutdated
         ? new ServiceError("schema_changed", "the schema has changed meanwhile")
@@ -309,7 +309,7 @@ export class LiveEngine {
     live.opening = null;
     live.busy = false;
     // The schema changed during the first run.
-    if (adoptions !== this.#adoptions) this.#adoptLate(live);
+    if (schemaChanges !== this.#schemaChanges) this.#turns.outdate(live);
     this.#reportTables();
     this.#turns.soon();
   }
@@ -326,6 +326,7 @@ export class LiveEngine {
     const sinceMs = live.staleMs;
     live.staleMs = null;
     try {
+      if (live.query.schemaText === null) this.#adopt(live.query);
       if (live.query.mayRunInline()) this.#runNow(live, sinceMs);
       else void this.#runLater(live, sinceMs);
     } catch (error) {
@@ -354,12 +355,12 @@ export class LiveEngine {
   async #runLater(live: Subscription, sinceMs: number | null): Promise<void> {
     this.#beginRun(live, sinceMs);
     const versions = this.#versions;
-    const adoptions = this.#adoptions;
+    const schemaChanges = this.#schemaChanges;
     try {
       const replacing = await live.query.runLater();
       if (this.#closed || !this.#subscriptions.has(live)) return;
       if (replacing === null) {
-        // Adopting the schema has scheduled another run.
+        // The schema change has scheduled another run.
         live.staleMs = sinceMs;
         this.#endRun(live);
         return;
@@ -369,8 +370,8 @@ export class LiveEngine {
       this.#publisher.flush();
     } catch (error) {
       this.#endRun(live);
-      // Adopting a schema schedules another run.
-      if (!this.#closed && !this.#isOfFormerSchema(error, adoptions))
+      // A schema change schedules another run.
+      if (!this.#closed && !this.#isOfFormerSchema(error, schemaChanges))
         this.#failed(live, error, sinceMs);
     }
   }
@@ -458,43 +459,30 @@ export class LiveEngine {
 
   /**
    * Whether a run may have failed only because the schema changed under it: a keyed query also selects the key columns.
-   * @param adoptions their number when the run began.
+   * @param schemaChanges their number when the run began.
    */
-  #isOfFormerSchema(error: unknown, adoptions: number): boolean {
+  #isOfFormerSchema(error: unknown, schemaChanges: number): boolean {
     if (this.#closed || plainError(error).code !== "sql") return false;
     this.#turns.lookAtSchema();
-    return adoptions !== this.#adoptions;
+    return schemaChanges !== this.#schemaChanges;
   }
 
-  /** Prepares every query again for the new schema, in which it may read different tables. */
-  #adoptSchema(): void {
-    const lives = [...this.#subscriptions].filter(({ opening }) => opening === null);
-    this.#adoptions++;
-    const working = new Set(lives.filter((live) => this.#background.has(live)));
-    this.#adopt(lives.filter((live) => !working.has(live)));
-    for (const live of working) this.#background.after(live, () => this.#adoptLate(live));
+  /** Each query adopts the new schema before its next run: thousands at once would block the process for seconds. */
+  #schemaChanged(): void {
+    this.#schemaChanges++;
+    const { text } = this.#runner.schema;
+    for (const live of this.#subscriptions) {
+      const { opening, query } = live;
+      // New statistics count as a schema for SQLite, and follow every large write.
+      if (opening === null && (query.schemaText !== text || readsSchema(query)))
+        this.#turns.outdate(live);
+    }
   }
 
-  /** For a subscription that was being worked on when the schema changed. */
-  #adoptLate(live: Subscription): void {
-    if (!this.#subscriptions.has(live)) return;
-    this.#runner.begin();
-    this.#adopt([live]);
-    this.#runner.end();
-    this.#turns.soon();
-  }
-
-  #adopt(all: readonly Subscription[]): void {
-    const { schema } = this.#runner;
-    // New statistics count as a schema for SQLite, and follow every large write.
-    const lives = all.filter(({ query }) => query.schemaText !== schema.text || readsSchema(query));
-    if (lives.length === 0) return;
-    const reads = schema.readsOf(lives.map(({ query }) => query.request.statement.sql));
-    lives.forEach((live, i) => {
-      live.query.adopt(schema, reads[i] ?? null);
-      this.#turns.relevance.add(live.query);
-      this.#turns.mark(live);
-    });
+  /** Call within a snapshot. */
+  #adopt(query: LiveQuery): void {
+    query.adopt(this.#runner.schema);
+    this.#turns.relevance.add(query);
     this.#reportTables();
   }
 

@@ -30,8 +30,6 @@ const firstMs = 15_000;
 const againMs = 60_000;
 /** A query whose last full run took more CPU time than this no longer runs inline, where it blocks others. */
 const quickMs = 5;
-/** After a run that took more than this, it is known to be slow (`live-readers.ts`). */
-const slowMs = 50;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
@@ -42,7 +40,7 @@ export class LiveQuery implements QueryDependencies {
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
-  /** The schema that it was last analyzed for; null before that. */
+  /** The schema that it was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
   /** The rows written since the last run, by table; null if any row may have changed. */
@@ -55,9 +53,10 @@ export class LiveQuery implements QueryDependencies {
   tookMs = 0;
   /** Whether the last run was a full run. */
   ranAll = true;
-  /** The CPU time of the last full run. */
-  #fullRunMs = 0;
+  /** The CPU time of the last full run; null before the first. */
+  #fullRunMs: number | null = null;
   #isQuick = true;
+  #ranInReader = false;
   /** See `mostRowsInline`. */
   #mostRowsInline: number | null = null;
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
@@ -65,7 +64,7 @@ export class LiveQuery implements QueryDependencies {
   /** The schema version that those two were worked out for. */
   #boundUnder = -1;
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
-  #analyses = 0;
+  #schemas = 0;
   #isRecursive = false;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
@@ -108,7 +107,6 @@ export class LiveQuery implements QueryDependencies {
 
   /** Works out how the query can be re-run. @param program null if it may not be prepared in this process. */
   #analyze(program: readonly Instruction[] | null, schema: LiveSchema): void {
-    this.#analyses++;
     this.schemaText = schema.text;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
     this.keyed = program === null ? null : this.#keyedBy(program, schema);
@@ -150,8 +148,16 @@ export class LiveQuery implements QueryDependencies {
     }
   }
 
+  /** Call when the schema has changed. It must `adopt` the new one before its next run. */
+  outdate(): void {
+    this.#schemas++;
+    this.schemaText = null;
+    this.#written = null;
+  }
+
   /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
-  adopt(schema: LiveSchema, reads: readonly string[] | null): void {
+  adopt(schema: LiveSchema): void {
+    const reads = schema.readsOf(this.request.statement.sql);
     this.result.forgetKeys();
     this.#written = null;
     this.request = { ...this.request, reads };
@@ -178,7 +184,7 @@ export class LiveQuery implements QueryDependencies {
     let ofTable = written.get(table);
     if (ofTable === undefined) written.set(table, (ofTable = new Map()));
     for (const [text, key] of rows) ofTable.set(text, key);
-    const isMuch = ofTable.size > fewKeys && ofTable.size * msOfKey > this.#fullRunMs;
+    const isMuch = ofTable.size > fewKeys && ofTable.size * msOfKey > (this.#fullRunMs ?? 0);
     if (isMuch) this.#written = null;
   }
 
@@ -190,6 +196,11 @@ export class LiveQuery implements QueryDependencies {
   /** Whether written rows are asked for by their keys. */
   get asksKeys(): boolean {
     return this.#areKeysSafe;
+  }
+
+  /** Whether its last run was in a reader process. */
+  get ranInReader(): boolean {
+    return this.#ranInReader;
   }
 
   /** Whether a re-run by key has begun, and continues in the next turn. */
@@ -222,6 +233,7 @@ export class LiveQuery implements QueryDependencies {
     const byKey = this.result.byKey;
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
+    this.#ranInReader = false;
     this.#runner.beginRun();
     try {
       if (!isFull) return this.#runKeys(keyed, byKey, written, run);
@@ -306,7 +318,7 @@ export class LiveQuery implements QueryDependencies {
   get #timeoutMs(): number {
     if (!this.#isRecursive) return againMs;
     // After a restart there is no last run to go by.
-    return this.#fullRunMs === 0 ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
+    return this.#fullRunMs === null ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 
   /** Runs in a reader process. @returns null if the schema has changed meanwhile. @throws ServiceError */
@@ -314,16 +326,18 @@ export class LiveQuery implements QueryDependencies {
     const { readers, memory } = this.#runner;
     assert(readers !== null, "without readers every query runs inline");
     const { keyed, request } = this;
-    const analyses = this.#analyses;
+    const schemas = this.#schemas;
     this.#written = new Map();
     this.#keyedRun = null;
+    this.#ranInReader = true;
     const run = (this.#readRows = memory.begin());
     const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
       timeoutMs,
-      isSlow: this.#fullRunMs > slowMs,
-      isRepeated: this.#fullRunMs > 0,
+      lastMs: this.#fullRunMs,
+      tables: request.reads,
+      isRepeated: !this.#areKeysSafe,
       begin: () => {
         let count = 0;
         memory.add(run, -run.bytes);
@@ -339,7 +353,7 @@ export class LiveQuery implements QueryDependencies {
       if (!isLate || !this.#isRecursive) throw error;
       throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
     });
-    if (analyses !== this.#analyses) {
+    if (schemas !== this.#schemas) {
       memory.end(run);
       return null;
     }

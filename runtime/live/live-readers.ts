@@ -1,15 +1,28 @@
 /**
- * The reader processes of live queries, in two pools, so that a costly query keeps no cheap one waiting. A run begins in
- * the pool for short ones unless its query is known to be slow. If it takes too long there, it is stopped and begun
- * again in the other pool, whose processes have the lowest priority.
+ * The reader processes of live queries. SQLite cannot be interrupted, so runs are kept apart by what is known of their
+ * cost, and none waits for a much costlier one. A run that takes too long in its pool is killed and begins again in the
+ * next:
+ *
+ * - quick: the last run was quick. trial: nothing is known yet.
+ * - medium: used only while the long pool is full, for runs that may finish within seconds.
+ * - long: limited only by the query's timeout, at the lowest priority.
  */
 import { leastPriority, lowerPriority } from "../process/priority.ts";
 import { type ReaderHost, thisMachine } from "../readers/reader-host.ts";
 import { ReaderPool, StepTooLongError } from "../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
+import { RunSlots } from "./run-slots.ts";
 
-/** In the pool for short runs, finding one batch of rows may take this long. */
+/** A query whose last run took more CPU time than this is not quick. */
+const quickMs = 50;
+/** In the quick and trial pools, finding one batch of rows may take this long. */
 const shortStepMs = 100;
+/** The longest runs in the trial pool and in the medium one. */
+const trialMs = 1000;
+const mediumMs = 3000;
+const mediumPriority = 10;
+/** Quick runs that turn out slow within this time of each other probably have one cause. */
+const togetherMs = 1000;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
 /** The size limit of one subscription's result. */
@@ -24,17 +37,142 @@ export interface ReadRows<T> {
 export interface Reading<T> {
   readonly statement: Statement;
   readonly timeoutMs: number | null;
-  /** Whether the query is known to be slow. */
-  readonly isSlow: boolean;
-  /** Whether it has run before, and will probably run again. */
+  /** The CPU time of its last run; null before the first. */
+  readonly lastMs: number | null;
+  /** The tables that it reads; null if unknown. */
+  readonly tables: readonly string[] | null;
+  /** Whether its later runs will need a reader too. */
   readonly isRepeated: boolean;
   /** Called each time the run begins. @returns a function that converts a row, or stops the run by throwing. */
   readonly begin: () => (row: readonly unknown[]) => T;
 }
 
-const yielding: ReaderHost = {
-  ...thisMachine,
-  start: (events) => {
+export class LiveReaders {
+  readonly #quick: ReaderPool;
+  readonly #trial: ReaderPool;
+  readonly #medium: ReaderPool;
+  readonly #long: ReaderPool;
+  readonly #trialSlot = new RunSlots(1);
+  readonly #mediumSlot = new RunSlots(1);
+  readonly #longSlots: RunSlots;
+  /** The runs in the quick pool, with the tables that they read. Aborting one sends it to the trial pool. */
+  readonly #quickRuns = new Map<AbortController, Tables>();
+  #lastOverrun: { readonly atMs: number; readonly tables: Tables } | null = null;
+  #firstRepeated: Statement["sql"] | null = null;
+  /** Whether several queries have used the quick pool. */
+  #isShared = false;
+
+  /** @param readers for quick runs; long ones get twice as many. */
+  constructor(path: string, readers: number) {
+    const one = { path, idleMs: 60_000, lastIdleMs: 60_000, maxReaders: 1 };
+    const kept = { ...one, lastIdleMs: 300_000 };
+    this.#quick = new ReaderPool({
+      ...kept,
+      idleMs: kept.lastIdleMs,
+      maxReaders: readers,
+      maxStepMs: shortStepMs,
+    });
+    this.#trial = new ReaderPool({ ...one, maxStepMs: shortStepMs });
+    this.#medium = new ReaderPool({ ...one, host: yielding(mediumPriority) });
+    this.#long = new ReaderPool({
+      ...kept,
+      maxReaders: 2 * readers,
+      host: yielding(leastPriority),
+    });
+    this.#longSlots = new RunSlots(2 * readers);
+  }
+
+  get #pools(): readonly ReaderPool[] {
+    return [this.#quick, this.#trial, this.#medium, this.#long];
+  }
+
+  close(): void {
+    for (const pool of this.#pools) pool.close();
+  }
+
+  /** See `ReaderPool.endTooLarge`. */
+  endTooLarge(pid: number): void {
+    for (const pool of this.#pools) pool.endTooLarge(pid);
+  }
+
+  /** @throws ServiceError */
+  async read<T>(reading: Reading<T>): Promise<ReadRows<T>> {
+    const { lastMs } = reading;
+    if (lastMs !== null && lastMs > quickMs) return await this.#readSlow(reading, lastMs);
+    const rows = await (lastMs === null ? this.#readOnTrial(reading) : this.#readQuick(reading));
+    return rows ?? (await this.#readSlow(reading, null));
+  }
+
+  /** @returns null if it took too long. */
+  async #readQuick<T>(reading: Reading<T>): Promise<ReadRows<T> | null> {
+    this.#keepReady(reading);
+    const run = new AbortController();
+    this.#quickRuns.set(run, reading.tables);
+    let isTooLong: boolean;
+    try {
+      return await readFrom(this.#quick, reading, run.signal);
+    } catch (error) {
+      isTooLong = error instanceof StepTooLongError;
+      if (!isTooLong && !run.signal.aborted) throw error;
+    } finally {
+      this.#quickRuns.delete(run);
+    }
+    if (isTooLong) this.#moveSuspects(reading.tables);
+    // A killed reader is replaced first. Starting others at the same time would delay that.
+    await started(this.#quick).catch(() => {});
+    return isTooLong ? null : await this.#readOnTrial(reading);
+  }
+
+  /**
+   * One write can make many queries slow, and each would hold up the quick pool in turn. So after the second, the runs
+   * that share a table with both go on trial.
+   */
+  #moveSuspects(tables: Tables): void {
+    const last = this.#lastOverrun;
+    const atMs = performance.now();
+    this.#lastOverrun = { atMs, tables };
+    if (last === null || atMs - last.atMs > togetherMs) return;
+    for (const [run, read] of this.#quickRuns) {
+      if (overlap(read, tables) && overlap(read, last.tables)) run.abort();
+    }
+  }
+
+  /** @returns null if it took too long. */
+  async #readOnTrial<T>(reading: Reading<T>): Promise<ReadRows<T> | null> {
+    const rows = await this.#trialSlot.run(() => readWithin(this.#trial, reading, trialMs), false);
+    if (rows !== null) this.#keepReady(reading);
+    return rows;
+  }
+
+  /** @param expectedMs null if it has just taken longer than expected. */
+  async #readSlow<T>(reading: Reading<T>, expectedMs: number | null): Promise<ReadRows<T>> {
+    const isKnown = expectedMs !== null;
+    if (!this.#longSlots.hasFree && (expectedMs ?? 0) < mediumMs / 2) {
+      const medium = () => readWithin(this.#medium, reading, mediumMs);
+      const rows = await this.#mediumSlot.run(medium, isKnown);
+      if (rows !== null) return rows;
+    }
+    return await this.#longSlots.run(() => readFrom(this.#long, reading), isKnown);
+  }
+
+  /** Starts a reader for the next run. With two queries, a spare too: one may become slow and hold up the first. */
+  #keepReady({ isRepeated, statement: { sql } }: Reading<unknown>): void {
+    if (!isRepeated) return;
+    this.#firstRepeated ??= sql;
+    this.#isShared ||= sql !== this.#firstRepeated;
+    if (this.#quick.size === 0 || this.#isShared) this.#quick.startSpare();
+  }
+}
+
+type Tables = Reading<unknown>["tables"];
+
+function overlap(some: Tables, others: Tables): boolean {
+  return some === null || others === null || some.some((table) => others.includes(table));
+}
+
+/** This machine, with readers at a lower priority. */
+function yielding(priority: number): ReaderHost {
+  const start: ReaderHost["start"] = (events) => {
     const reader = thisMachine.start(events);
     // Only once it has started, or a busy machine would take minutes to start it.
     let isLowered = false;
@@ -43,73 +181,44 @@ const yielding: ReaderHost = {
       kill: () => reader.kill(),
       workedMs: () => reader.workedMs(),
       send: (command) => {
-        if (command.type === "query" && !isLowered) lowerPriority(reader.pid, leastPriority);
+        if (command.type === "query" && !isLowered) lowerPriority(reader.pid, priority);
         isLowered ||= command.type === "query";
         reader.send(command);
       },
     };
-  },
-};
+  };
+  return { ...thisMachine, start };
+}
 
-export class LiveReaders {
-  readonly #short: ReaderPool;
-  readonly #slow: ReaderPool;
-  readonly #slowSlots: RunSlots;
-  #lastRepeated: Statement["sql"] | null = null;
-
-  /** @param readers for short runs; slow ones get twice as many. */
-  constructor(path: string, readers: number) {
-    const pool = { path, idleMs: 60_000, lastIdleMs: 300_000 };
-    this.#short = new ReaderPool({
-      ...pool,
-      idleMs: pool.lastIdleMs,
-      maxReaders: readers,
-      maxStepMs: shortStepMs,
-    });
-    this.#slow = new ReaderPool({ ...pool, maxReaders: 2 * readers, host: yielding });
-    this.#slowSlots = new RunSlots(2 * readers);
+/** @returns null if it took longer than this pool allows. */
+async function readWithin<T>(
+  readers: ReaderPool,
+  reading: Reading<T>,
+  mostMs: number,
+): Promise<ReadRows<T> | null> {
+  try {
+    await started(readers);
+    return await readFrom(readers, { ...reading, timeoutMs: mostMs });
+  } catch (error) {
+    if (error instanceof ServiceError && error.code === "timeout") return null;
+    throw error;
   }
+}
 
-  close(): void {
-    this.#short.close();
-    this.#slow.close();
-  }
-
-  /** See `ReaderPool.endTooLarge`. */
-  endTooLarge(pid: number): void {
-    this.#short.endTooLarge(pid);
-    this.#slow.endTooLarge(pid);
-  }
-
-  /** @throws ServiceError */
-  async read<T>(reading: Reading<T>): Promise<ReadRows<T>> {
-    if (!reading.isSlow) {
-      if (reading.isRepeated) this.#keepSpare(reading.statement.sql);
-      try {
-        return await readFrom(this.#short, reading);
-      } catch (error) {
-        if (!(error instanceof StepTooLongError)) throw error;
-      }
-    }
-    return await this.#slowSlots.run(() => readFrom(this.#slow, reading));
-  }
-
-  /** Once two queries share the pool, one must not wait for a process to start because the other became slow. */
-  #keepSpare(sql: string): void {
-    if ((this.#lastRepeated ?? sql) !== sql) this.#short.startSpare();
-    this.#lastRepeated = sql;
-  }
+/** A reader's start must not count against a query's timeout. */
+async function started(readers: ReaderPool): Promise<void> {
+  await readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: startMs });
 }
 
 async function readFrom<T>(
   readers: ReaderPool,
   { statement, timeoutMs, begin }: Reading<T>,
+  signal?: AbortSignal,
 ): Promise<ReadRows<T>> {
-  // Start a process first, so that its startup does not count against the query's timeout.
-  if (readers.size === 0)
-    await readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: startMs });
+  if (readers.size === 0) await started(readers);
   const take = begin();
-  const { columns, batches, workedMs } = await readers.query({ ...statement, timeoutMs });
+  const request = { ...statement, timeoutMs, ...(signal === undefined ? {} : { signal }) };
+  const { columns, batches, workedMs } = await readers.query(request);
   const rows: T[] = [];
   let bytes = 0;
   for await (const batch of batches) {
@@ -127,26 +236,4 @@ function tooLarge(): ServiceError {
   return new ServiceError("refused", `the query gives more than ${maxBytes / 2 ** 20} MiB`, {
     hint: "subscribe to fewer rows or columns",
   });
-}
-
-/** Admits one run per reader, so that waiting for a reader does not count against a run's timeout. */
-export class RunSlots {
-  #free: number;
-  readonly #waiting: (() => void)[] = [];
-
-  constructor(slots: number) {
-    this.#free = slots;
-  }
-
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free++;
-      else next();
-    }
-  }
 }

@@ -39,6 +39,7 @@ export class LiveSchema {
   readonly #statements: readonly string[];
   readonly #objects: ReadonlyMap<string, SchemaObject>;
   readonly #tables = new Map<string, LiveTable | null>();
+  #inspector: SqlInspector | null = null;
 
   /** @param db within a snapshot. */
   constructor(db: { prepare(sql: string): Statement }) {
@@ -136,16 +137,14 @@ export class LiveSchema {
     return [...texts];
   }
 
-  /** The tables that each query reads under this schema; null if SQLite does not report them. */
-  readsOf(queries: readonly string[]): (readonly string[] | null)[] {
-    const inspector = new SqlInspector(() => this.#statements);
-    try {
-      return queries.map((sql) => {
-        const found = inspector.inspect(sql);
-        return found.type === "statement" ? found.reads : null;
-      });
-    } finally {
-      inspector.close();
-    }
+  /** The tables that a query reads under this schema; null if SQLite does not report them. */
+  readsOf(sql: string): readonly string[] | null {
+    const found = (this.#inspector ??= new SqlInspector(() => this.#statements)).inspect(sql);
+    return found.type === "statement" ? found.reads : null;
+  }
+
+  /** Frees what `readsOf` keeps. */
+  close(): void {
+    this.#inspector?.close();
   }
 }

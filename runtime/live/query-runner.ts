@@ -11,7 +11,7 @@ import { rowText } from "../service/value-text.ts";
 import type { Statement as Prepared } from "../store/file/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../store/file/sql-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import { visitFunction } from "./inline-limit.ts";
+import { visitFunction, widthFunction } from "./inline-limit.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "./live-schema.ts";
 import type { Instruction } from "./nondeterminism.ts";
@@ -49,7 +49,7 @@ export class QueryRunner {
   #depth = 0;
   /** How many more table rows the running join may visit. */
   #visitsLeft = Infinity;
-  /** How many more bytes of values the running query may return. */
+  /** How many more bytes of values the running query may return, or pass to functions. */
   #bytesLeft = Infinity;
 
   /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
@@ -62,13 +62,20 @@ export class QueryRunner {
         if (--this.#visitsLeft < 0) throw tooMuch;
         return 1;
       });
+      db.function(widthFunction, (bytes: unknown) => {
+        this.#bytesLeft -= Number(bytes);
+        if (this.#bytesLeft < 0) throw tooMuch;
+        return 1;
+      });
     });
     this.#sizes = new TableSizes(this.#connection);
   }
 
   /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
   begin(): void {
-    if (this.#depth++ === 0 && this.#connection.begin()) this.#schema = null;
+    if (this.#depth++ > 0 || !this.#connection.begin()) return;
+    this.#schema?.close();
+    this.#schema = null;
   }
 
   end(): void {
@@ -83,6 +90,7 @@ export class QueryRunner {
   }
 
   close(): void {
+    this.#schema?.close();
     this.#connection.close();
     this.readers?.close();
   }
@@ -179,7 +187,8 @@ export class QueryRunner {
       const { rows } = await this.readers.read({
         statement: { sql: explain, parameters },
         timeoutMs: null,
-        isSlow: false,
+        lastMs: null,
+        tables: null,
         isRepeated: false,
         begin:
           () =>

@@ -89,6 +89,7 @@ export function infoOf(
     lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
     cost: cost.part(running === null ? 0 : nowMs - running.beganMs),
     asks: query.asksKeys ? "keys" : "all",
+    runs: query.ranInReader ? "reader" : "shared",
   };
 }
 

@@ -23,8 +23,8 @@ type Changes = readonly TableChange[] | null;
 export interface TurnsOptions {
   readonly runner: QueryRunner;
   readonly subscriptions: Subscriptions;
-  /** Called when the schema has changed, to prepare every query again in the current snapshot. */
-  readonly adoptSchema: () => void;
+  /** Called when the schema has changed, within the first snapshot that has the new one. */
+  readonly schemaChanged: () => void;
   readonly run: (live: Subscription) => void;
   /** Called at the end of each turn. */
   readonly ended: () => void;
@@ -40,6 +40,8 @@ export class Turns {
   readonly #options: TurnsOptions;
   /** In the order in which they became stale. */
   readonly #stale = new Set<Subscription>();
+  /** Stale only because the schema has changed. Their rows are probably the same, so they run last. */
+  readonly #outdated = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */
   #commit = 0;
   /** Set while a snapshot is open and some of its commits have not been reported yet. */
@@ -94,6 +96,13 @@ export class Turns {
     if (live.listeners.size > 0) this.#stale.add(live);
   }
 
+  /** Schedules a full run under a new schema. */
+  outdate(live: Subscription): void {
+    live.query.outdate();
+    live.staleMs ??= performance.now();
+    this.#outdated.add(live);
+  }
+
   /** Schedules a run without a pause, because a client is waiting for it. */
   hurry(live: Subscription): void {
     live.restsUntilMs = 0;
@@ -117,9 +126,14 @@ export class Turns {
   }
 
   remove(live: Subscription): void {
-    this.#stale.delete(live);
+    this.#unschedule(live);
     this.relevance.remove(live.query);
     this.relevance.setChanging(live.query, false);
+  }
+
+  #unschedule(live: Subscription): void {
+    this.#stale.delete(live);
+    this.#outdated.delete(live);
   }
 
   /** Checks whether tables or views have changed. */
@@ -131,22 +145,22 @@ export class Turns {
     this.soon();
   }
 
-  /** Opens a snapshot, which lasts until the runner's `end`, and adopts its schema. */
+  /** Opens a snapshot, which lasts until the runner's `end`, and looks at its schema. */
   #begin(): void {
-    const { runner, subscriptions, adoptSchema } = this.#options;
+    const { runner, subscriptions, schemaChanged } = this.#options;
     runner.begin();
     const { schemaVersion } = runner;
     if (schemaVersion === this.#schemaVersion) return;
     const isFirst = this.#schemaVersion === null;
     this.#schemaVersion = schemaVersion;
-    if (!isFirst || subscriptions.size > 0) adoptSchema();
+    if (!isFirst || subscriptions.size > 0) schemaChanged();
   }
 
   // Turns
 
   soon(): void {
     if (this.#turning || this.#stopped) return;
-    if (this.#stale.size === 0 && !this.relevance.isPending) return;
+    if (this.#stale.size + this.#outdated.size === 0 && !this.relevance.isPending) return;
     this.#turning = true;
     setImmediate(() => {
       this.#turning = false;
@@ -192,22 +206,27 @@ export class Turns {
     this.#awaited = { commit, later, go };
   }
 
+  *#due(): Iterable<Subscription> {
+    yield* this.#stale;
+    yield* this.#outdated;
+  }
+
   #run(): void {
     const { runner, run, ended } = this.#options;
     const beganMs = performance.now();
     let nextMs = Infinity;
     this.relevance.settle(runner);
-    for (const live of this.#stale) {
+    for (const live of this.#due()) {
       if (live.busy) continue;
       if (live.listeners.size === 0) {
-        this.#stale.delete(live);
+        this.#unschedule(live);
         continue;
       }
       if (live.restsUntilMs > beganMs && live.query.asksAll) {
         nextMs = Math.min(nextMs, live.restsUntilMs);
         continue;
       }
-      this.#stale.delete(live);
+      this.#unschedule(live);
       run(live);
       if (performance.now() - beganMs > sliceMs) {
         nextMs = 0;

@@ -9,7 +9,7 @@ export interface SubsFlags extends NodeFlags {
   readonly json?: true;
 }
 
-const head = ["CLIENTS", "LAG", "COST", "ROWS", "ID", "SQL"];
+const head = ["CLIENTS", "LAG", "COST", "ROWS", "RUNS", "ID", "SQL"];
 
 /** @throws CliError */
 export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise<ExitCode> {
@@ -20,19 +20,20 @@ export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise
     else if (all.length === 0) terminal.talk("nobody follows a query of this node");
     else {
       const rows = [head, ...subscriptions.map(cellsOf)];
-      const aligns = ["right", "right", "right", "right", "left", "left"] as const;
+      const aligns = ["right", "right", "right", "right", "left", "left", "left"] as const;
       for (const line of formatTable(rows, aligns)) terminal.print(line);
     }
     return exitCodes.ok;
   });
 }
 
-function cellsOf({ listeners, lag, cost, rows, id, sql }: Followed): string[] {
+function cellsOf({ listeners, lag, cost, rows, asks, runs, id, sql }: Followed): string[] {
   return [
     formatCount(listeners),
     formatDuration(lag * 1000),
     `${formatDuration(cost * 1000)}/s`,
     formatCount(rows),
+    runs === "reader" ? "in a reader" : asks === "keys" ? "by keys" : "in full",
     id,
     sql.replace(/\s+/g, " ").trim(),
   ];

@@ -421,7 +421,7 @@ describe("the command line", () => {
     await rows.next();
     const { out } = await patina(["subs"], env);
     expect(out).toMatch(
-      /^CLIENTS +LAG +COST +ROWS +ID +SQL\n +1 +0 ms +\S+ ms\/s +0 +\S{36} +SELECT k FROM kv\n$/,
+      /^CLIENTS +LAG +COST +ROWS +RUNS +ID +SQL\n +1 +0 ms +\S+ ms\/s +0 +by keys +\S{36} +SELECT k FROM kv\n$/,
     );
     const { subscriptions } = JSON.parse((await patina(["subs", "--json"], env)).out) as {
       subscriptions: unknown;

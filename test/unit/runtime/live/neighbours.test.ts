@@ -4,6 +4,7 @@ import { inThread } from "../../../../runtime/live/in-thread.ts";
 import { LiveProcess } from "../../../../runtime/live/live-process.ts";
 import { LiveQuery } from "../../../../runtime/live/live-query.ts";
 import { type Pace, usualPace } from "../../../../runtime/live/pace.ts";
+import { PooledReader } from "../../../../runtime/readers/pooled-reader.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { ChangeListeners, listenTo } from "../../../../runtime/writer/change-listeners.ts";
 import { Subscriber } from "../../../live/subscriber.ts";
@@ -97,6 +98,45 @@ describe("live queries", () => {
     }
   });
 
+  test("LQ07: go on, and begin, before a flood of endless queries has been tried", async () => {
+    const { write, follow } = started();
+    write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
+    write("INSERT INTO probe VALUES (1, 99999)");
+    const inReader = await follow("SELECT n FROM probe, json_each('[1]')");
+    // It takes a tenth of a second.
+    const slow = await follow(
+      "SELECT count(*) FROM probe, big a, big b WHERE a.id < 200 AND a.v + b.v > n",
+    );
+    const endless = (i: number): string =>
+      `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c WHERE a.v + b.v + c.v < n`;
+    for (let i = 0; i < 40; i++) await follow(endless(i));
+    const kills = vi.spyOn(PooledReader.prototype, "kill");
+    onTestFinished(() => kills.mockRestore());
+    write("INSERT INTO knob VALUES (1, 0)");
+    for (let i = 40; i < 80; i++) follow(endless(i)).catch(() => {});
+    // The long pool is full by then.
+    await expect.poll(() => kills.mock.calls.length).toBeGreaterThan(5);
+    write("UPDATE probe SET n = 1");
+    await expect.poll(() => cellsOf(inReader)).toEqual(["[1]"]);
+    await follow("SELECT n + 1 FROM probe, json_each('[1]')");
+    await expect.poll(() => cellsOf(slow)).toEqual(["[1990000]"]);
+    expect(kills.mock.calls.length).toBeLessThan(60);
+  });
+
+  test.each([
+    "SELECT name FROM named WHERE up LIKE '%b%'",
+    "SELECT name FROM big JOIN named ON big = big.id WHERE lower(up) = 'b'",
+  ])("LQ07: %s is left to a reader for a row of megabytes", async (sql) => {
+    const { live, write, follow } = started();
+    write("INSERT INTO big VALUES (1, 1, 1)");
+    const client = await follow(sql);
+    write("INSERT INTO named VALUES ('small', 1, 'b')");
+    await expect.poll(() => client.change).toBe(1);
+    expect(await live.list()).toMatchObject([{ asks: "keys", runs: "shared" }]);
+    write("INSERT INTO named VALUES ('wide', 1, 'a' || hex(zeroblob(1500000)))");
+    await expect.poll(() => live.list()).toMatchObject([{ runs: "reader" }]);
+  });
+
   test("LQ07: are told of a write while another one's many new rows are being sent", async () => {
     const { write, follow } = started({ ...usualPace, sliceMs: 0 });
     write(`INSERT INTO big ${upTo(3000)} SELECT x, 1, x FROM c`);
@@ -143,6 +183,19 @@ describe("live queries", () => {
     write(`INSERT INTO big ${upTo(2500)} SELECT x, 1, x FROM c`);
     await expect.poll(() => rowsAtVersions.length).toBeGreaterThan(0);
     expect(rowsAtVersions[0]).toBe(2500);
+  });
+
+  test("LQ07: are told of a write before the others have adopted a new schema", async () => {
+    const { write, follow, store } = started();
+    for (let i = 0; i < 200; i++) await follow(`SELECT v FROM big WHERE id = ${i}`);
+    const client = await follow("SELECT n FROM probe");
+    const adoptions = vi.spyOn(LiveQuery.prototype, "adopt");
+    onTestFinished(() => adoptions.mockRestore());
+    store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
+    write("INSERT INTO probe VALUES (1, 1)");
+    while (client.change === 0) await new Promise((resolve) => setImmediate(resolve));
+    expect(adoptions.mock.calls.length).toBeLessThan(200);
+    await expect.poll(() => adoptions.mock.calls.length).toBe(201);
   });
 
   test("LQ07: are not run again for new statistics", async () => {
