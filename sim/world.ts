@@ -15,6 +15,7 @@ import { ChunkPool } from "../core/sync/chunk-pool.ts";
 import { equalHashes } from "../core/wire/wire-hash.ts";
 import type { Check, CheckContext, CheckName } from "./check/check.ts";
 import { History } from "./check/history.ts";
+import { VersionSet } from "../core/sync/version-set.ts";
 import { Agreement } from "./agreement.ts";
 import { evSnapshot, evState } from "./event-kinds.ts";
 import { SimNode } from "./host/node.ts";
@@ -390,7 +391,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.dirtied();
       this.#updateSummary(node, response.summary);
     } else if (request.type === "keepCollection" && response.type === "keepCollection") {
-      this.history.collected(request.collection);
+      this.history.collected(request.collection, () =>
+        VersionSet.heldIn(node.store?.holdings() ?? []),
+      );
       const event = node.rareEvents.kept(request.collection);
       if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
       node.dirtied();

@@ -7,8 +7,7 @@ import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, MemberNotice, Now, StoreResponse } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
-import type { Participant } from "../node/store.ts";
-import { TimerSlot } from "../node/timer-slot.ts";
+import type { Collection, Participant } from "../node/collection.ts";
 import {
   type CollectAnswer,
   collectDecoders,
@@ -20,15 +19,12 @@ import {
 import { decodeMessage } from "../wire/envelope.ts";
 import { maxSyncBytes } from "../wire/sync-messages.ts";
 import { Admission } from "./admission.ts";
-import { type CollectorOptions, KeptCollection, sendCollect } from "./context.ts";
+import { type CollectorOptions, KeptCollection, leaderOf, sendCollect } from "./context.ts";
 import { Follower } from "./follower.ts";
 import { Leader } from "./leader.ts";
-import { LeftBehind } from "./left-behind.ts";
+import { LeftBehind, leftOutMs } from "./left-behind.ts";
+import { SnapshotRequest } from "./snapshot-request.ts";
 
-/** A node that others leave out of a round for this long was left behind by it. */
-const leftOutMs = 10_000;
-/** A node that was left behind asks its host for a snapshot this often, until it has one. */
-const snapshotEveryMs = 1000;
 /** How long members of this node's region get to offer a snapshot. */
 const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
@@ -46,11 +42,13 @@ export class Collector {
   readonly #kept: KeptCollection;
   readonly #leader: Leader;
   readonly #follower: Follower;
-  readonly #snapshotTimer: TimerSlot;
+  readonly #snapshot: SnapshotRequest;
   #leftOutSinceMs = Infinity;
   /** When a member first claimed, unconfirmed, that this node was left behind. */
   #doubtSinceMs = Infinity;
   readonly #leftBehind: LeftBehind;
+  /** Members that have forgotten tombstones of regional tables without this node. */
+  #aheadInRegion: ReadonlySet<Address> | null = null;
   #fresh: boolean;
   #startedMs = 0;
 
@@ -71,7 +69,13 @@ export class Collector {
       },
       late: (from, out) => this.#tellStanding(from, false, out),
     });
-    this.#snapshotTimer = new TimerSlot(options.ids);
+    this.#snapshot = new SnapshotRequest(options, {
+      ahead: () => this.#ahead(),
+      isLevel: (now, member, out) => {
+        if (!this.#admission.admits(member)) this.#ask(now, member, out);
+        return this.#admission.admits(member);
+      },
+    });
     this.#leftBehind = new LeftBehind(options);
     this.#fresh = options.beganEmpty;
     this.#gate();
@@ -84,7 +88,35 @@ export class Collector {
 
   /** Whether the others have forgotten tombstones without this node. */
   get outdated(): boolean {
-    return this.#leftBehind.sure;
+    return this.#leftBehind.sure || this.#aheadInRegion !== null;
+  }
+
+  get collection(): Collection {
+    return this.#kept.value;
+  }
+
+  /** See `Rounds` in `region-admission.ts`. */
+  get closingRegion(): number {
+    return this.#follower.closingRegion;
+  }
+
+  /** Asks a member that is outside the round which this node has agreed to. It may know that the round has failed. */
+  askAboutRound(now: Now, member: Address, out: Effect[]): void {
+    if (this.#kept.agreed !== 0) this.#ask(now, member, out);
+  }
+
+  /** Call when the store has dropped its region. */
+  leftRegion(): void {
+    this.#kept.leftRegion();
+  }
+
+  /** These members have forgotten tombstones of regional tables without this node. */
+  behindInRegion(now: Now, ahead: ReadonlySet<Address>, out: Effect[]): void {
+    if (this.outdated) return;
+    this.#aheadInRegion = ahead;
+    this.#leader.end();
+    this.#follower.end();
+    this.#snapshot.ask(now, out);
   }
 
   /** Whether `settle` must be called: a round waits for versions that this node does not hold yet. */
@@ -143,6 +175,19 @@ export class Collector {
     if (!this.outdated && this.#follower.round === 0) this.#leader.collect(now, out);
   }
 
+  /** Called when the regional tables have enough. */
+  collectRegion(now: Now, out: Effect[]): void {
+    const { self, members } = this.#options;
+    const leader = leaderOf(members);
+    if (this.outdated || leader === undefined) return;
+    if (leader === self) this.#wished(now, self, out);
+    else sendCollect(leader, { type: "wish", round: this.era }, out);
+  }
+
+  #wished(now: Now, by: Address, out: Effect[]): void {
+    if (!this.outdated && this.#follower.round === 0) this.#leader.wished(now, by, out);
+  }
+
   message(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): void {
     if (now.monoMs - this.#startedMs >= freshMs) this.#fresh = false;
     const decoded = decodeMessage(bytes, collectDecoders, maxSyncBytes);
@@ -162,7 +207,7 @@ export class Collector {
   timer(now: Now, token: number, out: Effect[]): void {
     this.#leader.timer(now, token, out);
     this.#follower.timer(token);
-    if (this.#snapshotTimer.take(token)) this.#askForSnapshot(now, out);
+    this.#snapshot.timer(now, token, out);
   }
 
   /** To be called after each event while `waits`. */
@@ -189,6 +234,9 @@ export class Collector {
       case "refused":
         this.#leader.answered(now, from, message, out);
         return;
+      case "wish":
+        if (message.round === this.era) this.#wished(now, from, out);
+        return;
       default:
         unreachable(message);
     }
@@ -198,7 +246,7 @@ export class Collector {
     const { self } = this.#options;
     for (const { address } of to) if (address !== self) sendCollect(address, order, out);
     // This node's own answer may end the step, so it comes last.
-    this.#follower.obey(now, self, order, out);
+    if (to.some(({ address }) => address === self)) this.#follower.obey(now, self, order, out);
   }
 
   #answer(now: Now, to: Address, answer: CollectAnswer, out: Effect[]): void {
@@ -213,6 +261,7 @@ export class Collector {
 
   #joined(members: readonly Participant[], round: number): void {
     this.#gate();
+    this.#leftOutSinceMs = Infinity;
     for (const { address } of members) {
       this.#admission.told(address, this.#epochOf(address), round);
     }
@@ -227,7 +276,10 @@ export class Collector {
     if (told.asks || (wasLeftBehind && !this.outdated)) {
       this.#tellStanding(from, false, out, told.agreed);
     }
-    if (this.outdated) return;
+    if (this.outdated) {
+      this.#admission.told(from, this.#epochOf(from), Math.max(told.era, told.agreed));
+      return;
+    }
     if (this.#isOver(from, told)) kept.keep({ ...kept.value, agreed: null }, out);
     const took = told.closing === this.#follower.round ? told.closing : 0;
     const upTo = Math.max(told.era, told.agreed, took);
@@ -290,21 +342,24 @@ export class Collector {
       )
       .map(({ address }) => address);
     if (near.length === 0 || near.some((address) => this.#leftBehind.isSaidBy(address))) {
-      this.#askForSnapshot(now, out);
+      this.#snapshot.ask(now, out);
       return;
     }
     // Only members of other regions have said so. A snapshot should not cross the world if a neighbour has one.
     for (const address of near.slice(0, maxAskedAtOnce)) this.#tellStanding(address, true, out);
-    this.#snapshotTimer.arm(now.monoMs, neighboursHaveMs, out);
+    this.#snapshot.askAfter(now, neighboursHaveMs, out);
   }
 
-  #askForSnapshot(now: Now, out: Effect[]): void {
-    out.push({
-      type: "outdated",
-      peers: this.#leftBehind.givers(),
-      era: this.#leftBehind.era,
-    });
-    this.#snapshotTimer.arm(now.monoMs, snapshotEveryMs, out);
+  #ahead(): { readonly peers: readonly Address[]; readonly era: number } {
+    if (this.#leftBehind.sure)
+      return { peers: this.#leftBehind.givers(), era: this.#leftBehind.era };
+    return { peers: [...(this.#aheadInRegion ?? [])], era: Math.max(this.era, this.#kept.agreed) };
+  }
+
+  /** Asks a member which rounds it has agreed to, unless it was asked a moment ago. */
+  #ask(now: Now, member: Address, out: Effect[]): void {
+    if (this.#admission.ask(now, member, this.#epochOf(member)) > 0)
+      this.#tellStanding(member, true, out);
   }
 
   /** Asks other members to confirm: if members may lie, one claim is not enough. */
@@ -318,9 +373,9 @@ export class Collector {
     }
     const { self, members } = this.#options;
     let asked = 0;
-    for (const { address, state, epoch } of members.members()) {
+    for (const { address, state } of members.members()) {
       if (address === self || address === from || state !== "alive") continue;
-      if (this.#admission.ask(now, address, epoch) > 0) this.#tellStanding(address, true, out);
+      this.#ask(now, address, out);
       if (++asked === maxAskedAtOnce) return;
     }
   }

@@ -3,7 +3,8 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now, StoreResponse } from "../node/event.ts";
 import type { IdSource } from "../node/ids.ts";
-import type { Collection } from "../node/store.ts";
+import { type Collection, withRegion } from "../node/collection.ts";
+import type { RegionMark } from "../node/region.ts";
 import type { Identity } from "../swim/identity.ts";
 import type { Member } from "../swim/roster.ts";
 import type { Ledger } from "../sync/ledger.ts";
@@ -19,11 +20,21 @@ export interface Cluster {
   identityOf(address: Address): Identity | undefined;
 }
 
+/** What a collector needs of the node's regional versions. It is another object after a move. */
+export interface OwnRegion {
+  readonly mark: RegionMark;
+  readonly ledger: Ledger;
+  /** Whether versions wait to be applied. */
+  readonly waiting: boolean;
+}
+
 export interface CollectorOptions {
   readonly self: Address;
   readonly members: Cluster;
   readonly ledger: Ledger;
   readonly state: StateView;
+  /** Null: there are no regional tables. */
+  readonly region: () => OwnRegion | null;
   readonly ids: IdSource;
   readonly rng: Rng;
   readonly collection: Collection;
@@ -61,6 +72,11 @@ export class KeptCollection {
     return this.#value.agreed?.round ?? 0;
   }
 
+  /** Call when the store has dropped its region, and that region's era with it. */
+  leftRegion(): void {
+    this.#value = withRegion(this.#value);
+  }
+
   /** Sets a new value and asks the store to persist it. */
   keep(next: Collection, out: Effect[], then: Then = () => {}): void {
     const before = this.#value;
@@ -85,6 +101,11 @@ export class KeptCollection {
     then(now, response.type === "keepCollection", out);
     return true;
   }
+}
+
+/** The live member with the first address. */
+export function leaderOf(cluster: Cluster): Address | undefined {
+  return cluster.members().find(({ state }) => state === "alive")?.address;
 }
 
 export function sendCollect(to: Address, message: CollectMessage, out: Effect[]): void {

@@ -5,7 +5,8 @@
  */
 import { type Address, compareIds } from "../base/ids.ts";
 import type { MemberNotice, Now } from "../node/event.ts";
-import type { Collection, Participant } from "../node/store.ts";
+import type { Collection, Participant, RegionRound } from "../node/collection.ts";
+import { markOf, type RegionMark } from "../node/region.ts";
 import type { Member } from "../swim/roster.ts";
 
 export type Participants =
@@ -23,6 +24,7 @@ const restartMs = 15 * 60_000;
 interface Absence {
   readonly state: "down" | "left";
   readonly sinceMs: number;
+  readonly region: string;
 }
 
 export class Electorate {
@@ -58,7 +60,12 @@ export class Electorate {
   }
 
   /** Call when the state of another member changes. @param aliveCount of the others, after the change */
-  memberChanged(now: Now, { about: address, state }: MemberNotice, aliveCount: number): void {
+  memberChanged(
+    now: Now,
+    { about: address, state }: MemberNotice,
+    region: string,
+    aliveCount: number,
+  ): void {
     this.#meet(address);
     this.#mostOthers = Math.max(this.#mostOthers, aliveCount + (state === "alive" ? 0 : 1));
     if (state === "alive" || state === "suspect") {
@@ -67,7 +74,7 @@ export class Electorate {
     }
     if (this.#absent.get(address)?.state === state) return;
     this.#absent.delete(address);
-    this.#absent.set(address, { state, sinceMs: now.monoMs });
+    this.#absent.set(address, { state, sinceMs: now.monoMs, region });
     // Bounds the map where nodes come and go under ever new addresses.
     for (const oldest of this.#absent.keys()) {
       if (this.#mayVote(now, oldest)) break;
@@ -96,9 +103,29 @@ export class Electorate {
     const unmet =
       now.monoMs - this.#startedMs < this.#forgetAfterMs ? this.#unmet(members) : undefined;
     if (unmet !== undefined) return { ok: false, why: `${unmet} was not met yet` };
-    return this.#isMajority(now, present, collection)
+    const beforeFirst = (): Address[] => this.#missedBeforeFirstRound(present);
+    return this.#isMajority(now, present, collection.members, beforeFirst)
       ? { ok: true, members: present }
       : { ok: false, why: "most members are gone" };
+  }
+
+  /** Whether these members may forget for their region. @param last its last round */
+  speakFor(
+    now: Now,
+    mark: RegionMark,
+    present: readonly Participant[],
+    last?: RegionRound,
+  ): boolean {
+    const down = (): Address[] =>
+      [...this.#absent].flatMap(([address, { state, region }]) =>
+        state === "down" && markOf(region) === mark ? address : [],
+      );
+    return this.#isMajority(now, present, last?.members ?? [], down);
+  }
+
+  /** Whether any member of a region's last round may still come back and count. */
+  isRemembered(now: Now, { members }: RegionRound): boolean {
+    return members.some(({ address }) => this.#mayVote(now, address));
   }
 
   #meet(other: Address): void {
@@ -116,19 +143,27 @@ export class Electorate {
     return seeds.length > others.length ? seeds[0] : undefined;
   }
 
-  /** Whether more than half of the voters are present, or half of them including the one with the first address. */
-  #isMajority(now: Now, present: readonly Participant[], { era, members }: Collection): boolean {
+  /**
+   * Whether more than half of the voters are present, or half of them including the one with the first address.
+   * @param members of the last round, if there was one. @param missed the absent voters if there was none
+   */
+  #isMajority(
+    now: Now,
+    present: readonly Participant[],
+    members: readonly Participant[],
+    missed: () => Address[],
+  ): boolean {
     const addresses = new Set(present.map(({ address }) => address));
     const nodes = new Set(present.map(({ nodeId }) => nodeId));
     // A node may have moved, or have a new disk.
     const isHere = ({ address, nodeId }: Participant): boolean =>
       addresses.has(address) || nodes.has(nodeId);
-    const electors = era > 0 ? members : present;
+    const electors = members.length > 0 ? members : present;
     const here = electors.filter(isHere).map(({ address }) => address);
     const away =
-      era > 0
+      members.length > 0
         ? members.filter((one) => !isHere(one)).map(({ address }) => address)
-        : this.#missedBeforeFirstRound(addresses);
+        : missed();
     const votes = away.filter((address) => this.#mayVote(now, address));
     if (here.length !== votes.length) return here.length > votes.length;
     const [first] = [...here, ...votes].toSorted(compareIds);
@@ -139,7 +174,8 @@ export class Electorate {
    * The absent voters while no round has listed any: all members that are down, and as many of the others as have not
    * been replaced. Otherwise a fleet that replaces its machines daily would never have a majority.
    */
-  #missedBeforeFirstRound(present: ReadonlySet<Address>): Address[] {
+  #missedBeforeFirstRound(members: readonly Participant[]): Address[] {
+    const present = new Set(members.map(({ address }) => address));
     const latestFirst = new Set([...[...this.#absent.keys()].toReversed(), ...this.#known]);
     const missed = [...latestFirst].filter((address) => !present.has(address));
     const isDown = (address: Address): boolean => this.#absent.get(address)?.state === "down";

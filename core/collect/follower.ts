@@ -6,11 +6,13 @@ import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
-import type { Participant, VersionRange } from "../node/store.ts";
+import { type AgreedRound, lastRoundOf, ownEra, type Participant } from "../node/collection.ts";
+import type { VersionRange } from "../node/store.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
+import type { Ledger } from "../sync/ledger.ts";
 import type { CollectAnswer, CollectOrder, HeldOfActor } from "../wire/collect-messages.ts";
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
-import type { CollectorOptions, KeptCollection } from "./context.ts";
+import type { CollectorOptions, KeptCollection, OwnRegion } from "./context.ts";
 
 /** A member leaves a round that has not ended after this long. */
 const partMs = 30_000;
@@ -25,6 +27,8 @@ interface Part {
   readonly epochs: ReadonlyMap<Address, number | undefined>;
   /** The `agree` order, while this node waits for the versions that it names. Null if not received yet, or answered. */
   agree: Order<"agree"> | null;
+  /** The region whose versions this node has told, until it agrees or learns that the round leaves them out. */
+  region: OwnRegion | null;
 }
 
 export interface FollowerOptions {
@@ -58,6 +62,12 @@ export class Follower {
   /** The round that it takes part in; 0: none. */
   get round(): number {
     return this.#part?.round ?? 0;
+  }
+
+  /** See `Rounds` in `region-admission.ts`. */
+  get closingRegion(): number {
+    const part = this.#part;
+    return part?.region != null && part.region === this.#options.region() ? part.round : 0;
   }
 
   /** Whether `settle` must be called: the round waits for versions that this node does not hold yet. */
@@ -106,6 +116,7 @@ export class Follower {
           return;
         }
         this.#part.agree = order;
+        if (order.region === null) this.#part.region = null;
         this.settle(now, out);
         return;
       case "begin":
@@ -130,16 +141,24 @@ export class Follower {
   settle(now: Now, out: Effect[]): void {
     const part = this.#part;
     const agree = part?.agree ?? null;
-    if (part === null || agree === null || !this.#holds(agree.all)) return;
+    if (part === null || agree === null || !holds(this.#options.ledger, agree.all)) return;
+    // A node that has moved since agrees for the cluster alone.
+    const own = this.closingRegion === 0 ? null : part.region;
+    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;
     part.agree = null;
-    const { round, stable } = agree;
+    const { round, stable, regions } = agree;
     const refuse = (later: Now, why: string, effects: Effect[]): void =>
       this.#told.answer(later, part.leader, { type: "refused", round, why }, effects);
-    if (this.#options.state.quarantined) {
+    if (this.#options.state.quarantined || own?.waiting === true) {
       refuse(now, "versions wait to be applied", out);
       return;
     }
-    const agreed = { round, stable, members: part.members };
+    let agreed: AgreedRound = { round, stable, members: part.members };
+    if (regions.length > 0) agreed = { ...agreed, regions };
+    if (own !== null && agree.region !== null) {
+      agreed = { ...agreed, region: { mark: own.mark, era: round, stable: agree.region.stable } };
+    }
+    part.region = null;
     this.#kept.keep({ ...this.#kept.value, agreed }, out, (later, ok, effects) => {
       // Meanwhile the round was cancelled, or left because a snapshot was taken of the database.
       if (!ok || this.#part !== part) refuse(later, "it could not keep it", effects);
@@ -154,9 +173,10 @@ export class Follower {
   begin(leader: Address | null, out: Effect[]): void {
     const { agreed } = this.#kept.value;
     if (agreed === null) return;
-    const { round, stable, members } = agreed;
+    const { round, ...rest } = agreed;
     this.end();
-    const next = { era: round, stable, members, free: false, agreed: null };
+    const region = agreed.region ?? this.#kept.value.region;
+    const next = { ...rest, era: round, free: false, agreed: null, ...(region && { region }) };
     this.#kept.keep(next, out, (later, ok, effects) => {
       if (ok && leader !== null) {
         this.#told.answer(later, leader, { type: "begun", round }, effects);
@@ -182,7 +202,8 @@ export class Follower {
       return "it takes part in another round";
     }
     if (forgetAfterMs === 0) return "it forgets nothing";
-    if (state.quarantined) return "versions wait to be applied";
+    if (state.quarantined || this.#options.region()?.waiting === true)
+      return "versions wait to be applied";
     const asked = new Set(members.map(({ address }) => address));
     const other = cluster.members().find((member) => {
       return (member.state === "alive" || member.state === "suspect") && !asked.has(member.address);
@@ -194,30 +215,42 @@ export class Follower {
     const epochs = new Map(
       members.map(({ address }) => [address, this.#options.members.identityOf(address)?.epoch]),
     );
-    this.#part = { round, leader: from, members, epochs, agree: null };
+    const own = this.#regionToTell();
+    this.#part = { round, leader: from, members, epochs, agree: null, region: own };
     this.#timer.arm(now.monoMs, partMs, out);
     this.#told.joined(members, round);
-    this.#told.answer(now, from, { type: "held", round, actors: this.#held() }, out);
+    const region =
+      own === null
+        ? null
+        : { mark: own.mark, era: ownEra(this.#kept.value, own.mark), actors: heldIn(own.ledger) };
+    const actors = heldIn(this.#options.ledger);
+    this.#told.answer(now, from, { type: "held", round, actors, region }, out);
   }
 
-  #held(): HeldOfActor[] {
-    const told: HeldOfActor[] = [];
-    for (const actor of this.#options.ledger.actors()) {
-      const held = actor.held.ranges();
-      const coming = actor.coming();
-      for (let i = 0; i < held.length || i < coming.length; i += maxRangesPerEntry) {
-        const of = (ranges: readonly Interval[]): readonly Interval[] =>
-          ranges.slice(i, i + maxRangesPerEntry);
-        told.push({ actor: actor.actor, held: of(held), coming: of(coming) });
-      }
+  /** A node whose regional rows have missed a round has no say for its region, while a member of that round may return. */
+  #regionToTell(): OwnRegion | null {
+    const own = this.#options.region();
+    if (own === null) return null;
+    const last = lastRoundOf(this.#kept.value, own.mark);
+    if (last === undefined || last.members.length === 0) return own;
+    return last.era === ownEra(this.#kept.value, own.mark) ? own : null;
+  }
+}
+
+function heldIn(ledger: Ledger): HeldOfActor[] {
+  const told: HeldOfActor[] = [];
+  for (const actor of ledger.actors()) {
+    const held = actor.held.ranges();
+    const coming = actor.coming();
+    for (let i = 0; i < held.length || i < coming.length; i += maxRangesPerEntry) {
+      const of = (ranges: readonly Interval[]): readonly Interval[] =>
+        ranges.slice(i, i + maxRangesPerEntry);
+      told.push({ actor: actor.actor, held: of(held), coming: of(coming) });
     }
-    return told;
   }
+  return told;
+}
 
-  #holds(versions: readonly VersionRange[]): boolean {
-    const { ledger } = this.#options;
-    return versions.every(
-      ({ actor, from, to }) => ledger.get(actor)?.held.hasAll(from, to) === true,
-    );
-  }
+function holds(ledger: Ledger, versions: readonly VersionRange[]): boolean {
+  return versions.every(({ actor, from, to }) => ledger.get(actor)?.held.hasAll(from, to) === true);
 }

@@ -3,15 +3,18 @@ import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
-import type { Participant } from "../node/store.ts";
+import { lastRoundOf, type Participant, type RegionRound } from "../node/collection.ts";
+import { markOf } from "../node/region.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
-import type { CollectAnswer, CollectOrder } from "../wire/collect-messages.ts";
-import type { CollectorOptions, KeptCollection } from "./context.ts";
+import type { CollectAnswer, CollectOrder, RegionOrder } from "../wire/collect-messages.ts";
+import { type CollectorOptions, type KeptCollection, leaderOf } from "./context.ts";
 import { Electorate } from "./electorate.ts";
-import { Round } from "./round.ts";
+import { type RegionTally, Round } from "./round.ts";
 
 /** A round that takes longer than this is given up. */
 const roundMs = 20_000;
+/** A region's wish starts no round this soon after another. The time doubles while rounds fail, up to the second. */
+const [leastPauseMs, mostPauseMs] = [10_000, 120_000];
 
 /** Sends an order to these members; the leader itself follows it, too. */
 type Give = (now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]) => void;
@@ -25,6 +28,8 @@ export class Leader {
   #round: Round | null = null;
   /** The highest number of a round that this node has heard of. */
   #latest: number;
+  #triedMs = -Infinity;
+  #pauseMs = leastPauseMs;
 
   constructor(options: CollectorOptions, kept: KeptCollection, give: Give) {
     this.#options = options;
@@ -53,7 +58,8 @@ export class Leader {
   memberChanged(now: Now, notice: MemberNotice, out: Effect[]): void {
     const { about, state } = notice;
     const { self, members } = this.#options;
-    if (about !== self) this.#electorate.memberChanged(now, notice, members.aliveCount);
+    const region = members.identityOf(about)?.region ?? "";
+    if (about !== self) this.#electorate.memberChanged(now, notice, region, members.aliveCount);
     const round = this.#round;
     if (round === null || round.step === "begin" || state === "alive") return;
     if (round.members.some(({ address }) => address === about)) {
@@ -65,9 +71,9 @@ export class Leader {
   collect(now: Now, out: Effect[]): void {
     const { members, state, self, forgetAfterMs } = this.#options;
     if (this.#round !== null || forgetAfterMs === 0) return;
-    const all = members.members();
-    if (members.joining || all.find((member) => member.state === "alive")?.address !== self) return;
-    const participants = this.#electorate.participants(now, all, this.#kept.value);
+    if (members.joining || leaderOf(members) !== self) return;
+    this.#triedMs = now.monoMs;
+    const participants = this.#electorate.participants(now, members.members(), this.#kept.value);
     if (!participants.ok || state.quarantined) {
       tell(0, participants.ok ? "versions wait to be applied" : participants.why, out);
       return;
@@ -78,6 +84,19 @@ export class Leader {
     this.#timer.arm(now.monoMs, roundMs, out);
     const order = { type: "close", round: round.id, era: this.#kept.value.era } as const;
     this.#give(now, { ...order, members: round.members }, round.members, out);
+  }
+
+  /** A member's region has many tombstones. Begins a round, unless that could not cover the region. */
+  wished(now: Now, by: Address, out: Effect[]): void {
+    const { members } = this.#options;
+    const name = members.identityOf(by)?.region;
+    if (name === undefined || now.monoMs - this.#triedMs < this.#pauseMs) return;
+    const mark = markOf(name);
+    const present = members
+      .members()
+      .filter(({ state, region }) => state === "alive" && region === name);
+    const last = lastRoundOf(this.#kept.value, mark);
+    if (this.#electorate.speakFor(now, mark, present, last)) this.collect(now, out);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {
@@ -95,7 +114,7 @@ export class Leader {
         return;
       case "held":
         if (round.step !== "close") return;
-        round.held(from, answer.actors);
+        round.held(from, answer);
         if (round.waiting.size === 0) this.#decide(now, round, out);
         return;
       case "agreed":
@@ -110,6 +129,7 @@ export class Leader {
         round.waiting.delete(from);
         if (round.waiting.size > 0) return;
         this.end();
+        this.#pauseMs = leastPauseMs;
         tell(round.members.length, null, out);
         this.#give(now, { type: "free", round: round.id }, round.members, out);
         return;
@@ -125,19 +145,48 @@ export class Leader {
   }
 
   #decide(now: Now, round: Round, out: Effect[]): void {
-    const { stable, all, isTorn } = round;
+    const { stable, all, isTorn } = round.tally;
     if (isTorn) {
       this.#giveUp(now, "a version is on its way", out);
       return;
     }
     round.next("agree");
-    this.#give(now, { type: "agree", round: round.id, stable, all }, round.members, out);
+    const covered = [...round.regions].filter(([mark, told]) => this.#covers(now, mark, told));
+    const regions: RegionRound[] = covered.map(([mark, { members }]) => ({
+      mark,
+      era: round.id,
+      members,
+    }));
+    for (const last of this.#kept.value.regions ?? []) {
+      if (lastRoundOf({ regions }, last.mark) !== undefined) continue;
+      // Once its members are long gone, others may go on for the region.
+      const isRemembered = round.regions.has(last.mark) || this.#electorate.isRemembered(now, last);
+      regions.push(isRemembered ? last : { ...last, members: [] });
+    }
+    const inRegions = new Set(covered.flatMap(([, { members }]) => members));
+    const groups: [RegionOrder | null, readonly Participant[]][] = [
+      [null, round.members.filter((member) => !inRegions.has(member))],
+    ];
+    for (const [, { tally, members }] of covered)
+      groups.push([{ stable: tally.stable, all: tally.all }, members]);
+    for (const [region, to] of groups) {
+      // This node's own answer may have ended the round.
+      if (this.#round !== round) return;
+      this.#give(now, { type: "agree", round: round.id, stable, all, regions, region }, to, out);
+    }
+  }
+
+  /** Whether the round covers a region's versions. If not, the region holds up nobody else. */
+  #covers(now: Now, mark: string, { members, eras, tally }: RegionTally): boolean {
+    if (eras.size > 1 || tally.isTorn || tally.stable.length === 0) return false;
+    return this.#electorate.speakFor(now, mark, members, lastRoundOf(this.#kept.value, mark));
   }
 
   #giveUp(now: Now, why: string, out: Effect[]): void {
     const round = this.#round;
     if (round === null) return;
     this.end();
+    this.#pauseMs = Math.min(2 * this.#pauseMs, mostPauseMs);
     tell(round.members.length, why, out);
     // Some member may have begun the era, so the round cannot be cancelled; the next one continues from there.
     if (round.step === "begin") return;

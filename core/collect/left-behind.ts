@@ -6,6 +6,8 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Cluster } from "./context.ts";
 
+/** A node that others leave out of a round for this long was left behind by it. */
+export const leftOutMs = 10_000;
 /** How many claims are remembered. Overflow policy: the oldest is forgotten. */
 const maxAhead = 16;
 /** Members remembered that cannot know. Overflow policy: further ones count as if they could. */

@@ -8,24 +8,31 @@
  * 3. `begin`: all have agreed. A row that a stable version deleted is now deleted for everybody. All changes from before
  *    the deletion are held already, so a change that arrives later belongs to a row that was inserted again.
  * 4. `free`: all members know that. They may drop the tombstones.
+ *
+ * The same steps cover each region's versions, among the members of that region.
  */
 import type { Address } from "../base/ids.ts";
-import type { Participant, VersionRange } from "../node/store.ts";
-import { VersionSet } from "../sync/version-set.ts";
-import type { HeldOfActor } from "../wire/collect-messages.ts";
+import type { Participant } from "../node/collection.ts";
+import type { RegionMark } from "../node/region.ts";
+import type { CollectAnswer } from "../wire/collect-messages.ts";
+import { Tally } from "./tally.ts";
+
+/** The members of one region that have told their regional versions. */
+export interface RegionTally {
+  readonly members: Participant[];
+  /** The eras of their regional rows. */
+  readonly eras: Set<number>;
+  readonly tally: Tally;
+}
 
 export class Round {
   readonly id: number;
   readonly members: readonly Participant[];
   step: "close" | "agree" | "begin" = "close";
   /** Members that have not answered the present step. */
-  readonly waiting = new Set<Address>();
-  /** Held by all members that have answered; null before the first. */
-  #stable: VersionSet | null = null;
-  /** Held by any of them. */
-  readonly #all = new VersionSet();
-  /** Held in part by any of them. */
-  readonly #coming = new VersionSet();
+  readonly waiting = new Map<Address, Participant>();
+  readonly tally = new Tally();
+  readonly regions = new Map<RegionMark, RegionTally>();
 
   constructor(id: number, members: readonly Participant[]) {
     this.id = id;
@@ -35,33 +42,22 @@ export class Round {
 
   next(step: Round["step"]): void {
     this.step = step;
-    for (const { address } of this.members) this.waiting.add(address);
+    for (const member of this.members) this.waiting.set(member.address, member);
   }
 
   /** Records which versions a member holds. */
-  held(from: Address, actors: readonly HeldOfActor[]): void {
+  held(from: Address, { actors, region }: Extract<CollectAnswer, { type: "held" }>): void {
+    const member = this.waiting.get(from);
     this.waiting.delete(from);
-    const own = new VersionSet();
-    for (const { actor, held, coming } of actors) {
-      for (const [first, last] of held) {
-        own.add({ actor, from: first, to: last });
-        this.#all.add({ actor, from: first, to: last });
-      }
-      for (const [first, last] of coming) this.#coming.add({ actor, from: first, to: last });
+    this.tally.add(actors);
+    if (region === null || member === undefined) return;
+    let told = this.regions.get(region.mark);
+    if (told === undefined) {
+      told = { members: [], eras: new Set(), tally: new Tally() };
+      this.regions.set(region.mark, told);
     }
-    this.#stable = this.#stable?.common(own) ?? own;
-  }
-
-  get stable(): readonly VersionRange[] {
-    return this.#stable?.ranges() ?? [];
-  }
-
-  get all(): readonly VersionRange[] {
-    return this.#all.ranges();
-  }
-
-  /** Whether some member has part of a version that nobody holds whole. The rest may arrive at any time. */
-  get isTorn(): boolean {
-    return this.#coming.ranges().some((range) => !this.#all.hasAll(range));
+    told.members.push(member);
+    told.eras.add(region.era);
+    told.tally.add(region.actors);
   }
 }

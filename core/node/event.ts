@@ -4,9 +4,9 @@
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { MessageKind } from "../wire/kinds.ts";
+import type { Collection } from "./collection.ts";
 import type {
   Chunk,
-  Collection,
   ReceiveOutcome,
   RangeDigest,
   RowState,
@@ -67,8 +67,11 @@ export type Event =
       readonly region?: string;
       readonly summary?: StoreSummary;
     }
-  /** There are enough tombstones for a round of collection. This member starts one if it is the leader. */
-  | { readonly type: "collect" }
+  /**
+   * There are enough tombstones for a round of collection. This member starts one if it is the leader. `regional`: they
+   * are in regional tables, so the member tells the leader.
+   */
+  | { readonly type: "collect"; readonly regional?: boolean }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
   | { readonly type: "leave" };
 
@@ -96,7 +99,7 @@ export type Effect =
   /**
    * The others have forgotten tombstones without this node, so it may hold deleted rows, and it stops taking part. The
    * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what
-   * nobody else had (`write-unseen.ts`). Repeated until then, with the peers in another order. `era`: the era that
+   * nobody else had (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the era that
    * enough members confirm; a snapshot of a later one must not be trusted yet.
    */
   | { readonly type: "outdated"; readonly peers: readonly Address[]; readonly era: number }

@@ -5,12 +5,17 @@
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
+import type { Collector } from "../collect/collector.ts";
+import { RegionAdmission } from "../collect/region-admission.ts";
 import { emptySummary } from "../crdt/state-summary.ts";
 import type { Peers } from "../gossip/overlay.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
 import { Ledger } from "../sync/ledger.ts";
 import { StateView } from "../sync/state-view.ts";
+import { isCollect } from "../wire/collect-messages.ts";
+import { messageKinds } from "../wire/kinds.ts";
+import { wireVersion } from "../wire/envelope.ts";
 import { decodeRegional, encodeRegional } from "../wire/regional.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { AuthorWatch } from "./author-watch.ts";
@@ -35,6 +40,7 @@ export interface RegionOptions {
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
   readonly authorWatch: AuthorWatch;
+  readonly collector: Collector;
   /** Whether the node is moving to another region. */
   readonly moves: boolean;
   /** How many regional groups the replica had before this one. */
@@ -43,6 +49,8 @@ export interface RegionOptions {
 
 /** How many ids each regional group of a replica has for timers and store requests. */
 const idsOfEach = 2 ** 40;
+/** A message that is sent only for its head. */
+const bareStanding = Uint8Array.of(wireVersion, messageKinds.standing);
 
 export class RegionalGroup {
   readonly name: string;
@@ -52,6 +60,8 @@ export class RegionalGroup {
   readonly #group: ReplicationGroup;
   readonly #members: RegionMembers;
   readonly #authorWatch: AuthorWatch;
+  readonly #collector: Collector;
+  readonly #admission: RegionAdmission;
   readonly #handover: Handover | null;
   /** Members of the region that the state machines were told of. */
   readonly #known = new Set<Address>();
@@ -66,6 +76,8 @@ export class RegionalGroup {
     this.ledger = new Ledger(holdings, this.mark);
     this.#members = new RegionMembers(name, members);
     this.#authorWatch = options.authorWatch;
+    this.#collector = options.collector;
+    this.#admission = new RegionAdmission(this.mark, options.collector);
     this.#firstId = options.generation * idsOfEach;
     const ids = new IdSource(machines.replica);
     this.#group = new ReplicationGroup({
@@ -108,13 +120,35 @@ export class RegionalGroup {
     bytes: Uint8Array,
     out: Effect[],
   ): void {
-    const message = decodeRegional(this.mark, bytes);
+    const told = decodeRegional(this.mark, bytes);
     // The sender or this node has left the region, and the other does not know yet.
-    if (message === null) return;
+    if (told === null) return;
+    const admission = this.#admission;
+    admission.heard(now, from, told);
+    if (admission.ahead.size > 0) {
+      this.#collector.behindInRegion(now, admission.ahead, out);
+      return;
+    }
+    const { message } = told;
+    if (isCollect(message)) return;
+    const isAdmitted = admission.admits(told);
+    if (!isAdmitted) this.#collector.askAboutRound(now, from, out);
     const before = out.length;
-    const isHandover =
-      plane === "sync" && this.#handover?.message(from, message, this.author, out) === true;
-    if (!isHandover) this.#group.message(now, from, plane, message, out);
+    if (isAdmitted) {
+      const isHandover =
+        plane === "sync" && this.#handover?.message(from, message, this.author, out) === true;
+      if (!isHandover) this.#group.message(now, from, plane, message, out);
+    } else if (plane === "sync") {
+      // So that the sender learns at once that it was left behind.
+      out.push({
+        type: "send",
+        to: from,
+        plane,
+        reliable: true,
+        kind: "standing",
+        bytes: bareStanding,
+      });
+    }
     this.#tellOutside(before, out);
   }
 
@@ -233,7 +267,11 @@ export class RegionalGroup {
     for (let i = from; i < out.length; i++) {
       const effect = out[i] as Effect;
       if (effect.type === "send") {
-        out[i] = { ...effect, bytes: encodeRegional(this.mark, effect.bytes) };
+        const { era, round } = this.#admission.standing;
+        out[i] = {
+          ...effect,
+          bytes: encodeRegional(this.mark, { era, round, message: effect.bytes }),
+        };
       } else if (effect.type === "timer") {
         out[i] = { ...effect, token: this.#outside(effect.token) };
       } else if (effect.type === "store") {

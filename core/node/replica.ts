@@ -28,13 +28,8 @@ import { IdSource, machineOf, machines } from "./ids.ts";
 import type { QueueSize } from "./queue-sizes.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
-import {
-  type ActorHoldings,
-  type Chunk,
-  type Collection,
-  nothingCollected,
-  type StoreSummary,
-} from "./store.ts";
+import { type Collection, nothingCollected } from "./collection.ts";
+import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
 
 export interface ReplicaOptions {
   readonly self: Identity;
@@ -119,6 +114,7 @@ export class Replica {
       members: this.membership,
       ledger: this.ledger,
       state,
+      region: () => this.#region,
       ids,
       rng: rng.fork("collect"),
       collection: options.collection ?? nothingCollected,
@@ -231,7 +227,8 @@ export class Replica {
         else this.#authorWatch.replaced(now, event.actor, out);
         break;
       case "collect":
-        this.#collector.collect(now, out);
+        if (event.regional === true) this.#collector.collectRegion(now, out);
+        else this.#collector.collect(now, out);
         break;
       case "leave":
         this.membership.leave(now, out);
@@ -354,6 +351,7 @@ export class Replica {
       rng,
       chunks,
       authorWatch: this.#authorWatch,
+      collector: this.#collector,
       moves,
       generation: this.#regions++,
     });
@@ -366,6 +364,7 @@ export class Replica {
   #move(now: Now, region: string, summary: StoreSummary | undefined, out: Effect[]): void {
     const before = out.length;
     this.membership.move(region);
+    this.#collector.leftRegion();
     this.#authorWatch.replaced(now, this.#actor, out);
     this.#passOnMembers(now, before, out);
     if (summary === undefined) return;

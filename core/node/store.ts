@@ -4,10 +4,11 @@
  * The protocol never calls a store: it emits a `store` effect and is handed the answer as a
  * `stored` event, so that a host may run the store on another thread (`core/node/run-store.ts`).
  */
-import type { ActorId, Address, NodeId } from "../base/ids.ts";
+import type { ActorId } from "../base/ids.ts";
 import type { Hlc } from "../clock/hlc.ts";
 import type { TableSchema } from "../crdt/schema.ts";
 import type { Value } from "../crdt/value.ts";
+import type { Collection } from "./collection.ts";
 
 /**
  * One piece of a version. Its author splits the version once, so a chunk's bytes are the same on every node for ever. A
@@ -170,45 +171,6 @@ export interface RangeDigest {
   readonly hash: string;
 }
 
-/** A member that took part in a round of collection. As long as its node id is the same, so is its disk. */
-export interface Participant {
-  readonly address: Address;
-  readonly nodeId: NodeId;
-}
-
-/** A round of collection that this node has agreed to. */
-export interface AgreedRound {
-  readonly round: number;
-  /** Versions that every member held when it began. */
-  readonly stable: readonly VersionRange[];
-  readonly members: readonly Participant[];
-}
-
-/**
- * What a store remembers of the rounds in which a cluster agrees on the tombstones that may be forgotten
- * (`core/collect`). A row that a stable version deleted is deleted on every node for good. All changes from its former
- * lives are held already, so a change that arrives later begins a new life, even if its causal length is not higher.
- */
-export interface Collection {
-  /** The last round that this node knows all members to have agreed to; 0 if there was none. */
-  readonly era: number;
-  readonly stable: readonly VersionRange[];
-  readonly members: readonly Participant[];
-  /** Whether all members are in this era, so that tombstones of stable versions may be dropped. */
-  readonly free: boolean;
-  /** A round that has not begun an era yet, as far as this node knows. */
-  readonly agreed: AgreedRound | null;
-}
-
-/** Of a cluster that has never forgotten a tombstone. */
-export const nothingCollected: Collection = {
-  era: 0,
-  stable: [],
-  members: [],
-  free: false,
-  agreed: null,
-};
-
 export interface Store {
   readonly actor: ActorId;
   /** The author of its writes to regional tables (`region.ts`). A transaction writes only regional tables, or none. */
@@ -277,6 +239,14 @@ export interface Store {
    */
   forgetDead(maxRows: number): boolean;
 
+  /** Versions that are held, and wait to be applied. */
+  waitingVersions(): readonly VersionRange[];
+  /**
+   * While `work` runs, versions that `source` has applied are received without their changes to rows whose tombstones
+   * it has forgotten. @param source a store of the same kind
+   */
+  asCopyOf(source: Store, work: () => void): void;
+
   /** New schema; quarantined versions that it knows are applied. */
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome;
 
@@ -286,7 +256,7 @@ export interface Store {
    */
   mayLeaveRegion(wallMs: number, upTo: number): boolean;
   /**
-   * Drops all data of the current region and joins `region`. The store must not have written under its current author
+   * Drops all data of the current region, and its era, and joins `region`. The store must not have written under its current author
    * yet.
    */
   enterRegion(region: string): void;

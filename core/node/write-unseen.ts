@@ -1,7 +1,7 @@
 /**
  * When a node is rebuilt from a snapshot of another node's database, the snapshot lacks versions that only this node has: its
- * own, and those of nodes that nobody else could reach. If no tombstones were forgotten in between, they are copied as they
- * are. Otherwise they might bring deleted rows back, so their changes are written again one by one, as versions of the
+ * own, and those of nodes that nobody else could reach. If tombstones were forgotten in between,
+ * they might bring deleted rows back, so their changes are written again one by one, as versions of the
  * node's fresh author:
  *
  * - with their old stamps, so that they overwrite nothing that was written since;
@@ -22,6 +22,7 @@ import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts"
 import { targetChunkBytes } from "../wire/limits.ts";
 import { decodeRowCells } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
+import { allStable } from "./collection.ts";
 import type { Chunk, RowState, Served, Store, StoreSummary, VersionRange } from "./store.ts";
 
 /** Versions read at a time. */
@@ -44,24 +45,33 @@ export interface CarriedOver {
   readonly leftOut: number;
 }
 
-/**
- * @param from the store that was left behind
- * @param into a snapshot of another's, under an author that has written nothing yet
- * @param seal signs a chunk, where versions are signed
- */
+export interface UnseenOptions {
+  /** Default: all that the snapshot lacks, of which none may be regional. */
+  readonly missing?: readonly VersionRange[];
+  /** The snapshot's fresh author for these versions. */
+  readonly author?: ActorId;
+  /** Signs a chunk, where versions are signed. */
+  readonly seal?: (chunk: Chunk) => Chunk;
+}
+
+/** @param from the store that was left behind. @param into a snapshot of another's */
 export function writeUnseen(
   from: Store,
   into: Store,
   wallMs: number,
-  seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
+  options: UnseenOptions = {},
 ): CarriedOver {
+  const {
+    missing = missingIn(into, from),
+    author: actor = into.actor,
+    seal = (chunk) => chunk,
+  } = options;
   const again: CarriedOver["versions"][number][] = [];
   let leftOut = 0;
   let last: Hlc | null = null;
-  const missing = missingIn(into, from);
   const inserts = from.ownInserts(missing);
   // If this node's side has collected too, it has dropped the record of those inserts, believing that everybody had them.
-  const unrecorded = VersionSet.of([...inserts.unrecorded, ...from.collection.stable]);
+  const unrecorded = VersionSet.of([...inserts.unrecorded, ...allStable(from.collection)]);
   const unseen = read(from, missing);
   const rebuildAt = unseen.findIndex(({ chunks }) => changesIn(chunks).some(recreatesTables));
   for (const [at, { hlc, chunks }] of unseen.entries()) {
@@ -89,7 +99,6 @@ export function writeUnseen(
     last = last !== null && compareHlc(hlc, last) <= 0 ? after(last) : hlc;
     const stamp = last;
     const payloads = encodeChunks(rows, targetChunkBytes);
-    const { actor } = into;
     const written = payloads.map((payload, index) =>
       seal({
         actor,
@@ -104,21 +113,6 @@ export function writeUnseen(
     again.push({ chunks: written, summary });
   }
   return { versions: again, leftOut };
-}
-
-/** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */
-function isSameEra({ collection: a }: Store, { collection: b }: Store): boolean {
-  return a.era === b.era && a.agreed === null && b.agreed === null;
-}
-
-/** As `writeUnseen`, but copies the versions as they are if no tombstones were forgotten in between. */
-export function carryOver(...args: Parameters<typeof writeUnseen>): CarriedOver {
-  const [from, into, wallMs] = args;
-  if (!isSameEra(from, into)) return writeUnseen(...args);
-  for (const { chunks, overwritten } of serve(from, missingIn(into, from))) {
-    into.receive(wallMs, chunks, overwritten);
-  }
-  return { versions: [], leftOut: 0 };
 }
 
 function missingIn(into: Store, from: Store): VersionRange[] {

@@ -1,5 +1,5 @@
 /** Decides when a host writes `collect` and `outdated` lines: its replica repeats itself, and a trace does not. */
-import type { Collection } from "../node/store.ts";
+import type { Collection } from "../node/collection.ts";
 import type { OutdatedReason } from "./trace-event.ts";
 
 /** One for each start of a node. */

@@ -4,7 +4,9 @@
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
-import type { Participant, VersionRange } from "../node/store.ts";
+import type { Participant, RegionRound } from "../node/collection.ts";
+import type { RegionMark } from "../node/region.ts";
+import type { VersionRange } from "../node/store.ts";
 import { beginMessage, decoderTable, type DecoderTable, envelopeBytes } from "./envelope.ts";
 import { messageKinds, type MessageKind } from "./kinds.ts";
 import { maxAddressBytes } from "./limits.ts";
@@ -19,6 +21,20 @@ export interface HeldOfActor {
   readonly held: readonly Interval[];
   /** Held in part, or on their way into the store. */
   readonly coming: readonly Interval[];
+}
+
+/** The regional versions that a node reports in a round. */
+export interface HeldOfRegion {
+  readonly mark: RegionMark;
+  /** The era of its regional rows. */
+  readonly era: number;
+  readonly actors: readonly HeldOfActor[];
+}
+
+/** What the members of one region agree to; as for the cluster. */
+export interface RegionOrder {
+  readonly stable: readonly VersionRange[];
+  readonly all: readonly VersionRange[];
 }
 
 /** Which rounds a node has agreed to or takes part in; 0 means none. */
@@ -52,17 +68,35 @@ export type CollectOrder =
       readonly stable: readonly VersionRange[];
       /** The versions that any member held. A member must hold them all before it agrees. */
       readonly all: readonly VersionRange[];
+      /** The last round of each region, this one included. */
+      readonly regions: readonly RegionRound[];
+      /** Null: the round does not cover the receiver's regional rows. */
+      readonly region: RegionOrder | null;
     }
   | { readonly type: "begin" | "free" | "cancel"; readonly round: number };
 
 export type CollectAnswer =
-  | { readonly type: "held"; readonly round: number; readonly actors: readonly HeldOfActor[] }
+  | {
+      readonly type: "held";
+      readonly round: number;
+      readonly actors: readonly HeldOfActor[];
+      /** Null: it has no regional rows that a round could cover. */
+      readonly region: HeldOfRegion | null;
+    }
   | { readonly type: "agreed" | "begun"; readonly round: number }
   | { readonly type: "refused"; readonly round: number; readonly why: string };
 
-export type CollectMessage = Standing | CollectOrder | CollectAnswer;
+/** Asks the leader for a round: the sender's region has many tombstones, which the leader cannot see. */
+export interface Wish {
+  readonly type: "wish";
+  /** The sender's era. */
+  readonly round: number;
+}
+
+export type CollectMessage = Standing | CollectOrder | CollectAnswer | Wish;
 
 const maxParticipants = 65_536;
+const maxMarkBytes = 12;
 const maxActorsTold = 65_536;
 const maxRangesTold = 1_048_576;
 /** Room for a sentence with an address in it. */
@@ -77,6 +111,7 @@ const types = [
   "agreed",
   "begun",
   "refused",
+  "wish",
 ] as const;
 
 const [asksBit, freshBit] = [1, 2];
@@ -108,26 +143,49 @@ export function encodeCollect(message: CollectMessage): Uint8Array {
   return writer.finish();
 }
 
-function writeFields(message: CollectOrder | CollectAnswer): void {
+function writeFields(message: Exclude<CollectMessage, Standing>): void {
   if (message.type === "close") {
     body.varint(message.era);
-    body.varint(message.members.length);
-    for (const { address, nodeId } of message.members) {
-      body.string(address);
-      body.id(nodeId);
-    }
+    writeParticipants(message.members);
   } else if (message.type === "agree") {
     writeVersions(message.stable);
     writeVersions(message.all);
-  } else if (message.type === "held") {
-    body.varint(message.actors.length);
-    for (const { actor, held, coming } of message.actors) {
-      body.id(actor);
-      writeRanges(body, held, 1);
-      writeRanges(body, coming, 1);
+    body.varint(message.regions.length);
+    for (const { mark, era, members } of message.regions) {
+      body.string(mark);
+      body.varint(era);
+      writeParticipants(members);
     }
+    body.u8(Number(message.region !== null));
+    if (message.region === null) return;
+    writeVersions(message.region.stable);
+    writeVersions(message.region.all);
+  } else if (message.type === "held") {
+    writeHeld(message.actors);
+    body.u8(Number(message.region !== null));
+    if (message.region === null) return;
+    body.string(message.region.mark);
+    body.varint(message.region.era);
+    writeHeld(message.region.actors);
   } else if (message.type === "refused") {
     body.string(message.why);
+  }
+}
+
+function writeParticipants(members: readonly Participant[]): void {
+  body.varint(members.length);
+  for (const { address, nodeId } of members) {
+    body.string(address);
+    body.id(nodeId);
+  }
+}
+
+function writeHeld(actors: readonly HeldOfActor[]): void {
+  body.varint(actors.length);
+  for (const { actor, held, coming } of actors) {
+    body.id(actor);
+    writeRanges(body, held, 1);
+    writeRanges(body, coming, 1);
   }
 }
 
@@ -174,6 +232,21 @@ function readHeld(r: Reader): HeldOfActor[] {
   return actors;
 }
 
+function readRegions(r: Reader): RegionRound[] {
+  return Array.from({ length: r.count(3, maxParticipants) }, () => {
+    return { mark: r.string(maxMarkBytes), era: r.varint(), members: readParticipants(r) };
+  });
+}
+
+function readRegionOrder(r: Reader): RegionOrder | null {
+  return r.u8() === 0 ? null : { stable: readVersions(r), all: readVersions(r) };
+}
+
+function readHeldOfRegion(r: Reader): HeldOfRegion | null {
+  if (r.u8() === 0) return null;
+  return { mark: r.string(maxMarkBytes), era: r.varint(), actors: readHeld(r) };
+}
+
 function readStep(r: Reader): CollectMessage {
   const type = types[r.u8()];
   const round = r.varint();
@@ -181,9 +254,16 @@ function readStep(r: Reader): CollectMessage {
     case "close":
       return { type, round, era: r.varint(), members: readParticipants(r) };
     case "agree":
-      return { type, round, stable: readVersions(r), all: readVersions(r) };
+      return {
+        type,
+        round,
+        stable: readVersions(r),
+        all: readVersions(r),
+        regions: readRegions(r),
+        region: readRegionOrder(r),
+      };
     case "held":
-      return { type, round, actors: readHeld(r) };
+      return { type, round, actors: readHeld(r), region: readHeldOfRegion(r) };
     case "refused":
       return { type, round, why: r.string(maxWhyBytes) };
     case undefined:

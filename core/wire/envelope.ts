@@ -77,8 +77,8 @@ export function decodeMessage<Message>(
 const kindNames: (MessageKind | undefined)[] = [];
 for (const [kind, number] of Object.entries(messageKinds)) kindNames[number] = kind as MessageKind;
 
-/** Envelope and mark before a message to members of one region (`regional.ts`). */
-export const regionalHeadBytes = envelopeBytes + 6;
+/** Envelope, mark and standing before a message to members of one region (`regional.ts`). */
+export const regionalHeadBytes = envelopeBytes + 6 + 16;
 
 /** The name of the message's kind, for traces; undefined when there is none. */
 export function kindOf(bytes: Uint8Array): MessageKind | undefined {

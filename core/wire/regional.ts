@@ -1,18 +1,39 @@
 /**
- * A message about regional tables is an ordinary message, prefixed with the mark of the region. The prefix stops a node
- * that has left the region, or whose older release knows no regions, from mistaking it for something else.
+ * A message about regional tables is an ordinary message behind a head. The mark of the region in it stops a node that
+ * has left the region, or whose older release knows no regions, from mistaking the message for something else.
  */
 import type { RegionMark } from "../node/region.ts";
-import { beginMessage, regionalHeadBytes, wireVersion } from "./envelope.ts";
+import { beginMessage, envelopeBytes, regionalHeadBytes, wireVersion } from "./envelope.ts";
 import { messageKinds } from "./kinds.ts";
+import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-const writer = new Writer(4096);
-const digitsAt = 2;
+/** Which regional tombstones the sender may have forgotten (`collect/region-admission.ts`); 0 means none. */
+export interface RegionStanding {
+  readonly era: number;
+  /** The round that it takes part in, or has agreed to. */
+  readonly round: number;
+}
 
-export function encodeRegional(mark: RegionMark, message: Uint8Array): Uint8Array {
+export interface RegionalMessage extends RegionStanding {
+  readonly message: Uint8Array;
+}
+
+const writer = new Writer(4096);
+const markBytes = 6;
+const word = 2 ** 32;
+
+export function encodeRegional(
+  mark: RegionMark,
+  { era, round, message }: RegionalMessage,
+): Uint8Array {
   beginMessage(writer, "regional");
   for (let i = 0; i < mark.length; i += 2) writer.u8(Number.parseInt(mark.slice(i, i + 2), 16));
+  // Of fixed length, so that the message can be found without reading them.
+  for (const number of [era, round]) {
+    writer.u32(Math.floor(number / word));
+    writer.u32(number % word);
+  }
   writer.raw(message);
   return writer.finish();
 }
@@ -21,16 +42,14 @@ export function isRegional(bytes: Uint8Array): boolean {
   return bytes[1] === messageKinds.regional && bytes[0] === wireVersion;
 }
 
-/** The message after the mark. Null if it is empty or for another region. */
-export function decodeRegional(mark: RegionMark, bytes: Uint8Array): Uint8Array | null {
-  if (bytes.length <= regionalHeadBytes || markIn(bytes) !== mark) return null;
-  return bytes.subarray(regionalHeadBytes);
-}
-
-/** The caller has checked the length. */
-function markIn(bytes: Uint8Array): RegionMark {
-  let mark = "";
-  for (let i = digitsAt; i < regionalHeadBytes; i++)
-    mark += (bytes[i] as number).toString(16).padStart(2, "0");
-  return mark;
+/** Null if it is empty or for another region. */
+export function decodeRegional(mark: RegionMark, bytes: Uint8Array): RegionalMessage | null {
+  if (bytes.length <= regionalHeadBytes) return null;
+  const r = new Reader(bytes.subarray(envelopeBytes));
+  let told = "";
+  for (let i = 0; i < markBytes; i++) told += r.u8().toString(16).padStart(2, "0");
+  if (told !== mark) return null;
+  const era = r.u32() * word + r.u32();
+  const round = r.u32() * word + r.u32();
+  return { era, round, message: bytes.subarray(regionalHeadBytes) };
 }

@@ -132,13 +132,24 @@ export class RebuildingAgent implements Agent {
     const { path } = db;
     await this.#current.stop();
     const signing = signingOf(gossip)?.signing ?? null;
-    const installed = await runStep<Installed>({ type: "install", path, snapshot, signing });
-    log.warn({ ...installed }, "the node was rebuilt from a peer's snapshot");
+    const installed = await runStep<Installed>({
+      type: "install",
+      path,
+      snapshot,
+      signing,
+      region: gossip.region,
+    });
+    const { regionLeft, ...told } = installed;
+    log.warn(told, "the node was rebuilt from a peer's snapshot");
     if (installed.leftOut > 0) {
       log.warn(
         { changes: installed.leftOut, file: installed.aside },
         "some changes that only this node had were left out; they are in its former file",
       );
+    }
+    if (regionLeft !== null) {
+      const why = "the region has rows from another backup already, so this one was left out";
+      log.warn({ file: regionLeft }, why);
     }
     writePid(path);
     this.#current = await restart(loaded, ++this.#rebuilds);

@@ -111,7 +111,7 @@ export class NetNode {
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
     look: () => this.#tick(),
-    forgettable: () => this.#collect(),
+    forgettable: (regional) => this.#collect(regional),
     damaged: (what) => this.#reports.log("error", damageTold, { what }),
   });
 
@@ -376,11 +376,11 @@ export class NetNode {
     });
   }
 
-  #collect(): void {
+  #collect(regional: boolean): void {
     const nowMs = performance.now();
     if (nowMs - this.#collectedMs < this.#collectEveryMs) return;
     this.#collectedMs = nowMs;
-    this.#parts.host?.handle({ type: "collect" });
+    this.#parts.host?.handle({ type: "collect", regional });
   }
 
   /** Admits client writes. First switches to a fresh author, unless the database's author is this node's alone. */

@@ -12,7 +12,7 @@ export interface StoreUpkeepOptions {
   /** Called on every round, whether or not the store has work. */
   readonly look: () => void;
   /** Called when there are enough tombstones to be worth a round of collection. */
-  readonly forgettable: () => void;
+  readonly forgettable: (regional: boolean) => void;
   /** Called with one line for each damage that the store found. */
   readonly damaged: (what: string) => void;
 }
@@ -52,7 +52,8 @@ export class StoreUpkeep {
       this.#askedMs = nowMs;
       const answer = await store?.call({ type: "upkeep", dirty }, "upkeep");
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
-      if (answer?.type === "upkeep" && answer.forgettable) this.#options.forgettable();
+      if (answer?.type === "upkeep" && answer.forgettable !== null)
+        this.#options.forgettable(answer.forgettable === "regional");
       if (answer?.type === "upkeep") for (const what of answer.damage) this.#options.damaged(what);
     }
     this.#schedule(this.#left === "now" ? pauseMs : everyMs);

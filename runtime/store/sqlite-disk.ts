@@ -11,10 +11,10 @@ import { IntervalSet } from "../../core/base/interval-set.ts";
 import { orderFor } from "../../core/crdt/canary.ts";
 import { idOf } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
+import type { Collection } from "../../core/node/collection.ts";
 import type {
   ActorHoldings,
   Chunk,
-  Collection,
   CommitOutcome,
   Op,
   ReceiveOutcome,

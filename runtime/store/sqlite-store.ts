@@ -5,10 +5,10 @@ import { OpError } from "../../core/crdt/op-values.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import { schemaTable } from "../../core/crdt/schema-rows.ts";
 import type { Value } from "../../core/crdt/value.ts";
+import { allStable, type Collection, differInEra } from "../../core/node/collection.ts";
 import type {
   ActorHoldings,
   Chunk,
-  Collection,
   CommitOutcome,
   Op,
   RangeDigest,
@@ -47,6 +47,8 @@ import { normaliseStored } from "./merge/legacy-values.ts";
 import { describeAsideChange } from "./schema/change-summary.ts";
 import { SchemaChanges } from "./migration/schema-changes.ts";
 import { enterRegion, holdsNoRegion, mayLeaveRegion } from "./migration/region-change.ts";
+import { Roots } from "./engine/roots.ts";
+import { quarantinedVersions } from "./merge/quarantine.ts";
 import { runOp } from "./local/run-op.ts";
 import { fileIdentity } from "./file/file-identity.ts";
 import { storedStatements } from "./file/stored-statements.ts";
@@ -360,10 +362,10 @@ export class SqliteStore implements Store {
     const engine = this.#engine;
     this.#work.guard(() => {
       engine.inTransaction(() => {
-        if (collection.era !== engine.collected.collection.era)
+        if (differInEra(collection, engine.collected.collection))
           this.schemaChanges.beforeCollecting();
         engine.collected.keep(collection);
-        for (const { actor, from, to } of collection.stable) {
+        for (const { actor, from, to } of allStable(collection)) {
           const log = engine.actors.find(actor);
           if (log !== undefined && from === 1) engine.inserts.forget(log.n, to);
         }
@@ -374,6 +376,22 @@ export class SqliteStore implements Store {
 
   ownInserts(versions: readonly VersionRange[]): OwnInserts {
     return this.#work.guard(() => readOwnInserts(this.#engine, versions));
+  }
+
+  waitingVersions(): readonly VersionRange[] {
+    const waiting = this.#work.guard(() => quarantinedVersions(this.#engine));
+    return waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
+  }
+
+  asCopyOf(source: Store, work: () => void): void {
+    assert(source instanceof SqliteStore, "a store is a copy of one of its kind");
+    source.fold();
+    this.#engine.roots = new Roots(source.#engine);
+    try {
+      work();
+    } finally {
+      this.#engine.roots = null;
+    }
   }
 
   forgetDead(maxRows: number): boolean {

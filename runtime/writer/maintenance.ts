@@ -29,6 +29,8 @@ const clocksAtOnce = 2048;
 /** A round of collection needs this many tombstones, and at least this fraction of all rows. */
 const worthCollecting = { tombstones: 1000, ofRows: 1 / 20 };
 
+export type Forgettable = "shared" | "regional";
+
 /** The log is scrubbed in slices of this length, at most one a second. */
 const scrubSliceMs = 4;
 
@@ -74,12 +76,16 @@ export class Maintenance {
     return { scrubbedMs: this.#scrubbedMs, scrubDamage: this.#scrubDamage };
   }
 
-  /** Whether there are enough tombstones to be worth a round of collection. */
-  get forgettable(): boolean {
+  /** Which tables have enough tombstones to be worth a round of collection; null if none. */
+  get forgettable(): Forgettable | null {
+    if (this.#hasManyDead(false)) return "shared";
+    return this.#hasManyDead(true) ? "regional" : null;
+  }
+
+  #hasManyDead(isRegional: boolean): boolean {
     let [rows, dead] = [0, 0];
     for (const plan of this.#store.engine.plans.values()) {
-      // No round frees these, so they would ask for one after another.
-      if (plan.schema.regional === true) continue;
+      if ((plan.schema.regional === true) !== isRegional) continue;
       rows += plan.sum.rows;
       dead += plan.dead;
     }

@@ -5,7 +5,8 @@
  */
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
-import type { ActorHoldings, Chunk, Collection, StoreSummary } from "../../core/node/store.ts";
+import type { Collection } from "../../core/node/collection.ts";
+import type { ActorHoldings, Chunk, StoreSummary } from "../../core/node/store.ts";
 import type { SocketKey } from "../process/private-socket.ts";
 import type { HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
@@ -255,7 +256,7 @@ export type StoreAnswer =
       readonly type: "upkeep";
       readonly more: "now" | "later" | "no";
       /** Whether there are enough tombstones to be worth a round of collection. */
-      readonly forgettable: boolean;
+      readonly forgettable: "shared" | "regional" | null;
       /** Damage that was found meanwhile, a line each. */
       readonly damage: readonly string[];
     }

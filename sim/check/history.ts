@@ -3,7 +3,8 @@ import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import type { Chunk, Collection } from "../../core/node/store.ts";
+import type { Collection } from "../../core/node/collection.ts";
+import type { Chunk, VersionRange } from "../../core/node/store.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { decodeChanges, type RowChange } from "../../core/wire/changes.ts";
@@ -44,6 +45,8 @@ export interface WrittenRow {
 export class History {
   /** The last tombstone collection round that started an era. */
   era = 0;
+  /** The same for each region, by its mark. */
+  readonly regionEras = new Map<string, number>();
   /** In the order of commit. */
   readonly all: VersionRecord[] = [];
   /** By version number, which begins at 1. */
@@ -76,10 +79,21 @@ export class History {
   /**
    * Drops the history of rows that the `stable` versions deleted. All members may forget such rows, so their old writes
    * have no bearing on a later insert.
+   * @param held the versions of the node that keeps this collection
    */
-  collected({ era, stable }: Collection): void {
-    if (era <= this.era) return;
-    this.era = era;
+  collected({ era, stable, region }: Collection, held: () => VersionSet): void {
+    if (era > this.era) {
+      this.era = era;
+      this.#forget(stable, () => true);
+    }
+    if (region === undefined || region.era <= (this.regionEras.get(region.mark) ?? 0)) return;
+    this.regionEras.set(region.mark, region.era);
+    // Other regions have rows with the same keys, and so may a node that this region has never heard from.
+    const known = held();
+    this.#forget(region.stable, ({ actor, version }) => known.has(actor, version));
+  }
+
+  #forget(stable: readonly VersionRange[], isMeant: (version: VersionRecord) => boolean): void {
     const versions = VersionSet.of(stable);
     for (const row of this.#rows.values()) {
       let life = 0;
@@ -88,7 +102,9 @@ export class History {
         life = Math.max(life, change.causalLength);
       }
       if (life === 0 || life % 2 === 1) continue;
-      const later = row.writes.filter(({ row: change }) => change.causalLength > life);
+      const later = row.writes.filter(
+        ({ version, row: change }) => change.causalLength > life || !isMeant(version),
+      );
       row.writes.length = 0;
       row.latest = null;
       for (const { version, row: change } of later) addWrite(row, version, change);

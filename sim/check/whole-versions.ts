@@ -4,6 +4,8 @@
  * markers are counted as held, and when a disk is reopened.
  */
 import type { StoreRequest } from "../../core/node/event.ts";
+import { ownAgreed, ownEra } from "../../core/node/collection.ts";
+import { markOf } from "../../core/node/region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "./check.ts";
@@ -62,6 +64,13 @@ export class WholeVersions implements Check {
     const { era, agreed } = store.collection;
     const { history } = this.#context;
     if (era < history.era && agreed?.round !== history.era) return;
+    const mark = markOf(store.region);
+    const regionEra = history.regionEras.get(mark) ?? 0;
+    if (
+      ownEra(store.collection, mark) < regionEra &&
+      ownAgreed(store.collection, mark) !== regionEra
+    )
+      return;
     const holdings = store.holdings();
     const holdingsText = JSON.stringify(holdings);
     const { hash } = store.summary();

@@ -11,10 +11,10 @@ import type { AuthorDoubt } from "../../core/node/author-watch.ts";
 import type { Effect, Event, FreshAuthor, Plane } from "../../core/node/event.ts";
 import type { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
-import { type CommitOutcome, nothingCollected, type StoreSummary } from "../../core/node/store.ts";
-import { carryRegion } from "../../core/node/carry-region.ts";
+import { nothingCollected } from "../../core/node/collection.ts";
+import type { CommitOutcome, StoreSummary } from "../../core/node/store.ts";
 import { writeAgain } from "../../core/node/write-again.ts";
-import { carryOver } from "../../core/node/write-unseen.ts";
+import { carryOver } from "../../core/node/carry-over.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
@@ -149,7 +149,6 @@ export class SimNode {
     this.actor = opened.store.actor;
     this.nodeId = opened.nodeId;
     if (opened.aside !== null) {
-      carryRegion(opened.aside, opened.store, wallMs);
       for (const { chunks, summary } of carryOver(opened.aside, opened.store, wallMs).versions) {
         this.#world.writtenAgain(this, chunks, summary);
       }

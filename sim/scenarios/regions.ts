@@ -9,6 +9,19 @@ const tables = [
 
 const places = ["ams", "iad", "nrt"];
 
+const regionFaults = [
+  "move",
+  "partition",
+  "link",
+  "crash",
+  "pause",
+  "block",
+  "clock",
+  "leave",
+  "join",
+];
+const manyDeletes = { insert: 4, update: 3, delete: 4 };
+
 function spread(nodes: number): readonly object[] {
   return range(0, nodes).map((n) => ({ name: `n${n}`, region: places[n % places.length] }));
 }
@@ -65,11 +78,41 @@ export const regionScenarios: readonly BuiltIn[] = [
           fromMs: 3000,
           toMs: 35_000,
           everyMs: 1000,
-          kinds: ["move", "partition", "link", "crash", "pause", "block", "clock", "leave", "join"],
+          kinds: regionFaults,
         },
         // Many nodes move at the same time.
         { kind: "random", fromMs: 15_000, toMs: 16_500, everyMs: 60, kinds: ["move"] },
       ],
+    }),
+  },
+  {
+    name: "region-forgets",
+    summary: "Regions let go of their own deleted rows, while nodes fail, stay away and move.",
+    nodes: 8,
+    minNodes: 4,
+    build: (nodes) => ({
+      nodes: spread(nodes),
+      durationMs: 24_000,
+      schema: tables,
+      network: ordinaryNetwork,
+      clocks: { skewMsMax: 250, driftPpmMax: 100 },
+      workload: [
+        writes(23_000, 5, { keys: 12, mix: manyDeletes }),
+        writes(23_000, 40, { table: "near", keys: 12, mix: manyDeletes }),
+      ],
+      faults: [
+        { kind: "random", fromMs: 500, toMs: 23_000, everyMs: 2500, kinds: regionFaults },
+        { kind: "random", fromMs: 500, toMs: 23_000, everyMs: 4000, kinds: ["move"] },
+        // Long enough to be left behind, one after the other.
+        ...[2, 5, 1]
+          .filter((node) => node < nodes)
+          .flatMap((node, i) => [
+            { kind: "leave", atMs: 1500 + 4000 * i, node },
+            { kind: "restart", atMs: 14_000 + 3000 * i, node },
+          ]),
+      ],
+      collect: { everyMs: 400, forgetAfterMs: 3500 },
+      expect: { convergeWithinMs: 60_000 },
     }),
   },
 ];

@@ -4,6 +4,7 @@
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";
+import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { VersionRange } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 
@@ -18,10 +19,32 @@ export class Forgotten {
   readonly #eras: Era[] = [];
   /** Versions that every member held. */
   #stable = new VersionSet();
+  #coversRegion = false;
 
-  begin(stable: readonly VersionRange[], before: VersionSet): void {
+  begin(stable: readonly VersionRange[], before: VersionSet, coversRegion: boolean): void {
+    this.#coversRegion = coversRegion;
     this.#stable = VersionSet.of(stable);
     this.#eras.push({ before, rows: new Map() });
+  }
+
+  /** Whether tombstones of this table may have been forgotten. */
+  covers({ regional }: TableSchema): boolean {
+    return regional !== true || this.#coversRegion;
+  }
+
+  /** Call when these tables are emptied. */
+  drop(tables: ReadonlySet<string>): void {
+    for (const { rows } of this.#eras) {
+      for (const row of rows.keys()) if (tables.has(tableOf(row))) rows.delete(row);
+    }
+  }
+
+  /** Call when these tables were copied from another store. */
+  take(other: Forgotten, tables: ReadonlySet<string>): void {
+    const eras = other.#eras.map(({ before, rows }) => {
+      return { before, rows: new Map([...rows].filter(([row]) => tables.has(tableOf(row)))) };
+    });
+    this.#eras.unshift(...eras);
   }
 
   /** Whether every member has the tombstones that this version made. */
@@ -47,6 +70,7 @@ export class Forgotten {
   clone(): Forgotten {
     const copy = new Forgotten();
     copy.#stable = this.#stable;
+    copy.#coversRegion = this.#coversRegion;
     for (const { before, rows } of this.#eras) copy.#eras.push({ before, rows: new Map(rows) });
     return copy;
   }
@@ -54,4 +78,8 @@ export class Forgotten {
 
 function rowOf(table: string, keyText: string): string {
   return `${table}\0${keyText}`;
+}
+
+function tableOf(row: string): string {
+  return row.slice(0, row.indexOf("\0"));
 }

@@ -133,8 +133,15 @@ export class MemoryState {
     return this.#regional !== null;
   }
 
+  /** The ids of the regional tables. */
+  get regionalIds(): ReadonlySet<string> {
+    const regional = this.#rules.tables.filter(({ schema }) => schema.regional === true);
+    return new Set(regional.map(({ id }) => id));
+  }
+
   /** Empties the regional tables. */
   clearRegional(): void {
+    this.forgotten?.drop(this.regionalIds);
     const tables = [...this.tables.values()].map((table) => {
       return table.rules.schema.regional === true ? new MemoryTable(table.rules) : table;
     });
@@ -320,7 +327,7 @@ export class MemoryState {
       if (table === undefined) continue;
       const isDead = state.causalLength % 2 === 0;
       // Does not bring back a tombstone that this store may have forgotten.
-      const mayBeForgotten = this.forgotten !== null && table.rules.schema.regional !== true;
+      const mayBeForgotten = this.forgotten?.covers(table.rules.schema) === true;
       if (mayBeForgotten && isDead && table.find(keyText(state.key)) === undefined) continue;
       const find = (text: string, key: readonly Value[]) => {
         const row = table.findOrAdd(text, key);

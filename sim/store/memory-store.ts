@@ -19,21 +19,26 @@ import { changeOfOp } from "../../core/crdt/schema-to-rows.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import {
-  type ActorHoldings,
-  type Chunk,
+  allStable,
   type Collection,
-  type CommitOutcome,
+  differInEra,
   nothingCollected,
-  type Op,
-  type RangeDigest,
-  type ReceiveOutcome,
-  type RowState,
-  type Served,
-  type Store,
-  type StoreSummary,
-  type VersionRange,
-  type Want,
-  type OwnInserts,
+  withRegion,
+} from "../../core/node/collection.ts";
+import type {
+  ActorHoldings,
+  Chunk,
+  CommitOutcome,
+  Op,
+  RangeDigest,
+  ReceiveOutcome,
+  RowState,
+  Served,
+  Store,
+  StoreSummary,
+  VersionRange,
+  Want,
+  OwnInserts,
 } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
@@ -261,6 +266,8 @@ export class MemoryStore implements Store {
     this.#unsafe.splice(0, this.#unsafe.length, ...unsafe);
     this.#state.clearRegional();
     this.#region.enter(region);
+    this.#collection = withRegion(this.#collection);
+    this.#beginEra();
   }
 
   /** Anything that can fail runs before the clock or the version number advances. */
@@ -292,6 +299,7 @@ export class MemoryStore implements Store {
     }));
     const stored = new StoredVersion(own, hlc, version, chunks, this.#dead);
     const inserts = changes.flatMap(({ change }) => (this.#state.begins(change) ? change : []));
+    if (!this.#inserts.has(actor)) this.#inserts.set(actor, new Map());
     this.#inserts.get(actor)?.set(version, inserts);
     for (const { change } of changes) {
       assert(this.#state.merge(change, stored) > 0, "what is written locally wins");
@@ -482,12 +490,35 @@ export class MemoryStore implements Store {
   }
 
   keepCollection(collection: Collection): void {
-    if (collection.era !== this.#collection.era) {
-      this.#state.forgotten ??= new Forgotten();
-      this.#state.forgotten.begin(collection.stable, VersionSet.heldIn(this.holdings()));
-    }
+    const isNewEra = differInEra(collection, this.#collection);
     this.#collection = collection;
+    if (isNewEra) this.#beginEra();
     this.checkpoint();
+  }
+
+  #beginEra(): void {
+    if (!differInEra(this.#collection, nothingCollected)) return;
+    this.#state.forgotten ??= new Forgotten();
+    const held = VersionSet.heldIn(this.holdings());
+    this.#state.forgotten.begin(
+      allStable(this.#collection),
+      held,
+      this.#collection.region !== undefined,
+    );
+  }
+
+  waitingVersions(): readonly VersionRange[] {
+    return this.#quarantined.map(({ actor, version }) => ({ actor, from: version, to: version }));
+  }
+
+  asCopyOf(source: Store, work: () => void): void {
+    assert(source instanceof MemoryStore, "a store is a copy of one of its kind");
+    this.#source = source;
+    work();
+    this.#source = null;
+    const { forgotten, regionalIds } = source.#state;
+    if (forgotten !== null)
+      (this.#state.forgotten ??= new Forgotten()).take(forgotten, regionalIds);
   }
 
   ownInserts(versions: readonly VersionRange[]): OwnInserts {

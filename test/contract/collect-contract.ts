@@ -1,6 +1,7 @@
 /** Forgetting tombstones that everybody has. */
 import { describe, expect, test } from "vitest";
-import { type Collection, nothingCollected, type Store } from "../../core/node/store.ts";
+import { type Collection, nothingCollected } from "../../core/node/collection.ts";
+import type { Store } from "../../core/node/store.ts";
 import {
   alice,
   bob,

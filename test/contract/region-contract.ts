@@ -1,6 +1,6 @@
 /** Tables of which each region has its own rows. */
 import { describe, expect, test } from "vitest";
-import { carryRegion } from "../../core/node/carry-region.ts";
+import { carryOver } from "../../core/node/carry-over.ts";
 import { isOfRegion, leavingMs, markOf, regionalAuthor } from "../../core/node/region.ts";
 import { runStore } from "../../core/node/run-store.ts";
 import type { Store } from "../../core/node/store.ts";
@@ -130,7 +130,7 @@ export function regionContract(tested: StoreUnderTest): void {
       old.checkpoint();
       commit(snapshot, t0, ["insert", "near", { k: "of iad" }]);
       commit(snapshot, t0, ["insert", "kv", { k: "of all" }]);
-      carryRegion(old, snapshot, t0 + 4);
+      carryOver(old, snapshot, t0 + 4);
       expect([rows(snapshot, "near"), rows(snapshot).length]).toEqual([[["a", 5]], 1]);
       expect(snapshot.summary().regional).toEqual(old.summary().regional);
       expect(heads(snapshot)).toEqual({ [carol]: 1, [old.regionalActor]: 4 });

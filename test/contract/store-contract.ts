@@ -12,6 +12,7 @@ import { commitContract } from "./commit-contract.ts";
 import { logContract } from "./log-contract.ts";
 import { mergeContract } from "./merge-contract.ts";
 import { policyContract } from "./policy-contract.ts";
+import { regionCollectContract } from "./region-collect-contract.ts";
 import { regionContract } from "./region-contract.ts";
 import { repairContract } from "./repair-contract.ts";
 import { schemaContract } from "./schema-contract.ts";
@@ -50,5 +51,6 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
     casesContract(tested);
     collectContract(tested);
     regionContract(tested);
+    regionCollectContract(tested);
   });
 }

@@ -1,4 +1,6 @@
 /** Regional tables on real nodes, whose versions are signed. */
+import { join } from "node:path";
+import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
 import type { NodeProcess } from "../../runtime/cluster/node-process.ts";
@@ -48,6 +50,52 @@ test("RG01, RG03: regions have rows of their own, and a node that moves has thos
   await clientOf(iad).execute("INSERT INTO carts VALUES (7)", { wait: "all" });
   expect(await moved.rows("SELECT id FROM carts")).toEqual([[7]]);
   expect(await ams.rows("SELECT id FROM carts")).toEqual([]);
+});
+
+test("RG08, RG10, RG11: a region forgets its deleted rows, and a node that moves there takes a snapshot", async () => {
+  const cluster = await plannedCluster({ nodes: 3, schema });
+  const start = (i: number, region: string): Promise<NodeProcess> =>
+    cluster.start(i, ["--set", `gossip.region=${region}`]);
+  // The leader of rounds has the first address, and none of these tombstones.
+  const [iad, mover, ams] = await Promise.all([start(0, "iad"), start(1, "iad"), start(2, "ams")]);
+  const upTo = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
+  await clientOf(iad).execute("INSERT INTO kv VALUES ('all', '')", { wait: "all" });
+  await clientOf(ams).execute(`INSERT INTO near ${upTo} SELECT x, '' FROM c`);
+  await clientOf(ams).execute("DELETE FROM near WHERE k <> '7'");
+  const dead = (): unknown => {
+    const db = new Database(join(cluster.dir, "n2.db"), { readonly: true });
+    const sql = "SELECT dead FROM patina_object, patina_collection WHERE name = 'near'";
+    try {
+      return db.prepare(sql).pluck().get();
+    } catch {
+      return "no round yet";
+    } finally {
+      db.close();
+    }
+  };
+  await expect.poll(dead, { timeout: 60_000 }).toBe(0);
+  await clientOf(ams).execute("INSERT INTO near VALUES ('8', 'again')");
+
+  await mover.end("SIGTERM");
+  const moved = await start(1, "ams");
+  const near = (node: NodeProcess) => () =>
+    node.rows("SELECT * FROM near ORDER BY k").catch(() => []);
+  const rows = [
+    ["7", ""],
+    ["8", "again"],
+  ];
+  await expect.poll(near(moved)).toEqual(rows);
+  await expect
+    .poll(() =>
+      clientOf(moved)
+        .execute("DELETE FROM near WHERE k = '7'")
+        .then(
+          () => true,
+          () => false,
+        ),
+    )
+    .toBe(true);
+  await expect.poll(near(ams)).toEqual(rows.slice(1));
 });
 
 function clientOf(node: NodeProcess): PatinaClient {

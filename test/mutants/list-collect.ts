@@ -19,7 +19,7 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-agrees-to-what-it-lacks",
     file: "core/collect/follower.ts",
-    find: "agree === null || !this.#holds(agree.all)",
+    find: "agree === null || !holds(this.#options.ledger, agree.all)",
     replace: "agree === null",
     fault: "a member agrees before it holds what the others held",
     sim: [],
@@ -27,7 +27,7 @@ export const collectMutants: readonly Mutant[] = [
   },
   {
     name: "collect-takes-all-for-stable",
-    file: "core/collect/round.ts",
+    file: "core/collect/tally.ts",
     find: "return this.#stable?.ranges() ?? [];",
     replace: "return this.#all.ranges();",
     fault: "a tombstone counts as known to all that some did not have",
@@ -37,8 +37,8 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-forgets-before-all-know",
     file: "core/collect/follower.ts",
-    find: "members, free: false, agreed: null",
-    replace: "members, free: true, agreed: null",
+    find: "round, free: false, agreed: null",
+    replace: "round, free: true, agreed: null",
     fault: "tombstones go while others would still hold a new row against them",
     sim: [],
     tests: roundTests,
@@ -85,9 +85,9 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-agreement-is-not-safe",
     file: "sim/store/memory-store.ts",
-    find: `    this.#collection = collection;
+    find: `    if (isNewEra) this.#beginEra();
     this.checkpoint();`,
-    replace: "    this.#collection = collection;",
+    replace: "    if (isNewEra) this.#beginEra();",
     fault: "a power loss takes versions that a member has said it holds",
     sim: rounds,
     tests: [],

@@ -3,6 +3,9 @@ import type { Mutant, SimTry } from "./mutant.ts";
 
 const moves: readonly SimTry[] = [{ scenario: "regions", seeds: 60 }];
 
+const forgets: readonly SimTry[] = [{ scenario: "region-forgets", seeds: 200 }];
+
+const roundTests = ["test/unit/sim/region-rounds"];
 const regionTests = ["test/unit/sim/regions"];
 const storeTests = ["test/contract/memory-store"];
 
@@ -54,11 +57,47 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     name: "region-is-left-behind",
-    file: "core/node/carry-region.ts",
+    file: "core/node/copy-region.ts",
     find: "if (served.chunks.length > 0) into.receive(wallMs, served.chunks, []);",
     replace: "",
     fault: "a node that is rebuilt loses what it held of its region",
     sim: moves,
     tests: [...regionTests, ...storeTests],
+  },
+  {
+    name: "region-takes-from-any-era",
+    file: "core/node/regional-group.ts",
+    find: "const isAdmitted = admission.admits(told);",
+    replace: "const isAdmitted = true;",
+    fault: "a member that missed its region's round brings deleted rows back",
+    sim: forgets,
+    tests: roundTests,
+  },
+  {
+    name: "region-agrees-too-soon",
+    file: "core/collect/follower.ts",
+    find: "    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;\n",
+    replace: "",
+    fault: "a region forgets tombstones while older changes of their rows are on their way",
+    sim: forgets,
+    tests: roundTests,
+  },
+  {
+    name: "region-copy-brings-rows-back",
+    file: "core/node/copy-region.ts",
+    find: "into.asCopyOf(from, () => copyVersions(from, into, wallMs, applied));",
+    replace: "copyVersions(from, into, wallMs, applied);",
+    fault: "a node that is rebuilt has regional rows again whose tombstones it had forgotten",
+    sim: forgets,
+    tests: storeTests,
+  },
+  {
+    name: "region-newcomer-speaks-for-all",
+    file: "core/collect/leader.ts",
+    find: "return this.#electorate.speakFor(now, mark, members, lastRoundOf(this.#kept.value, mark));",
+    replace: "return true;",
+    fault: "the lesser part of a region forgets for it, and the rest is rebuilt from that part",
+    sim: [],
+    tests: roundTests,
   },
 ];

@@ -347,13 +347,30 @@ function collect(any: fc.Arbitrary<CollectMessage>): KindCase {
 function regional<M>({ any, encode }: Codec<M>): KindCase {
   const mark = markOf("ams");
   return {
-    sent: any.map((message) => ({ message, bytes: encodeRegional(mark, encode(message)) })),
+    sent: any.map((message) => ({
+      message,
+      bytes: encodeRegional(mark, { era: 2 ** 50, round: 7, message: encode(message) }),
+    })),
     decode: (raw) => {
-      const inner = isRegional(raw) ? decodeRegional(mark, raw) : null;
+      const inner = isRegional(raw) ? (decodeRegional(mark, raw)?.message ?? null) : null;
       return decodeMessage(inner ?? raw, gossipDecoders, maxGossipBytes);
     },
   };
 }
+
+const anyParticipants = fc.array(
+  fc.record({
+    address: name.map((text) => text as Address),
+    nodeId: anyActor.map((id) => id as string as NodeId),
+  }),
+  { maxLength: 5 },
+);
+const anyMark = anyActor.map((id) => id.slice(-12));
+const someVersions = fc.array(anyRange, { maxLength: 5 });
+const someHeld = fc.array(
+  fc.record({ actor: anyActor, held: anyRanges(1), coming: anyRanges(1) }),
+  { maxLength: 5 },
+);
 
 export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
   regional: regional({
@@ -486,19 +503,17 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
         type: typed("close"),
         round: anyRound,
         era: anyRound,
-        members: fc.array(
-          fc.record({
-            address: name.map((text) => text as Address),
-            nodeId: anyActor.map((id) => id as string as NodeId),
-          }),
-          { maxLength: 5 },
-        ),
+        members: anyParticipants,
       }),
       fc.record({
         type: typed("agree"),
         round: anyRound,
-        stable: fc.array(anyRange, { maxLength: 5 }),
-        all: fc.array(anyRange, { maxLength: 5 }),
+        stable: someVersions,
+        all: someVersions,
+        regions: fc.array(fc.record({ mark: anyMark, era: anyRound, members: anyParticipants }), {
+          maxLength: 3,
+        }),
+        region: fc.option(fc.record({ stable: someVersions, all: someVersions })),
       }),
       fc.record({ type: fc.constantFrom("begin", "free", "cancel"), round: anyRound }),
     ),
@@ -508,11 +523,10 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
       fc.record({
         type: typed("held"),
         round: anyRound,
-        actors: fc.array(fc.record({ actor: anyActor, held: anyRanges(1), coming: anyRanges(1) }), {
-          maxLength: 5,
-        }),
+        actors: someHeld,
+        region: fc.option(fc.record({ mark: anyMark, era: anyRound, actors: someHeld })),
       }),
-      fc.record({ type: fc.constantFrom("agreed", "begun"), round: anyRound }),
+      fc.record({ type: fc.constantFrom("agreed", "begun", "wish"), round: anyRound }),
       fc.record({ type: typed("refused"), round: anyRound, why: name }),
     ),
   ),

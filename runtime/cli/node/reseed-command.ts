@@ -21,6 +21,7 @@ import { acceptOwnCluster, type ClusterFlags } from "./backup-cluster.ts";
 import { giveToNode, placeFor, stoppedConfigOf, backupContentsJson } from "./restore-command.ts";
 import {
   bringRegion,
+  forgetRegionRounds,
   type Regional,
   regionalIn,
   regionalOfBackup,
@@ -75,6 +76,7 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   const id = randomInt(leastReseedId, mostReseedId);
   const { file, bytes, contents } = await fetchBeside(reseed, from, null);
   const regional = regionalIn(file);
+  if (regional !== null) forgetRegionRounds(file, reseed.loaded.config);
   writeReseedId(file, id);
   syncFile(file);
   const former = moveAside(path);
@@ -182,7 +184,7 @@ function moveAside(path: string): string | null {
   const [folder, name] = [dirname(path), basename(path)];
   checkpointWal(path);
   // The lock file stays, because it marks this path as a node's database location.
-  const parts = ["", "-wal", "-shm", "-journal", "-progress", "-peers", "-live"];
+  const parts = ["", "-wal", "-shm", "-journal", "-progress", "-peers", "-live", "-region"];
   const wanted = new Set([...parts.map((part) => name + part), `${name}.pid`]);
   const there = readdirSync(folder).filter(
     (one) => wanted.has(one) || one.startsWith(`${name}-live`),

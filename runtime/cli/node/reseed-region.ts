@@ -2,15 +2,19 @@
  * Regional tables in a reseed. The first node's backup has the rows of its own region alone, so one node of each other
  * region brings that region's versions along from a backup made there.
  */
+import { renameSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { takeApart } from "../../../core/crdt/schema-text.ts";
-import { copyRegion } from "../../../core/node/carry-region.ts";
+import { reseededEra } from "../../../core/node/collection.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { randomHexId } from "../../process/random.ts";
 import { holdsNoRegion } from "../../store/migration/region-change.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
+import { removeDatabase } from "../../writer/rebuild/database-files.ts";
+import { takeRegionBackup, waitingRegionOf } from "../../writer/rebuild/region-backup.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
+import { giveToNode } from "./restore-command.ts";
 
 export interface Regional {
   readonly region: string;
@@ -55,11 +59,12 @@ export function regionalOfBackup(backup: string, region: string): Regional {
 /**
  * Merges the backup's regional versions into the node's database. Not even the schema comes along: in an empty database
  * they wait for the cluster's (SC02). Repeating this changes nothing.
- * @param backup a private copy, which is written to. @throws CliError, StoreOpenError
+ * @param backup a private copy, which is written to and may be moved. @throws CliError, StoreOpenError
  */
 export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): void {
   const from = open(backup, name);
   let into: SqliteStore | null = null;
+  let isWaiting = false;
   try {
     into = open(path, name);
     const { engine } = into;
@@ -68,16 +73,42 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
       throw new CliError(exitCodes.failure, why);
     }
     engine.inTransaction(() => engine.region.keep(from.region));
-    // Peers need them to check the signatures, and the first node may never have heard of these authors.
-    const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
-    const save = engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
-    engine.inTransaction(() => {
-      for (const credential of credentials) save.run(credential);
-    });
-    copyRegion(from, into, Date.now());
+    const hasTables = into.tables.some(({ regional }) => regional === true);
+    if (from.collection.region !== undefined && !hasTables) isWaiting = true;
+    else if (!takeRegionBackup(from, into)) {
+      const why = `${regionText(into.region)} has rows from another backup already, or has forgotten deleted rows since the reseed; restore this backup to another file, and copy its rows by SQL`;
+      throw new CliError(exitCodes.failure, why);
+    }
   } finally {
-    from.abandon();
+    from.close();
     into?.close();
+  }
+  if (!isWaiting) return;
+  removeDatabase(waitingRegionOf(path));
+  renameSync(backup, waitingRegionOf(path));
+  giveToNode(waitingRegionOf(path));
+}
+
+/**
+ * For the first node's backup. Other regions come from backups of other times, so its record of their rounds is void. And
+ * every node that joins must take a snapshot, with which a waiting backup is taken in.
+ */
+export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
+  const store = open(backup, name);
+  try {
+    const { era, stable, members, free, agreed, region: own } = store.collection;
+    const region = own && { ...own, era: reseededEra };
+    const next = agreed && { round: agreed.round, stable: agreed.stable, members: agreed.members };
+    store.keepCollection({
+      era: Math.max(era, reseededEra),
+      stable,
+      members,
+      free,
+      agreed: next,
+      region,
+    });
+  } finally {
+    store.close();
   }
 }
 

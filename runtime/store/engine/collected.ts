@@ -5,7 +5,8 @@
 import type { ActorId } from "../../../core/base/ids.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { Origin } from "../../../core/crdt/origin.ts";
-import { type Collection, nothingCollected } from "../../../core/node/store.ts";
+import type { TableSchema } from "../../../core/crdt/schema.ts";
+import { allStable, type Collection, nothingCollected } from "../../../core/node/collection.ts";
 import type { Db, StatementCache } from "../file/db.ts";
 import { collectedLayout } from "./layout.ts";
 
@@ -26,7 +27,12 @@ export class Collected {
 
   /** Whether any round has begun an era. */
   get any(): boolean {
-    return this.#collection.era > 0;
+    return this.#collection.era > 0 || this.#collection.region !== undefined;
+  }
+
+  /** Whether tombstones of this table may have been dropped. */
+  covers({ regional }: TableSchema): boolean {
+    return regional === true ? this.#collection.region !== undefined : this.#collection.era > 0;
   }
 
   /** Versions of this author that every member held when the era began. */
@@ -67,7 +73,7 @@ export class Collected {
   #adopt(collection: Collection): void {
     this.#collection = collection;
     this.#stable = new Map();
-    for (const { actor, from, to } of collection.stable) {
+    for (const { actor, from, to } of allStable(collection)) {
       const versions = this.#stable.get(actor);
       if (versions === undefined) this.#stable.set(actor, IntervalSet.of([[from, to]]));
       else versions.add(from, to);

@@ -396,7 +396,7 @@ export class Engine {
     this.log.fold();
     this.live.fold();
     this.packs.pack(this.lastId);
-    this.inserts.fold(this.#own.n);
+    this.inserts.fold();
     for (const log of this.actors.logs) saveActor(this.statements, log);
     const sums = this.statements.get(
       "UPDATE patina_object SET hash_a = ?, hash_b = ?, rows = ?, dead = ? WHERE n = ?",
@@ -450,8 +450,7 @@ export class Engine {
     this.keys.renew(actor);
     this.inTransaction(() => {
       const { identity } = this;
-      // The buffered inserts belong to the former author.
-      this.inserts.fold(this.#own.n);
+      this.inserts.fold();
       if (node === null) this.inserts.markOwn(this.#own.n, this.#own.head + 1);
       else this.inserts.forgetAll();
       this.identity = node === null ? { ...identity, actor } : { actor, node, epoch: 0 };
@@ -525,7 +524,7 @@ export class Engine {
         this.log.addTail(row.actor, row.version, row.id);
       }
       if (row.live !== null) this.live.begin(row.id, row.live);
-      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects), row.version);
+      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects), row);
       this.#nextId = Math.max(this.#nextId, row.id + 1);
     }
     this.clock = new HybridClock(clock, this.driftMs);
@@ -542,8 +541,11 @@ export class Engine {
     }
   }
 
-  #replay({ clock, farSeen, tables, live, inserted }: RedoRecord, version: number): ClockState {
-    if (inserted !== null) this.inserts.add(version, inserted);
+  #replay(
+    { clock, farSeen, tables, live, inserted }: RedoRecord,
+    { actor, version }: { readonly actor: number; readonly version: number },
+  ): ClockState {
+    if (inserted !== null) this.inserts.add(actor, version, inserted);
     this.#farSeen = farSeen;
     for (let i = 0; i < live.length; i += 2) {
       this.live.add(live[i] as number, live[i + 1] as number);

@@ -11,7 +11,8 @@ export function readOwnInserts(engine: Engine, versions: readonly VersionRange[]
   for (const { actor, from, to } of versions) {
     const log = engine.actors.find(actor);
     if (log === undefined) continue;
-    const first = engine.inserts.firstOf(log.n) ?? (log === engine.own ? Infinity : 0);
+    const isOwn = log === engine.own || actor === engine.regionalActor;
+    const first = engine.inserts.firstOf(log.n) ?? (isOwn ? Infinity : 0);
     if (from < first) unrecorded.push({ actor, from, to: Math.min(to, first - 1) });
     for (const one of engine.inserts.read(log.n, from, to)) fingerprints.add(one);
   }

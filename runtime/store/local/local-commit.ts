@@ -491,12 +491,10 @@ class LocalCommit {
       return engine.sealer === null ? chunk : { ...chunk, seal: engine.sealer.seal(chunk) };
     });
     const log = this.#log;
-    // Deleted rows of regional tables are never forgotten.
-    const inserted = log === engine.own ? this.#inserted : null;
-    const { effects, live } = engine.settle(inserted);
+    const { effects, live } = engine.settle(this.#inserted);
     engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
     log.hold(version, version);
-    if (inserted !== null) engine.inserts.add(version, inserted);
+    engine.inserts.add(log.n, version, this.#inserted);
     return chunks;
   }
 }

@@ -65,40 +65,55 @@ export function readFingerprints(r: Reader, before = 0): number[] {
   });
 }
 
+/** One author's inserts that are only in redo records so far. */
+class WaitingInserts {
+  /** For each inserting version, its distance from the previous one and its fingerprints. */
+  readonly bytes = new Writer();
+  /** The first version, and the last one that inserted; 0 while it is empty. */
+  first = 0;
+  last = 0;
+  #lastFingerprint = 0;
+
+  add(version: number, fingerprints: readonly number[]): void {
+    if (this.first === 0) this.first = this.last = version;
+    if (fingerprints.length === 0) return;
+    this.bytes.varint(version - this.last);
+    writeFingerprints(this.bytes, fingerprints, this.#lastFingerprint);
+    this.last = version;
+    this.#lastFingerprint = fingerprints.at(-1) as number;
+  }
+
+  clear(): void {
+    this.bytes.reset();
+    this.first = this.last = this.#lastFingerprint = 0;
+  }
+}
+
 export class InsertLog {
   readonly #statements: StatementCache;
-  /**
-   * Inserts that are only in redo records so far: for each inserting version, its distance from the previous one and
-   * its fingerprints.
-   */
-  readonly #waiting = new Writer();
-  /** In the buffer: the first version, the last version that inserted, and the last fingerprint. */
-  #first = 0;
-  #last = 0;
-  #lastFingerprint = 0;
+  /** By the number of the author: a node has a second one for regional tables. */
+  readonly #waiting = new Map<number, WaitingInserts>();
 
   constructor(statements: StatementCache) {
     this.#statements = statements;
   }
 
   /** Must be called for every version that this node commits, in order. */
-  add(version: number, fingerprints: readonly number[]): void {
-    if (this.#first === 0) this.#first = this.#last = version;
-    if (fingerprints.length === 0) return;
-    this.#waiting.varint(version - this.#last);
-    writeFingerprints(this.#waiting, fingerprints, this.#lastFingerprint);
-    this.#last = version;
-    this.#lastFingerprint = fingerprints.at(-1) as number;
+  add(actor: number, version: number, fingerprints: readonly number[]): void {
+    let waiting = this.#waiting.get(actor);
+    if (waiting === undefined) this.#waiting.set(actor, (waiting = new WaitingInserts()));
+    waiting.add(version, fingerprints);
   }
 
-  /** Writes the buffer to the table. Call inside a transaction. @param actor the number of this node's author */
-  fold(actor: number): void {
-    if (this.#first === 0) return;
-    this.markOwn(actor, this.#first);
-    if (this.#waiting.length > 0) {
+  /** Writes the buffers to the table. Call inside a transaction. */
+  fold(): void {
+    for (const [actor, { first, last, bytes }] of this.#waiting) {
+      if (first === 0) continue;
+      this.markOwn(actor, first);
+      if (bytes.length === 0) continue;
       this.#statements
         .get("INSERT INTO patina_inserted VALUES (?, ?, ?, ?)")
-        .run(actor, this.#last, this.#first, this.#waiting.view());
+        .run(actor, last, first, bytes.view());
     }
     this.clear();
   }
@@ -114,8 +129,7 @@ export class InsertLog {
   }
 
   clear(): void {
-    this.#waiting.reset();
-    this.#first = this.#last = this.#lastFingerprint = 0;
+    for (const waiting of this.#waiting.values()) waiting.clear();
   }
 
   /** The first recorded version of this author; null: there is none. */

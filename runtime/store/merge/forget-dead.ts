@@ -27,8 +27,10 @@ export class DeadRows {
   readonly #engine: Engine;
   /** The era whose tombstones are being dropped; 0 if none. */
   #era = 0;
-  /** Log rows up to this one are of stable versions. */
+  /** Log rows up to this one are of stable versions, as far as they write the table that is being scanned. */
   #lastId = 0;
+  /** That for the cluster's versions, and for the region's. A round may cover the first alone. */
+  #lastIds = { shared: 0, regional: 0 };
   /** Log ids of stamps that came by repair. Their versions are unknown, so they may not be stable. */
   #unknown = new Set<number>();
   /** Numbers of the tables still to scan. */
@@ -68,21 +70,20 @@ export class DeadRows {
   }
 
   #begin(era: number): void {
-    const { db, plans } = this.#engine;
+    const { db, plans, collected } = this.#engine;
     this.#era = era;
-    this.#lastId = this.#lastStable();
+    this.#lastIds = { shared: this.#lastStable(false), regional: this.#lastStable(true) };
     const stamps = db.prepare("SELECT id FROM patina_log WHERE version = 0").pluck().all();
     this.#unknown = new Set(stamps as number[]);
-    // Skips regional tables: the members' agreement does not cover them.
     this.#tablesLeft = [...plans.values()]
-      .filter(({ dead, schema }) => dead > 0 && schema.regional !== true)
+      .filter(({ dead, schema }) => dead > 0 && collected.covers(schema))
       .map(({ n }) => n);
     this.#after = null;
     [this.#stripped, this.#joined] = [0, 0];
   }
 
-  /** The log id just before the first version that is not stable. */
-  #lastStable(): number {
+  /** The log id just before the first version of this kind that is not stable. */
+  #lastStable(isRegional: boolean): number {
     const { actors, collected, lastId, db, region } = this.#engine;
     const firstOf = db
       .prepare(
@@ -91,7 +92,7 @@ export class DeadRows {
       .pluck();
     let last = lastId;
     for (const { n, actor, held } of actors.logs) {
-      if (region.has(actor)) continue;
+      if (region.has(actor) !== isRegional) continue;
       const fresh = held.clone();
       const stable = collected.stableOf(actor);
       if (stable !== undefined) fresh.removeAll(stable);
@@ -121,6 +122,7 @@ export class DeadRows {
       return;
     }
     this.#count = 0;
+    this.#lastId = plan.schema.regional === true ? this.#lastIds.regional : this.#lastIds.shared;
     if (plan.byInteger && this.#after === null) this.#dropSpans(plan);
     const last = plan.byInteger
       ? this.#dropByInteger(plan, maxRows)
@@ -141,10 +143,13 @@ export class DeadRows {
       // First removes the versions that only the dropped tombstones still referred to.
       if (this.#stripped === 0) log.shrink();
       // Signed contents are kept: they prove to a node that starts from a snapshot who wrote the rows.
+      // So are regional ones: a node that is rebuilt from another region's snapshot makes its own rows from them.
       const kept = [...actors.logs].filter(({ actor }) => region.has(actor)).map(({ n }) => n);
       const most = Math.min(maxRows, strippedAtOnce);
       this.#stripped =
-        this.#engine.sealer === null ? log.strip(this.#stripped, this.#lastId, most, kept) : null;
+        this.#engine.sealer === null
+          ? log.strip(this.#stripped, this.#lastIds.shared, most, kept)
+          : null;
     } else if (this.#joined !== null) {
       this.#joined = packs.join(this.#joined);
     }

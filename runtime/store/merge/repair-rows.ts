@@ -29,7 +29,7 @@ export function mergeRowStates(
       if (plan === undefined || rows === undefined) continue;
       const { causalLength } = state;
       const find = (keyText: string, key: readonly Value[]) => rows.row(key, keyText, causalLength);
-      const mayBeForgotten = engine.collected.any && plan.schema.regional !== true;
+      const mayBeForgotten = engine.collected.covers(plan.schema);
       if (causalLength % 2 === 0 && mayBeForgotten && !knows(rows, plan, state)) continue;
       const originOf = (stamp: Stamp) => stamps.origin(stamp);
       if (!tryMerge(() => mergeRowState(plan.rules, state, find, originOf, plan.sum))) continue;

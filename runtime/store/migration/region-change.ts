@@ -2,6 +2,7 @@
  * Moves a store to another region. Its regional tables are recreated empty, and their versions no longer count as held.
  * So it can later return to a region like any new node.
  */
+import { withRegion } from "../../../core/node/collection.ts";
 import { leavingMs } from "../../../core/node/region.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { SchemaSource } from "../sql/schema-source.ts";
@@ -28,7 +29,7 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
   const { region, plans } = engine;
   region.closedUntilMs = -Infinity;
   if (holdsNoRegion(engine)) {
-    if (region.isKept) engine.inTransaction(() => region.keep(name));
+    if (region.isKept) engine.inTransaction(() => begin(engine, name));
     else region.name = name;
     return;
   }
@@ -39,11 +40,18 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
     tables: new Set(regional.map(({ schema }) => schema.name)),
     done: () => {
       forgetVersions(engine);
-      region.keep(name);
+      begin(engine, name);
       for (const { schema } of regional) engine.changes.addTable(schema.name);
     },
   };
   tables.apply(storedSources(engine), { mayDrop: () => false, emptied });
+}
+
+/** Call in a transaction. No round has covered the new region's rows here. */
+function begin({ region, collected }: Engine, name: string): void {
+  region.keep(name);
+  const collection = withRegion(collected.collection);
+  if (collection !== collected.collection) collected.keep(collection);
 }
 
 function storedSources({ db }: Engine): readonly SchemaSource[] {
@@ -73,6 +81,7 @@ function forgetVersions(engine: Engine): void {
   for (const author of actors.logs) {
     if (!region.has(author.actor)) continue;
     db.prepare("DELETE FROM patina_part WHERE actor = ?").run(author.n);
+    engine.inserts.forget(author.n, author.head);
     author.forget();
   }
   engine.fold();

@@ -1,11 +1,10 @@
 /**
  * Replaces the database of a node that was left behind with a snapshot of a peer's. Writes that only this node had are
- * carried over (`core/node/write-unseen.ts`), and so are its local tables. The former file is kept beside the new one.
+ * carried over (`core/node/carry-over.ts`), and so are its local tables. The former file is kept beside the new one.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
-import { carryRegion } from "../../../core/node/carry-region.ts";
-import { carryOver } from "../../../core/node/write-unseen.ts";
+import { carryOver } from "../../../core/node/carry-over.ts";
 import { randomHexId } from "../../process/random.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
@@ -14,6 +13,7 @@ import { takeFreshActor } from "../author-key.ts";
 import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
+import { takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./verify-snapshot.ts";
 
 export interface Installed {
@@ -23,6 +23,8 @@ export interface Installed {
   readonly leftOut: number;
   /** The path of the former database. Null if it was empty. */
   readonly aside: string | null;
+  /** The path of a reseed's regional backup that could not be taken in; else null. */
+  readonly regionLeft: string | null;
 }
 
 /**
@@ -42,21 +44,24 @@ export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): 
 /**
  * @param snapshot a complete backup; the file is consumed
  * @param signing null if versions are not signed
+ * @param region as configured; for a database that has no regional tables yet
  * @throws StoreOpenError, CertificateError
  */
 export function installSnapshot(
   path: string,
   snapshot: string,
   signing: SigningKey | null,
+  region?: string,
 ): Installed {
   const next = nextOf(path);
   removeDatabase(next);
   renameSync(snapshot, next);
-  const [into, from] = [openWith(next, null), openWith(path, null)];
+  const [into, from] = [openWith(next, null), openWith(path, null, region)];
   const held = from.holdings().length > 0;
   if (signing !== null) takeFreshActor(into, signing);
-  carryRegion(from, into, Date.now());
   const { versions, leftOut } = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk));
+  const backup = waitingRegionOf(path);
+  const isTaken = !existsSync(backup) || takeWaiting(backup, into);
   into.saveEpoch(from.epoch);
   from.close();
   carryLocal(path, into.engine.db);
@@ -69,11 +74,32 @@ export function installSnapshot(
     else if (existsSync(path + suffix)) renameSync(path + suffix, aside + suffix);
   }
   finishInstall(path);
-  return { written: versions.length, leftOut, aside };
+  if (isTaken) removeDatabase(backup);
+  return { written: versions.length, leftOut, aside, regionLeft: isTaken ? null : backup };
+}
+
+function takeWaiting(backup: string, into: SqliteStore): boolean {
+  const from = openWith(backup, null);
+  try {
+    return from.region === into.region && takeRegionBackup(from, into);
+  } finally {
+    from.close();
+  }
 }
 
 /** @param schema null keeps the file's schema */
-function openWith(path: string, schema: readonly SchemaSource[] | null): SqliteStore {
+function openWith(
+  path: string,
+  schema: readonly SchemaSource[] | null,
+  region?: string,
+): SqliteStore {
   const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
-  return new SqliteStore({ path, actor, node, schema, lock: false });
+  return new SqliteStore({
+    path,
+    actor,
+    node,
+    schema,
+    lock: false,
+    ...(region === undefined ? {} : { region }),
+  });
 }

@@ -19,13 +19,15 @@ export type RebuildStep = { readonly path: string; readonly snapshot: string } &
       readonly digest: string | null;
     }
   /** Replace the database with the snapshot. `signing` is null if versions are not signed. */
-  | { readonly type: "install"; readonly signing: SigningKey | null }
+  | { readonly type: "install"; readonly signing: SigningKey | null; readonly region: string }
 );
 
 const step = workerData as RebuildStep;
 const { path, snapshot } = step;
 const answer =
-  step.type === "install" ? installSnapshot(path, snapshot, step.signing) : await fit(step);
+  step.type === "install"
+    ? installSnapshot(path, snapshot, step.signing, step.region)
+    : await fit(step);
 parentPort?.postMessage(answer);
 
 async function fit({

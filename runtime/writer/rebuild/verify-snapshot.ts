@@ -105,7 +105,8 @@ function checkOf(from: SqliteStore, into: SqliteStore, { signing, ca }: Trust): 
     into.saveCredential(Buffer.from(learnt.credential.keyId, "hex"), learnt.credential.bytes);
   }
   const find = authors.find.bind(authors);
-  const check = new SealCheck({ clusterId, find, giveWay: () => Promise.resolve() });
+  const regionalOf = (author: ActorId): ActorId => from.engine.region.authorOf(author);
+  const check = new SealCheck({ clusterId, find, regionalOf, giveWay: () => Promise.resolve() });
   return async (chunks) => {
     const whys = await check.check(chunks, () => true);
     const bad = whys.findIndex((why) => why !== null);
@@ -129,11 +130,17 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
     }
     return null;
   };
-  // The node keeps its own copy of its region's data (`core/node/carry-region.ts`).
-  const held = from.holdings().filter(({ actor }) => !from.engine.region.has(actor));
-  const all = held.map(({ actor, head }) => ({ actor, from: 1, to: head }));
+  const all = from.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
+  const isRegional = ({ actor }: Want): boolean => from.engine.region.has(actor);
+  const isApplied = ({ actor, version }: Chunk): boolean => !isWaiting.has(`${actor}/${version}`);
+  into.enterRegion(from.region);
   into.engine.roots = new Roots(from.engine);
-  let why = await take(all, ({ actor, version }) => !isWaiting.has(`${actor}/${version}`));
+  let why = await take(
+    all.filter((want) => !isRegional(want)),
+    isApplied,
+  );
+  // After the others, among which is the cluster's schema.
+  why ??= await take(all.filter(isRegional), isApplied);
   into.engine.roots = null;
   const lacking = missingInSchema(into.engine);
   // Versions that the sender had in quarantine come last: it never applied their rows.

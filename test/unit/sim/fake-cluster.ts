@@ -2,7 +2,8 @@
 import type { ActorId, Address, NodeId } from "../../../core/base/ids.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { type ActorHoldings, type Chunk, nothingCollected } from "../../../core/node/store.ts";
+import { nothingCollected } from "../../../core/node/collection.ts";
+import type { ActorHoldings, Chunk } from "../../../core/node/store.ts";
 import { encodeChunks, type RowChange } from "../../../core/wire/changes.ts";
 import type { CheckContext, CheckName } from "../../../sim/check/check.ts";
 import { History } from "../../../sim/check/history.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
-import type { Collection } from "../../../../core/node/store.ts";
+import type { Collection } from "../../../../core/node/collection.ts";
 import { type CollectMessage, encodeCollect } from "../../../../core/wire/collect-messages.ts";
 import { Cluster, type ClusterOptions, startMs } from "../node/cluster.ts";
 

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../../../core/base/ids.ts";
 import type { Op, Store } from "../../../../core/node/store.ts";
-import { carryOver, writeUnseen } from "../../../../core/node/write-unseen.ts";
+import { carryOver } from "../../../../core/node/carry-over.ts";
+import { writeUnseen } from "../../../../core/node/write-unseen.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
 

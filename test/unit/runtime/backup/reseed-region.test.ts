@@ -1,6 +1,9 @@
 /** What `patina reseed` makes of regional tables, on stores in one process. */
 import { globSync } from "node:fs";
 import { beforeEach, describe, expect, test } from "vitest";
+import { nothingCollected, reseededEra } from "../../../../core/node/collection.ts";
+import { regionalVersions } from "../../../../core/node/copy-region.ts";
+import { markOf } from "../../../../core/node/region.ts";
 import { backupCommand } from "../../../../runtime/cli/backup-command.ts";
 import { reseedCommand } from "../../../../runtime/cli/node/reseed-command.ts";
 import { processTerminal } from "../../../../runtime/cli/terminal.ts";
@@ -70,6 +73,27 @@ describe("a reseed with regional tables", () => {
       [[1, "a"]],
       [],
     ]);
+  });
+
+  test("RG07: a backup whose region has forgotten tombstones waits for the first snapshot, and brings no row back", async () => {
+    const before = open("b");
+    sql(before, ["INSERT INTO r VALUES (5, 'stays'), (6, 'gone')"]);
+    sql(before, ["DELETE FROM r WHERE id = 6"]);
+    const region = { mark: markOf("b"), era: 5000, stable: regionalVersions(before) };
+    before.keepCollection({ ...nothingCollected, era: 5000, free: true, region });
+    while (before.forgetDead(100));
+    before.close();
+    backupDatabase(at("b"), at("later.backup"));
+    await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
+    const first = open("a");
+    expect(first.collection.era).toBe(reseededEra);
+    first.close();
+    backupDatabase(at("a"), at("snapshot"));
+    await join("later.backup");
+    installSnapshot(at("b"), at("snapshot"), null);
+    const store = open("b");
+    expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
+    expect([store.collection.region?.era, globSync(at("b-region*"))]).toEqual([reseededEra, []]);
   });
 
   test("RG07: says which rows it leaves behind, and the command that it names brings them later", async () => {

@@ -10,9 +10,9 @@ describe("upkeep", () => {
   ]);
 
   test.each([
-    ["shared", true],
-    ["near", false],
-  ])("CT01: asks for a round only for tombstones that it frees: those of %s, %s", (table, asks) => {
+    ["shared", "shared"],
+    ["near", "regional"],
+  ])("CT01, RG11: asks for a round for the tombstones of %s", (table, asks) => {
     const store = files.open("a", { synchronous: "off" });
     const rows = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 2000)";
     for (const sql of [`INSERT INTO ${table} ${rows} SELECT x FROM c`, `DELETE FROM ${table}`])

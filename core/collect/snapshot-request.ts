@@ -1,0 +1,62 @@
+/** Asks the host for a snapshot, again and again, once a node was left behind. */
+import type { Address } from "../base/ids.ts";
+import type { Effect, Now } from "../node/event.ts";
+import { TimerSlot } from "../node/timer-slot.ts";
+import type { CollectorOptions } from "./context.ts";
+
+const everyMs = 1000;
+/**
+ * Those that are ahead may have gone, or wait for a snapshot themselves. After this long any member that is not behind
+ * will do: its snapshot lets the node start again, and find out anew.
+ */
+const anyGiverMs = 15_000;
+const maxGivers = 16;
+
+export interface SnapshotSources {
+  /** The members that are ahead, and the latest era that a snapshot may have. */
+  readonly ahead: () => { readonly peers: readonly Address[]; readonly era: number };
+  /** Whether a member is known not to be behind this node. If not, it is asked. */
+  readonly isLevel: (now: Now, member: Address, out: Effect[]) => boolean;
+}
+
+export class SnapshotRequest {
+  readonly #options: CollectorOptions;
+  readonly #sources: SnapshotSources;
+  readonly #timer: TimerSlot;
+  #sinceMs = Infinity;
+
+  constructor(options: CollectorOptions, sources: SnapshotSources) {
+    this.#options = options;
+    this.#sources = sources;
+    this.#timer = new TimerSlot(options.ids);
+  }
+
+  askAfter(now: Now, delayMs: number, out: Effect[]): void {
+    this.#timer.arm(now.monoMs, delayMs, out);
+  }
+
+  timer(now: Now, token: number, out: Effect[]): void {
+    if (this.#timer.take(token)) this.ask(now, out);
+  }
+
+  ask(now: Now, out: Effect[]): void {
+    this.#sinceMs = Math.min(this.#sinceMs, now.monoMs);
+    const { peers, era } = this.#sources.ahead();
+    const all = now.monoMs - this.#sinceMs < anyGiverMs ? peers : this.#withOthers(now, peers, out);
+    out.push({ type: "outdated", peers: all, era });
+    this.askAfter(now, everyMs, out);
+  }
+
+  /** Starts with a random one. */
+  #withOthers(now: Now, ahead: readonly Address[], out: Effect[]): Address[] {
+    const { self, members, rng } = this.#options;
+    const others = members
+      .members()
+      .filter(({ address, state }) => address !== self && state === "alive")
+      .slice(0, maxGivers)
+      .map(({ address }) => address)
+      .filter((address) => this.#sources.isLevel(now, address, out));
+    const all = [...new Set([...ahead, ...others])];
+    return [...all.splice(rng.below(all.length)), ...all];
+  }
+}

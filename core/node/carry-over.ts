@@ -1,0 +1,86 @@
+/**
+ * When a node is rebuilt from a snapshot of another node's database, this brings along what the snapshot lacks: versions
+ * that only this node has, and the rows of its region.
+ */
+import { VersionSet } from "../sync/version-set.ts";
+import {
+  type Collection,
+  lastRoundOf,
+  ownAgreed,
+  ownEra,
+  type RegionEra,
+  reseededEra,
+} from "./collection.ts";
+import { copyRegion, copyVersions, regionalVersions } from "./copy-region.ts";
+import { markOf, type RegionMark } from "./region.ts";
+import type { Chunk, Store, VersionRange } from "./store.ts";
+import { type CarriedOver, writeUnseen } from "./write-unseen.ts";
+
+const nothing: CarriedOver = { versions: [], leftOut: 0 };
+
+/**
+ * @param from the store that was left behind
+ * @param into a snapshot of another's, under an author that has written nothing yet
+ * @param seal signs a chunk, where versions are signed
+ */
+export function carryOver(
+  from: Store,
+  into: Store,
+  wallMs: number,
+  seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
+): CarriedOver {
+  const mark = markOf(from.region);
+  const regional = regionalVersions(from);
+  const own = settled(from.collection, into.collection, mark);
+  const takesRegion =
+    into.region === from.region && (regional.length === 0 || isAhead(into.collection, own, mark));
+  if (!takesRegion) into.enterRegion(from.region);
+  const held = VersionSet.heldIn(into.holdings());
+  const carry = (versions: readonly VersionRange[], asTheyAre: boolean, author = into.actor) => {
+    const missing = VersionSet.of(versions).without(held).ranges();
+    if (!asTheyAre) return writeUnseen(from, into, wallMs, { missing, author, seal });
+    copyVersions(from, into, wallMs, missing);
+    return nothing;
+  };
+  // First, since the regional rows may need a schema that only this node has.
+  const others = VersionSet.heldIn(from.holdings()).without(VersionSet.of(regional)).ranges();
+  const shared = carry(others, isSameEra(from.collection, into.collection));
+  if (!takesRegion) {
+    copyRegion(from, into, wallMs, own.region, own.next);
+    return shared;
+  }
+  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
+  const isUnrelated =
+    own.region === undefined && VersionSet.of(regional).common(held).ranges().length === 0;
+  const { versions, leftOut } = carry(regional, isUnrelated, into.regionalActor);
+  return { versions: [...shared.versions, ...versions], leftOut: shared.leftOut + leftOut };
+}
+
+/** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */
+function isSameEra(a: Collection, b: Collection): boolean {
+  return a.era === b.era && a.agreed === null && b.agreed === null;
+}
+
+interface OwnRegion {
+  readonly region: RegionEra | undefined;
+  /** Of a round that is still under way. */
+  readonly next: RegionEra | undefined;
+}
+
+/** The era of this node's regional rows, once the snapshot has told how the round ended that the node last agreed to. */
+function settled(own: Collection, snapshot: Collection, mark: RegionMark): OwnRegion {
+  let region = ownEra(own, mark) === 0 ? undefined : own.region;
+  const latest = Math.max(lastRoundOf(snapshot, mark)?.era ?? 0, snapshot.agreed?.round ?? 0);
+  // Both sides of a long split have had rounds. Those of this node's side no longer count.
+  if (region !== undefined && region.era > latest) region = { ...region, era: reseededEra };
+  const round = ownAgreed(own, mark);
+  const next = round === 0 ? undefined : own.agreed?.region;
+  if (lastRoundOf(snapshot, mark)?.era === round) return { region: next, next: undefined };
+  return { region, next: snapshot.agreed?.round === round ? next : undefined };
+}
+
+/** Whether the snapshot's regional rows were in a round that this node's were not. */
+function isAhead(snapshot: Collection, { region, next }: OwnRegion, mark: RegionMark): boolean {
+  const [theirs, ours] = [ownEra(snapshot, mark), region?.era ?? 0];
+  return theirs === ours ? ownAgreed(snapshot, mark) > (next?.era ?? 0) : theirs > ours;
+}

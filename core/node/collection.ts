@@ -1,0 +1,109 @@
+/** What a store remembers of the rounds in which a cluster agrees to forget tombstones (`core/collect`). */
+import type { Address, NodeId } from "../base/ids.ts";
+import type { RegionMark } from "./region.ts";
+import type { VersionRange } from "./store.ts";
+
+/** A member that took part in a round of collection. As long as its node id is the same, so is its disk. */
+export interface Participant {
+  readonly address: Address;
+  readonly nodeId: NodeId;
+}
+
+/** The last round in which a region forgot tombstones of regional tables. Every node knows that of every region. */
+export interface RegionRound {
+  readonly mark: RegionMark;
+  readonly era: number;
+  /** Empty once all of them are long gone. */
+  readonly members: readonly Participant[];
+}
+
+/** The era of one node's regional rows. It is older than its region's if the node missed a round. */
+export interface RegionEra {
+  readonly mark: RegionMark;
+  readonly era: number;
+  /** Regional versions that every member of the region held when that round began. */
+  readonly stable: readonly VersionRange[];
+}
+
+/** A round of collection that this node has agreed to. */
+export interface AgreedRound {
+  readonly round: number;
+  /** Versions that every member held when it began. */
+  readonly stable: readonly VersionRange[];
+  readonly members: readonly Participant[];
+  readonly regions?: readonly RegionRound[] | undefined;
+  /** Set if the round covers this node's regional rows too. */
+  readonly region?: RegionEra | undefined;
+}
+
+/**
+ * A row that a stable version deleted is deleted on every node for good. All changes from its former lives are held
+ * already, so a change that arrives later begins a new life, even if its causal length is not higher.
+ */
+export interface Collection {
+  /** The last round that this node knows all members to have agreed to; 0 if there was none. */
+  readonly era: number;
+  readonly stable: readonly VersionRange[];
+  readonly members: readonly Participant[];
+  /** Whether all members are in this era, so that tombstones of stable versions may be dropped. */
+  readonly free: boolean;
+  /** A round that has not begun an era yet, as far as this node knows. */
+  readonly agreed: AgreedRound | null;
+  /** Absent until a round has covered a region. */
+  readonly regions?: readonly RegionRound[] | undefined;
+  /** Absent until a round has covered this node's regional rows. */
+  readonly region?: RegionEra | undefined;
+}
+
+/** Of a cluster that has never forgotten a tombstone. */
+export const nothingCollected: Collection = {
+  era: 0,
+  stable: [],
+  members: [],
+  free: false,
+  agreed: null,
+};
+
+/**
+ * The era of rows whose rounds the cluster knows nothing of, as after a reseed. It is before every round, and still makes
+ * nodes that have forgotten nothing take a snapshot.
+ */
+export const reseededEra = 1;
+
+/** The stable versions of the cluster and of this node's region. */
+export function allStable({ stable, region }: Collection): readonly VersionRange[] {
+  return region === undefined ? stable : [...stable, ...region.stable];
+}
+
+/** Whether other versions are stable in one than in the other. */
+export function differInEra(a: Collection, b: Collection): boolean {
+  return a.era !== b.era || a.region?.era !== b.region?.era;
+}
+
+/** The era of this node's rows of the region; 0 if no round has covered them. */
+export function ownEra({ region }: Collection, mark: RegionMark): number {
+  return region?.mark === mark ? region.era : 0;
+}
+
+/** The round that this node has agreed to for its rows of the region, and whose era has not begun; else 0. */
+export function ownAgreed({ agreed }: Collection, mark: RegionMark): number {
+  return agreed?.region?.mark === mark ? agreed.round : 0;
+}
+
+export function lastRoundOf(
+  { regions }: Pick<Collection, "regions">,
+  mark: RegionMark,
+): RegionRound | undefined {
+  return regions?.find((one) => one.mark === mark);
+}
+
+/** The collection for other regional rows. Returns the same object if that changes nothing. */
+export function withRegion(
+  collection: Collection,
+  region?: RegionEra,
+  next?: RegionEra,
+): Collection {
+  const { agreed } = collection;
+  if (collection.region === region && agreed?.region === next) return collection;
+  return { ...collection, region, agreed: agreed === null ? null : { ...agreed, region: next } };
+}

@@ -1,0 +1,74 @@
+/** Copies the regional rows of one store into another of the same region, with the versions that they come from. */
+import { idOf } from "../crdt/schema.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import { type RegionEra, withRegion } from "./collection.ts";
+import { isOfRegion, markOf } from "./region.ts";
+import type { Store, VersionRange, Want } from "./store.ts";
+
+/** Payload bytes copied at a time. */
+const windowBytes = 8 * 1024 * 1024;
+
+/** The regional versions that a store holds whole. */
+export function regionalVersions(store: Store): readonly VersionRange[] {
+  const mark = markOf(store.region);
+  return VersionSet.heldIn(
+    store.holdings().filter(({ actor }) => isOfRegion(actor, mark)),
+  ).ranges();
+}
+
+/**
+ * @param region the era of these rows; left out if no round has covered them. Else `into` must have their tables.
+ * @param next the same for a round that they are agreed to
+ */
+export function copyRegion(
+  from: Store,
+  into: Store,
+  wallMs: number,
+  region?: RegionEra,
+  next?: RegionEra,
+): void {
+  const all = regionalVersions(from);
+  if (region === undefined) {
+    copyVersions(from, into, wallMs, all);
+    if (next !== undefined) into.keepCollection(withRegion(into.collection, region, next));
+    return;
+  }
+  // The versions still mention rows whose tombstones are forgotten.
+  const waiting = from.waitingVersions();
+  const applied = VersionSet.of(all).without(VersionSet.of(waiting)).ranges();
+  into.asCopyOf(from, () => copyVersions(from, into, wallMs, applied));
+  into.keepCollection(withRegion(into.collection, region, next));
+  if (into.summary().regional?.hash !== from.summary().regional?.hash) copyRows(from, into, wallMs);
+  copyVersions(from, into, wallMs, VersionSet.of(all).common(VersionSet.of(waiting)).ranges());
+}
+
+/** Copies versions as they are. */
+export function copyVersions(
+  from: Store,
+  into: Store,
+  wallMs: number,
+  versions: readonly VersionRange[],
+): void {
+  const overwritten: VersionRange[] = [];
+  for (let wants: readonly Want[] = versions; wants.length > 0; ) {
+    const served = from.serve(wants, windowBytes);
+    if (served.chunks.length > 0) into.receive(wallMs, served.chunks, []);
+    for (const range of served.overwritten) overwritten.push(range);
+    wants = served.rest;
+  }
+  // Last, since they count as held only together with the versions that have overwritten them.
+  if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
+}
+
+/** For rows that came by repair, and so stem from no version. */
+function copyRows(from: Store, into: Store, wallMs: number): void {
+  const known = new Set(into.tables.map(idOf));
+  const end = new Uint8Array(0);
+  for (const table of from.tables.filter(({ regional }) => regional === true).map(idOf)) {
+    for (let at: Uint8Array | null = end; at !== null && known.has(table); ) {
+      const { rows, next } = from.readRows(table, at, end, windowBytes);
+      into.mergeRows(wallMs, rows);
+      at = next;
+    }
+  }
+}

@@ -1,0 +1,136 @@
+/** Rounds of collection that cover regions, among simulated nodes. */
+import { expect, test } from "vitest";
+import { createRun } from "../../../sim/run.ts";
+import { parseScenario } from "../../../sim/scenario/parse.ts";
+
+const schema = [
+  "CREATE TABLE near /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY, v TEXT, hits INTEGER COUNTER NOT NULL DEFAULT 0)",
+];
+const collect = { everyMs: 500, forgetAfterMs: 5000 };
+
+/** n0 to n3 are in iad, and a majority by themselves. */
+function started(inAms: number, more: object) {
+  const regions = [...Array(4).fill("iad"), ...Array(inAms).fill("ams")];
+  const nodes = regions.map((region, n) => ({ name: `n${n}`, region }));
+  const parsed = parseScenario({ nodes, durationMs: 40_000, schema, collect, ...more }, "rounds");
+  if (!parsed.ok) throw new Error(parsed.error);
+  const run = createRun(parsed.scenario, { seed: "1" });
+  const storeOf = (n: number) => run.world.nodes[n]?.store;
+  return {
+    run,
+    until: (ms: number) => run.step(ms * 1000),
+    eraOf: (n: number) => storeOf(n)?.collection.region?.era ?? 0,
+    keysOf: (n: number) => Array.from(storeOf(n)?.rows("near") ?? [], ([k]) => k),
+    end: () => {
+      run.step(Infinity);
+      expect(run.result().violations).toEqual([]);
+    },
+  };
+}
+
+const ops = (atMs: number, node: number, ...list: unknown[]) => ({
+  kind: "ops",
+  atMs,
+  node,
+  ops: list,
+});
+const insert = (k: string) => ["insert", "near", { k, hits: 1 }];
+const remove = (k: string) => ["delete", "near", { k }];
+const away = (node: number, atMs: number, backMs: number) => [
+  { kind: "leave", atMs, node },
+  { kind: "restart", atMs: backMs, node },
+];
+
+test("RG08, RG10: a member that missed its region's round brings no deleted row back", () => {
+  const { until, keysOf, eraOf, end } = started(3, {
+    workload: [ops(1000, 4, insert("gone"), insert("stays")), ops(3000, 4, remove("gone"))],
+    faults: away(6, 2000, 15_000),
+  });
+  until(2900);
+  const before = eraOf(4);
+  until(14_900);
+  expect(eraOf(4)).toBeGreaterThan(before);
+  until(30_000);
+  expect([4, 5, 6].map(keysOf)).toEqual([["stays"], ["stays"], ["stays"]]);
+  end();
+});
+
+test("RG08: a region that is away holds up no other, and keeps its rows", () => {
+  const { until, keysOf, eraOf, end } = started(2, {
+    workload: [
+      ops(1000, 4, insert("gone"), insert("stays")),
+      ops(1100, 4, remove("gone")),
+      ops(1000, 0, insert("iad")),
+    ],
+    faults: [...away(4, 4000, 15_000), ...away(5, 4000, 15_000)],
+  });
+  until(3900);
+  const before = eraOf(4);
+  expect(before).toBeGreaterThan(0);
+  until(14_900);
+  expect(eraOf(0)).toBeGreaterThan(before);
+  until(30_000);
+  expect([4, 5].map(keysOf)).toEqual([["stays"], ["stays"]]);
+  expect(eraOf(4)).toBe(eraOf(0));
+  end();
+});
+
+test("RG09: a newcomer does not forget for a region whose members are away", () => {
+  const { until, keysOf, eraOf, end } = started(1, {
+    workload: [ops(1000, 4, insert("old")), ops(12_000, 3, insert("new"))],
+    faults: [...away(4, 3000, 20_000), { kind: "move", atMs: 5000, node: 3, region: "ams" }],
+  });
+  until(19_900);
+  expect([keysOf(3), eraOf(3)]).toEqual([["new"], 0]);
+  until(35_000);
+  expect([keysOf(3), keysOf(4)]).toEqual([
+    ["new", "old"],
+    ["new", "old"],
+  ]);
+  end();
+});
+
+test("RG09: the lesser part of a region does not forget for it", () => {
+  const { until, eraOf, end } = started(3, {
+    workload: [ops(1000, 4, insert("a")), ops(1000, 0, insert("b"))],
+    faults: [...away(5, 3000, 20_000), ...away(6, 3000, 20_000)],
+  });
+  until(4000);
+  const before = eraOf(4);
+  until(19_900);
+  expect([eraOf(4), eraOf(0) > before]).toEqual([before, true]);
+  end();
+});
+
+test("RG09: once a region's members are long gone, newcomers forget for it", () => {
+  const { until, eraOf, end } = started(1, {
+    collect: { everyMs: 500, forgetAfterMs: 2000 },
+    workload: [ops(1000, 4, insert("old")), ops(9000, 3, insert("new"))],
+    faults: [
+      { kind: "leave", atMs: 3000, node: 4 },
+      { kind: "move", atMs: 5000, node: 3, region: "ams" },
+    ],
+  });
+  until(16_000);
+  expect(eraOf(3)).toBe(0);
+  until(22_000);
+  expect(eraOf(3)).toBeGreaterThan(0);
+  end();
+});
+
+test("RG11: a region with many tombstones asks the leader for a round, which comes at most every ten seconds", () => {
+  const { run, until, eraOf } = started(2, {
+    collect: { everyMs: 100_000, forgetAfterMs: 5000 },
+    workload: [ops(1000, 4, insert("a"))],
+  });
+  const eraAfterWishAt = (ms: number): number => {
+    until(ms);
+    run.world.nodes[5]?.signal({ type: "collect", regional: true });
+    until(ms + 1000);
+    return eraOf(4);
+  };
+  const first = eraAfterWishAt(3000);
+  expect(first).toBeGreaterThan(0);
+  expect(eraAfterWishAt(6000)).toBe(first);
+  expect(eraAfterWishAt(14_000)).toBeGreaterThan(first);
+});
