@@ -51,6 +51,19 @@ export class Admission {
     return !before && this.admits(from);
   }
 
+  /**
+   * This node takes part in a round with these members, by their epochs. Being listed proves nothing about a member's
+   * data, so only those go on being admitted that were before. All others have to tell.
+   * @param before the round that a member had to have agreed to until now; 0: none
+   */
+  joined(round: number, members: ReadonlyMap<Address, number>, before: number): void {
+    for (const [address, known] of this.#known) if (!members.has(address)) known.upTo = -1;
+    for (const [address, epoch] of members) {
+      const known = this.#of(address, epoch);
+      if (before === 0 || known.upTo >= before) known.upTo = round;
+    }
+  }
+
   /** A member runs under this epoch: what was known of an earlier one is void. */
   restarted(about: Address, epoch: number): void {
     const known = this.#known.get(about);

@@ -43,7 +43,10 @@ export class Collector {
   readonly #leader: Leader;
   readonly #follower: Follower;
   readonly #snapshot: SnapshotRequest;
-  #leftOutSinceMs = Infinity;
+  /** The round that others have agreed to without this node, and since when it knows that. */
+  #leftOut: { readonly round: number; readonly sinceMs: number } | null = null;
+  /** Counts the questions about a round whose end this node has not heard of. */
+  #questions = 0;
   /** When a member first claimed, unconfirmed, that this node was left behind. */
   #doubtSinceMs = Infinity;
   readonly #leftBehind: LeftBehind;
@@ -102,7 +105,17 @@ export class Collector {
 
   /** Asks a member that is outside the round which this node has agreed to. It may know that the round has failed. */
   askAboutRound(now: Now, member: Address, out: Effect[]): void {
-    if (this.#kept.agreed !== 0) this.#ask(now, member, out);
+    if (this.#kept.agreed !== 0 && this.#ask(now, member, out)) this.#askWhetherOver(now, out);
+  }
+
+  /** Somebody is refused because of a round that may have failed long ago. Only its members can tell, each in turn. */
+  #askWhetherOver(now: Now, out: Effect[]): void {
+    const { self, members } = this.#options;
+    const others = (this.#kept.value.agreed?.members ?? []).filter(
+      ({ address, nodeId }) => address !== self && members.identityOf(address)?.nodeId === nodeId,
+    );
+    if (others.length === 0) return;
+    this.#ask(now, (others[this.#questions++ % others.length] as Participant).address, out);
   }
 
   /** Call when the store has dropped its region. */
@@ -152,6 +165,7 @@ export class Collector {
     if (this.#admission.admits(from) && !this.#leftBehind.isSaidBy(from)) return true;
     const asked = this.#admission.ask(now, from, this.#epochOf(from));
     if (asked > 0) this.#tellStanding(from, true, out);
+    if (asked > 0) this.#askWhetherOver(now, out);
     if (asked === unansweredToTell) {
       const why =
         "it does not say which deleted rows it has forgotten; if it is of an older release, upgrade it";
@@ -261,10 +275,8 @@ export class Collector {
 
   #joined(members: readonly Participant[], round: number): void {
     this.#gate();
-    this.#leftOutSinceMs = Infinity;
-    for (const { address } of members) {
-      this.#admission.told(address, this.#epochOf(address), round);
-    }
+    const epochs = new Map(members.map(({ address }) => [address, this.#epochOf(address)]));
+    this.#admission.joined(round, epochs, this.#kept.agreed || this.#kept.value.era);
   }
 
   #heardStanding(now: Now, from: Address, told: Standing, out: Effect[]): void {
@@ -281,7 +293,10 @@ export class Collector {
       return;
     }
     if (this.#isOver(from, told)) kept.keep({ ...kept.value, agreed: null }, out);
-    const took = told.closing === this.#follower.round ? told.closing : 0;
+    // The round that this node has agreed to may still begin, so a later one lets in nobody who has missed it.
+    const { round } = this.#follower;
+    const isLevel = kept.agreed === 0 || kept.agreed === round || told.agreed === kept.agreed;
+    const took = told.closing === round && isLevel ? round : 0;
     const upTo = Math.max(told.era, told.agreed, took);
     const isNew = this.#admission.told(from, this.#epochOf(from), upTo);
     // The sender claims a later era, which is not confirmed yet.
@@ -304,13 +319,14 @@ export class Collector {
 
   /** Notes that others have agreed to a round without this node. If that lasts, they have left it behind. */
   #noteLeftOut(now: Now, from: Address, told: Standing, out: Effect[]): void {
-    const own = Math.max(this.#kept.value.era, this.#kept.agreed, this.#follower.round);
-    if (told.agreed <= own) {
-      this.#leftOutSinceMs = Infinity;
+    const own = Math.max(this.#kept.value.era, this.#kept.agreed);
+    if (told.agreed <= own || told.agreed === this.#follower.round) {
+      this.#leftOut = null;
       this.#leftBehind.denies(from, !told.fresh && told.era === this.#kept.value.era);
       if (this.outdated) this.#needsRebuild(now, out);
-    } else if (this.#leftOutSinceMs === Infinity) this.#leftOutSinceMs = now.monoMs;
-    else if (now.monoMs - this.#leftOutSinceMs >= leftOutMs) {
+    } else if (this.#leftOut?.round !== told.agreed) {
+      this.#leftOut = { round: told.agreed, sinceMs: now.monoMs };
+    } else if (now.monoMs - this.#leftOut.sinceMs >= leftOutMs) {
       this.#isLeftBehind(now, from, told.era, out);
     }
   }
@@ -356,10 +372,11 @@ export class Collector {
     return { peers: [...(this.#aheadInRegion ?? [])], era: Math.max(this.era, this.#kept.agreed) };
   }
 
-  /** Asks a member which rounds it has agreed to, unless it was asked a moment ago. */
-  #ask(now: Now, member: Address, out: Effect[]): void {
-    if (this.#admission.ask(now, member, this.#epochOf(member)) > 0)
-      this.#tellStanding(member, true, out);
+  /** Asks a member which rounds it has agreed to, unless it was asked a moment ago. @returns whether it did */
+  #ask(now: Now, member: Address, out: Effect[]): boolean {
+    const isDue = this.#admission.ask(now, member, this.#epochOf(member)) > 0;
+    if (isDue) this.#tellStanding(member, true, out);
+    return isDue;
   }
 
   /** Asks other members to confirm: if members may lie, one claim is not enough. */

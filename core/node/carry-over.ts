@@ -32,8 +32,15 @@ export function carryOver(
   const mark = markOf(from.region);
   const regional = regionalVersions(from);
   const own = settled(from.collection, into.collection, mark);
+  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
+  const isUnrelated =
+    own.region === undefined &&
+    VersionSet.of(regional).common(VersionSet.heldIn(into.holdings())).ranges().length === 0;
+  // Old versions must not come in the midst of a round: some members would merge them before its era, some after.
+  const isTooSoon = isUnrelated && ownAgreed(into.collection, mark) !== 0;
   const takesRegion =
-    into.region === from.region && (regional.length === 0 || isAhead(into.collection, own, mark));
+    into.region === from.region &&
+    (regional.length === 0 || (isAhead(into.collection, own, mark) && !isTooSoon));
   if (!takesRegion) into.enterRegion(from.region);
   const held = VersionSet.heldIn(into.holdings());
   const carry = (versions: readonly VersionRange[], asTheyAre: boolean, author = into.actor) => {
@@ -49,9 +56,6 @@ export function carryOver(
     copyRegion(from, into, wallMs, own.region, own.next);
     return shared;
   }
-  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
-  const isUnrelated =
-    own.region === undefined && VersionSet.of(regional).common(held).ranges().length === 0;
   const { versions, leftOut } = carry(regional, isUnrelated, into.regionalActor);
   return { versions: [...shared.versions, ...versions], leftOut: shared.leftOut + leftOut };
 }
