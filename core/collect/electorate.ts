@@ -104,9 +104,12 @@ export class Electorate {
       now.monoMs - this.#startedMs < this.#forgetAfterMs ? this.#unmet(members) : undefined;
     if (unmet !== undefined) return { ok: false, why: `${unmet} was not met yet` };
     const beforeFirst = (): Address[] => this.#missedBeforeFirstRound(present);
-    return this.#isMajority(now, present, collection.members, beforeFirst)
-      ? { ok: true, members: present }
-      : { ok: false, why: "most members are gone" };
+    // A first round that did not end still tells who belongs to the cluster.
+    const tried = collection.agreed?.members ?? [];
+    const mayBegin =
+      this.#isMajority(now, present, collection.members, beforeFirst) &&
+      (collection.members.length > 0 || this.#isMajority(now, present, tried, beforeFirst));
+    return mayBegin ? { ok: true, members: present } : { ok: false, why: "most members are gone" };
   }
 
   /** Whether these members may forget for their region. @param last its last round */
@@ -178,7 +181,8 @@ export class Electorate {
     const present = new Set(members.map(({ address }) => address));
     const latestFirst = new Set([...[...this.#absent.keys()].toReversed(), ...this.#known]);
     const missed = [...latestFirst].filter((address) => !present.has(address));
-    const isDown = (address: Address): boolean => this.#absent.get(address)?.state === "down";
+    // One that was alive when this node stopped, and that it has not heard of since, may be up elsewhere.
+    const isDown = (address: Address): boolean => this.#absent.get(address)?.state !== "left";
     const down = missed.filter(isDown);
     const places = Math.max(0, this.#mostOthers + 1 - present.size - down.length);
     return [...down, ...missed.filter((address) => !isDown(address)).slice(0, places)];

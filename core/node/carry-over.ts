@@ -13,8 +13,8 @@ import {
 } from "./collection.ts";
 import { copyRegion, copyVersions, regionalVersions } from "./copy-region.ts";
 import { markOf, type RegionMark } from "./region.ts";
-import type { Chunk, Store, VersionRange } from "./store.ts";
-import { type CarriedOver, writeUnseen } from "./write-unseen.ts";
+import type { Chunk, Store } from "./store.ts";
+import { type CarriedOver, type UnseenOptions, writeUnseen } from "./write-unseen.ts";
 
 const nothing: CarriedOver = { versions: [], leftOut: 0 };
 
@@ -32,31 +32,32 @@ export function carryOver(
   const mark = markOf(from.region);
   const regional = regionalVersions(from);
   const own = settled(from.collection, into.collection, mark);
-  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
-  const isUnrelated =
-    own.region === undefined &&
-    VersionSet.of(regional).common(VersionSet.heldIn(into.holdings())).ranges().length === 0;
-  // Old versions must not come in the midst of a round: some members would merge them before its era, some after.
-  const isTooSoon = isUnrelated && ownAgreed(into.collection, mark) !== 0;
   const takesRegion =
-    into.region === from.region &&
-    (regional.length === 0 || (isAhead(into.collection, own, mark) && !isTooSoon));
+    into.region === from.region && (regional.length === 0 || isAhead(into.collection, own, mark));
   if (!takesRegion) into.enterRegion(from.region);
   const held = VersionSet.heldIn(into.holdings());
-  const carry = (versions: readonly VersionRange[], asTheyAre: boolean, author = into.actor) => {
-    const missing = VersionSet.of(versions).without(held).ranges();
-    if (!asTheyAre) return writeUnseen(from, into, wallMs, { missing, author, seal });
+  const carry = (versions: VersionSet, asTheyAre: boolean, how: UnseenOptions = {}) => {
+    const missing = versions.without(held).ranges();
+    if (!asTheyAre) return writeUnseen(from, into, wallMs, { ...how, missing, seal });
     copyVersions(from, into, wallMs, missing);
     return nothing;
   };
+  const ofRegion = VersionSet.of(regional);
   // First, since the regional rows may need a schema that only this node has.
-  const others = VersionSet.heldIn(from.holdings()).without(VersionSet.of(regional)).ranges();
+  const others = VersionSet.heldIn(from.holdings()).without(ofRegion);
   const shared = carry(others, isSameEra(from.collection, into.collection));
   if (!takesRegion) {
     copyRegion(from, into, wallMs, own.region, own.next);
     return shared;
   }
-  const { versions, leftOut } = carry(regional, isUnrelated, into.regionalActor);
+  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
+  const isUnrelated = own.region === undefined && ofRegion.common(held).ranges().length === 0;
+  // Old versions must not come in the midst of a round: some members would merge them before its era, some after.
+  const asTheyAre = isUnrelated && ownAgreed(into.collection, mark) === 0;
+  const { versions, leftOut } = carry(ofRegion, asTheyAre, {
+    author: into.regionalActor,
+    isUnrelated,
+  });
   return { versions: [...shared.versions, ...versions], leftOut: shared.leftOut + leftOut };
 }
 

@@ -50,6 +50,8 @@ export interface UnseenOptions {
   readonly missing?: readonly VersionRange[];
   /** The snapshot's fresh author for these versions. */
   readonly author?: ActorId;
+  /** The snapshot's side never had any of these rows, so all count as this node's own. */
+  readonly isUnrelated?: boolean;
   /** Signs a chunk, where versions are signed. */
   readonly seal?: (chunk: Chunk) => Chunk;
 }
@@ -77,6 +79,7 @@ export function writeUnseen(
   for (const [at, { hlc, chunks }] of unseen.entries()) {
     const { actor: author, version } = chunks[0] as Chunk;
     const isOwnRow = (row: RowChange): boolean =>
+      options.isUnrelated === true ||
       inserts.has(row.table, row.key, lifeMeantBy(row)) ||
       (unrecorded.has(author, version) && looksLikeInsert(from, row));
     const isCopy = isCopyStamp(hlc, wallMs);
@@ -149,13 +152,15 @@ function read(from: Store, ranges: readonly VersionRange[]): Version[] {
 function keptOf(into: Store, row: RowChange, hlc: Hlc, isOwnRow: boolean): RowChange | null {
   if (tableOf(into, row) === undefined) return row;
   const cells = row.cells.filter((cell) => !("add" in cell));
-  if (cells.length === 0 && row.cells.length > 0) return null;
   const state = stateOf(into, row);
   const life = state?.causalLength ?? 0;
+  const isNew = isOwnRow && row.causalLength > life;
+  // An insert that sets only counters still makes its row.
+  if (cells.length === 0 && row.cells.length > 0 && !isNew) return null;
   const deletes = life % 2 === 1 && row.causalLength % 2 === 0;
   if (deletes && !isOwnRow && state !== null && isAllLater(state, hlc)) return null;
   const goesOn = life > 0 && (row.causalLength === life || row.causalLength === life + 1);
-  return goesOn || (isOwnRow && row.causalLength > life) ? { ...row, cells } : null;
+  return goesOn || isNew ? { ...row, cells } : null;
 }
 
 function changesIn(chunks: readonly Chunk[]): RowChange[] {

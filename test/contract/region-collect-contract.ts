@@ -1,5 +1,6 @@
 /** Forgetting tombstones of regional tables, and what becomes of a region's rows when a node is rebuilt. */
 import { describe, expect, test } from "vitest";
+import type { ActorId } from "../../core/base/ids.ts";
 import { carryOver } from "../../core/node/carry-over.ts";
 import { type Collection, reseededEra } from "../../core/node/collection.ts";
 import { regionalVersions } from "../../core/node/copy-region.ts";
@@ -114,6 +115,19 @@ export function regionCollectContract(tested: StoreUnderTest): void {
           .without(VersionSet.heldIn(newcomer.holdings()))
           .ranges(),
       ).toEqual([]);
+    });
+
+    test("RG10: nor any row, if it returns in the midst of their round", () => {
+      const [old, newcomer] = [open(bob, schema, "ams"), open(carol, schema, "ams")];
+      sync(written(), old, t0);
+      const peer = open("d".repeat(32) as ActorId, schema, "ams");
+      commit(peer, t0, ["insert", "near", { k: "new" }]);
+      sync(peer, newcomer, t0);
+      const region = { mark, era: 5, stable: regionalVersions(newcomer) };
+      const agreed = { round: 5, stable: [], members: [], region };
+      newcomer.keepCollection({ ...newcomer.collection, agreed });
+      carryOver(old, newcomer, t0 + 6);
+      expect([keys(newcomer), newcomer.collection.agreed]).toEqual([["new", "stays"], agreed]);
     });
 
     test.each([

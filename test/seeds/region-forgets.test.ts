@@ -17,6 +17,8 @@ test.each([
     [],
   ],
   ["RG10", "t801", "a returning node's old versions came in the midst of a round", 7, []],
+  ["RG10", "w149", "such a node was rebuilt again and again while the round did not end", 9, []],
+  ["CT03", "A1266", "two that started again behind a cut took themselves for the majority", 4, []],
 ])("%s: %s: %s", (_rule, seed, _what, nodes, more) => {
   const built = scenario?.build(nodes) as { faults: object[] };
   const parsed = parseScenario({ ...built, faults: [...built.faults, ...more] }, "region-forgets");
