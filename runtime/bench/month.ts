@@ -16,7 +16,7 @@ import { NodeStore } from "../writer/node-store.ts";
 const usage = `npm run bench month -- [--rows N] [--living N] [--days N] [--nodes N]
   --rows    inserted a day, and deleted (default 30,000)
   --living  rows that there are at any time (default 1,000)
-  --days    default 30
+  --days    at least 2 (default 30)
   --nodes   1 to 3 (default 3)
 `;
 
@@ -38,8 +38,9 @@ export async function run(args: readonly string[]): Promise<void> {
       help: { type: "boolean", default: false },
     },
   });
-  if (values.help) {
+  if (values.help || !(Number(values.days) >= 2)) {
     process.stdout.write(usage);
+    if (!values.help) process.exitCode = 2;
     return;
   }
   const month = new Month(Number(values.living), Number(values.nodes));

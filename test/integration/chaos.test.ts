@@ -88,7 +88,7 @@ const noNamespaces = whyNoNamespaces();
 describe(`network namespaces${noNamespaces === null ? "" : ` (skipped: ${noNamespaces})`}`, () => {
   const here = test.skipIf(noNamespaces !== null);
 
-  here(
+  test.runIf(noNamespaces === null && isThorough)(
     "a switch that comes apart, lost and late packets where there is netem, and a node from which no UDP passes: all come together",
     async () => {
       const network = new Namespaces(3);

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SmallDisk } from "../chaos/small-disk.ts";
 import { plannedCluster } from "./node-process.ts";
 import { patina } from "./patina-process.ts";
+import { isThorough } from "../depth.ts";
 
 const reason = "a small file system is mounted, for which one has to be root on Linux";
 const possible = process.platform === "linux" && getuid?.() === 0 && canMount();
@@ -153,7 +154,7 @@ function canMount(): boolean {
   }
 }
 
-test.skipIf(!possible)(
+test.skipIf(!possible || !isThorough)(
   `backups and restores onto a full disk say so, change nothing, and go well when there is room (${reason})`,
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });

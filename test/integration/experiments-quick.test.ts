@@ -6,8 +6,8 @@ import { resultsOf } from "../../experiments/bench/results.ts";
 import { isThorough } from "../depth.ts";
 import { runCell } from "../../runtime/cli/experiment/experiment-cell.ts";
 
-/** They take half of the time of all. */
-const long = ["02-false-positives", "08-simulator-scale"];
+/** They take most of the time of all. */
+const long = ["01-failure-detection", "02-false-positives", "04-world-wide", "08-simulator-scale"];
 
 test.each(experimentNames.filter((name) => isThorough || !long.includes(name)))(
   "%s --quick",

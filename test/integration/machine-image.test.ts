@@ -84,19 +84,23 @@ test("AU04: the image of a machine goes on as a fresh author, and no answered wr
   expect(cluster.log(2) + cluster.log(3)).toMatch(/goes on under a fresh id.*(cop|original)/);
 }, 400_000);
 
-test("AU01: a copy that only the others can tell from the original is found out at once", async () => {
-  const cluster = await started({ plaintext: true });
-  await cluster.node(2).end("SIGTERM");
-  const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];
-  copyDatabase(original.dbPath, copy.dbPath);
-  looksLikeTheOriginal(copy.dbPath, readBootId(), copy.gossip);
-  const both = await Promise.all([cluster.start(2), cluster.start(3)]);
-  await bothWrite(cluster, both);
-  expect((await authorsOf(cluster.nodes)).size).toBe(4);
-  expect(cluster.log(2) + cluster.log(3)).toMatch(
-    /goes on under a fresh id.*a copy of this node was started at/,
-  );
-}, 400_000);
+test.runIf(isThorough)(
+  "AU01: a copy that only the others can tell from the original is found out at once",
+  async () => {
+    const cluster = await started({ plaintext: true });
+    await cluster.node(2).end("SIGTERM");
+    const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];
+    copyDatabase(original.dbPath, copy.dbPath);
+    looksLikeTheOriginal(copy.dbPath, readBootId(), copy.gossip);
+    const both = await Promise.all([cluster.start(2), cluster.start(3)]);
+    await bothWrite(cluster, both);
+    expect((await authorsOf(cluster.nodes)).size).toBe(4);
+    expect(cluster.log(2) + cluster.log(3)).toMatch(
+      /goes on under a fresh id.*a copy of this node was started at/,
+    );
+  },
+  400_000,
+);
 
 // test/unit/sim/copied-disks.test.ts and author-watch.test.ts try the same in simulated time.
 test.runIf(isThorough)(

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { measureMemory } from "../../runtime/process/memory-use.ts";
 import { startedCluster } from "./node-process.ts";
+import { isThorough } from "../depth.ts";
 
 const megabyte = 2 ** 20;
 const limit = 320 * megabyte;
@@ -37,12 +38,14 @@ test.runIf(process.platform === "linux")(
       400,
       expect.stringContaining("limits.memory"),
     ]);
-    // Many small rows take their time before they take memory.
-    const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
-    expect(await patiently("transactions", [many])).toEqual([
-      400,
-      expect.stringContaining("limits.memory"),
-    ]);
+    if (isThorough) {
+      // Many small rows take their time before they take memory.
+      const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
+      expect(await patiently("transactions", [many])).toEqual([
+        400,
+        expect.stringContaining("limits.memory"),
+      ]);
+    }
     const long = "x".repeat(4 * megabyte);
     const answers = await Promise.all(
       Array.from({ length: 12 }, (_, k) =>

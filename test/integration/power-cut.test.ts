@@ -11,6 +11,7 @@ import { cutPower, type PowerPlan } from "../power/power-cuts.ts";
 import { RecordedDisk, whyNoRecordedDisk } from "../power/recorded-disk.ts";
 import { kvSchema } from "./node-process.ts";
 import { patina } from "./patina-process.ts";
+import { isThorough } from "../depth.ts";
 
 const why = whyNoRecordedDisk();
 
@@ -88,7 +89,7 @@ describe.skipIf(why !== null)(`a power cut (${why ?? "system calls are watched"}
     }
   });
 
-  test("takes nothing of what a command has written", async () => {
+  test.runIf(isThorough)("takes nothing of what a command has written", async () => {
     const disk = new RecordedDisk(join(ownFolder(), "machine"));
     const file = (name: string): string => join(disk.path, name);
     const [node] = await writeCluster({ dir: disk.path, names: ["n0"], schema: kvSchema });

@@ -5,7 +5,12 @@ import { buildScenario, builtIns } from "../../sim/scenarios/built-in.ts";
 import { checkTrace, type Trace } from "./trace-reader.ts";
 
 /** Smaller ones say as much in less time. */
-const nodesHere: Readonly<Record<string, number>> = { "churn-100": 30 };
+const nodesHere: Readonly<Record<string, number>> = {
+  "churn-100": 20,
+  "lossy-world": 6,
+  "hot-row": 3,
+  "region-nemesis": 6,
+};
 
 describe.each(builtIns.map((builtIn) => [builtIn.name, builtIn] as const))(
   "%s",

@@ -10,8 +10,9 @@ import { memoryStores } from "../../sim/store/memory-disk.ts";
 
 /** Those that try the stores themselves; PATINA_ALL_SCENARIOS=1 runs all, which takes minutes. */
 const quick = [
-  ...(isThorough ? ["bit-rot", "crash-lost", "crash-torn", "hostile-peer"] : []),
-  "large-transaction",
+  ...(isThorough
+    ? ["bit-rot", "crash-lost", "crash-torn", "hostile-peer", "large-transaction"]
+    : []),
   "random-nemesis",
   "schema-changes",
 ];

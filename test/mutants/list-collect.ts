@@ -104,7 +104,7 @@ export const collectMutants: readonly Mutant[] = [
   {
     name: "collect-writes-dead-rows-again",
     file: "core/node/write-unseen.ts",
-    find: "(isOwnRow && row.causalLength > life)",
+    find: "isOwnRow && row.causalLength > life",
     replace: "row.causalLength > life",
     fault: "who was left behind brings a row back by a change of it",
     sim: [],

@@ -14,6 +14,7 @@ import { main } from "../patina-process.ts";
 import { commandLinesOf, type Example, examplesOf, pages, root, textOf } from "./examples.ts";
 import { cannotRun, given, givenTables } from "./exceptions.ts";
 import { ownHost, runExamples, shape, startNode } from "./shell-run.ts";
+import { isThorough } from "../../depth.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -43,7 +44,11 @@ describe("commands and programs", () => {
   const commands = running.filter(
     (one) => one.language === "sh" || one.language === "ts" || isScenario(one),
   );
-  const shellPages = [...new Set(commands.map(({ page }) => page))];
+  /** Their commands mostly run simulations, which other tests do too. */
+  const long = isThorough ? [] : ["docs/scenario.md", "docs/simulator.md"];
+  const shellPages = [...new Set(commands.map(({ page }) => page))].filter(
+    (page) => !long.includes(page),
+  );
   const startsNodes = (page: string): boolean => / agent .*&$/ms.test(textOf(page));
   const givenHost = ownHost();
   /** Of the page of the client, which writes the row that the page of the API shows. */
