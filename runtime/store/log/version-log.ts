@@ -319,6 +319,8 @@ export class VersionLog {
       if (count > 1) this.#removeChunks(id, count);
       keep.run(id);
     }
+    // A row that still waits for its pack would be written into it with its content.
+    this.#packs.forget(new Set(rows.map(([id]) => id)));
     this.#forgetRuns(rows.map(([, actor, version]) => ({ actor, version })));
     return rows.at(-1)?.[0] ?? null;
   }
