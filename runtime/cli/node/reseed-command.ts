@@ -135,10 +135,12 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
   try {
     const regional = regionalOfBackup(file, config.gossip.region);
     const former = hasJoined(path, id) ? null : await replaceByEmpty(path, id);
-    bringRegion(file, config);
+    const isTaken = bringRegion(file, config);
     const tables = contents.tables.filter(({ name }) => regional.tables.includes(name));
     const rows = tables.map(({ name, rows: count }) => `${name}: ${formatCount(count)}`).join(", ");
-    const what = `took the regional rows of ${regionText(regional.region)} (${rows}), and nothing else`;
+    const what = isTaken
+      ? `took the regional rows of ${regionText(regional.region)} (${rows}), and nothing else`
+      : "has every regional write of this backup already, and maybe later ones; nothing was changed";
     return {
       lines: [`${path}: ${what}${formerText(former)}`, startNext],
       json: { reseed_id: id, former, ...backupContentsJson({ ...contents, tables }), regional },

@@ -2,16 +2,17 @@
  * Regional tables in a reseed. The first node's backup has the rows of its own region alone, so one node of each other
  * region brings that region's versions along from a backup made there.
  */
-import { renameSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { reseededEra } from "../../../core/node/collection.ts";
+import { regionalVersions } from "../../../core/node/copy-region.ts";
+import { VersionSet } from "../../../core/sync/version-set.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { randomHexId } from "../../process/random.ts";
 import { holdsNoRegion } from "../../store/migration/region-change.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
-import { removeDatabase } from "../../writer/rebuild/database-files.ts";
 import { takeRegionBackup, waitingRegionOf } from "../../writer/rebuild/region-backup.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { giveToNode } from "./restore-command.ts";
@@ -59,12 +60,13 @@ export function regionalOfBackup(backup: string, region: string): Regional {
 /**
  * Merges the backup's regional versions into the node's database. Not even the schema comes along: in an empty database
  * they wait for the cluster's (SC02). Repeating this changes nothing.
- * @param backup a private copy, which is written to and may be moved. @throws CliError, StoreOpenError
+ * @param backup a private copy, which is written to and may be moved.
+ * @returns false if the node has all of it already. @throws CliError, StoreOpenError
  */
-export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): void {
+export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): boolean {
   const from = open(backup, name);
   let into: SqliteStore | null = null;
-  let isWaiting = false;
+  let outcome: "waits" | ReturnType<typeof takeRegionBackup>;
   try {
     into = open(path, name);
     const { engine } = into;
@@ -74,8 +76,12 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
     }
     engine.inTransaction(() => engine.region.keep(from.region));
     const hasTables = into.tables.some(({ regional }) => regional === true);
-    if (from.collection.region !== undefined && !hasTables) isWaiting = true;
-    else if (!takeRegionBackup(from, into)) {
+    const waiting = waitingRegionOf(path);
+    if (existsSync(waiting)) outcome = compareWith(waiting, from, name);
+    else if (from.collection.region === undefined || hasTables)
+      outcome = takeRegionBackup(from, into);
+    else outcome = regionalVersions(into).length === 0 ? "waits" : "refused";
+    if (outcome === "refused") {
       const why = `${regionText(into.region)} has rows from another backup already, or has forgotten deleted rows since the reseed; restore this backup to another file, and copy its rows by SQL`;
       throw new CliError(exitCodes.failure, why);
     }
@@ -83,10 +89,20 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
     from.close();
     into?.close();
   }
-  if (!isWaiting) return;
-  removeDatabase(waitingRegionOf(path));
+  if (outcome !== "waits") return outcome === "taken";
   renameSync(backup, waitingRegionOf(path));
   giveToNode(waitingRegionOf(path));
+  return true;
+}
+
+/** A second backup is accepted beside one that waits only if it adds nothing. */
+function compareWith(waiting: string, second: SqliteStore, name: string): "held" | "refused" {
+  const first = open(waiting, name);
+  const held = VersionSet.heldIn(first.holdings());
+  first.close();
+  return VersionSet.of(regionalVersions(second)).without(held).ranges().length === 0
+    ? "held"
+    : "refused";
 }
 
 /**

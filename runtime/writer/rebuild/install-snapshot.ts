@@ -81,7 +81,7 @@ export function installSnapshot(
 function takeWaiting(backup: string, into: SqliteStore): boolean {
   const from = openWith(backup, null);
   try {
-    return from.region === into.region && takeRegionBackup(from, into);
+    return from.region === into.region && takeRegionBackup(from, into) !== "refused";
   } finally {
     from.close();
   }

@@ -13,14 +13,21 @@ export function waitingRegionOf(path: string): string {
 }
 
 /**
- * Repeating this changes nothing.
- * @returns false if nothing was taken: both have forgotten tombstones, so each could bring back the other's deleted rows
+ * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
+ *   reseed, or has forgotten tombstones since. Either could bring back what the backup has deleted, or the reverse.
  */
-export function takeRegionBackup(from: SqliteStore, into: SqliteStore): boolean {
+export function takeRegionBackup(
+  from: SqliteStore,
+  into: SqliteStore,
+): "taken" | "held" | "refused" {
   const { region } = from.collection;
   const held = VersionSet.heldIn(into.holdings());
-  if (VersionSet.of(regionalVersions(from)).without(held).ranges().length === 0) return true;
-  if (region !== undefined && into.collection.region !== undefined) return false;
+  const brought = VersionSet.of(regionalVersions(from));
+  if (brought.without(held).ranges().length === 0) return "held";
+  const isRelated = brought.common(held).ranges().length > 0;
+  const hasForgotten = into.collection.region !== undefined;
+  if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
+    return "refused";
   // Peers need them to check the signatures, and the first node may never have heard of these authors.
   const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
   const save = into.engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
@@ -28,5 +35,5 @@ export function takeRegionBackup(from: SqliteStore, into: SqliteStore): boolean 
     for (const credential of credentials) save.run(credential);
   });
   copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra });
-  return true;
+  return "taken";
 }

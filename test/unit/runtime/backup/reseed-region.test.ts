@@ -89,7 +89,11 @@ describe("a reseed with regional tables", () => {
     expect(first.collection.era).toBe(reseededEra);
     first.close();
     backupDatabase(at("a"), at("snapshot"));
+    await join("b.backup", "other");
+    await expect(join("later.backup", "other")).rejects.toThrow("has rows from another backup");
     await join("later.backup");
+    await join("b.backup");
+    expect(printed).toContain("nothing was changed");
     installSnapshot(at("b"), at("snapshot"), null);
     const store = open("b");
     expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
