@@ -71,6 +71,8 @@ export interface Agent {
 /** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
 const apiGraceMs = 3000;
 const leaveGraceMs = 3000;
+/** For a node that starts again at once: its return reaches those that have missed its leave. */
+const briefLeaveMs = 50;
 const spanGraceMs = 1000;
 /** Most reader processes for the main process. With few cores, also the limit for all API processes together. */
 const mostReaders = 8;
@@ -176,7 +178,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
     snapshots,
     loaded: () => withPorts(reloading.loaded, started, api.addresses),
     pulse: () => node.pulse(),
-    stop: async () => {
+    stop: async (comesBack = false) => {
       node.announceStop();
       clearInterval(expiry);
       guard.stop();
@@ -185,7 +187,7 @@ async function start(options: AgentOptions, rebuilds: number): Promise<StartedAg
       await api.close(apiGraceMs);
       service.close();
       metrics.close();
-      await node.stop(leaveGraceMs);
+      await node.stop(comesBack ? briefLeaveMs : leaveGraceMs);
       removePid(config.db.path);
       // An unreachable span collector must not delay the stop.
       await Promise.race([spans.close().catch(() => {}), sleep(spanGraceMs)]);

@@ -27,6 +27,8 @@ const fitAgainMs = 10_000;
 export interface StartedAgent extends Agent {
   /** Snapshots as they arrive from peers. A refused one is followed by another. */
   readonly snapshots: AsyncIterable<[PeerSnapshot]>;
+  /** @param comesBack it does not wait until all members have heard that it leaves */
+  stop(comesBack?: boolean): Promise<void>;
   /** The configuration in force, with the ports that the node has got. */
   readonly loaded: () => LoadedConfig;
 }
@@ -130,7 +132,7 @@ export class RebuildingAgent implements Agent {
     const loaded = this.#current.loaded();
     const { db, gossip } = loaded.config;
     const { path } = db;
-    await this.#current.stop();
+    await this.#current.stop(true);
     const signing = signingOf(gossip)?.signing ?? null;
     const installed = await runStep<Installed>({
       type: "install",
