@@ -3,7 +3,9 @@
  * write can make a quick query slow, so the last run proves nothing. The bytecode (sqlite.org/opcode.html) bounds the
  * worst case instead: every loop is taken to run inside every other.
  */
+import type { Value } from "../../core/crdt/value.ts";
 import { lengthOf } from "../readers/bounded-query.ts";
+import { sizeOf } from "../service/query-rules.ts";
 import type { Instruction } from "./nondeterminism.ts";
 
 /** SQLite runs this many instructions in some ten milliseconds. */
@@ -29,19 +31,24 @@ const patternBits = new Map([
     "jsonb_patch(2)",
   ].map((name) => [name, 2] as const),
 ]);
+/** Those functions may compare each byte of a value with each of the constants. Past this length they are slow. */
+const mostPatternBytes = 100;
 /** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
 
+/** What a query is made of besides its bytecode. */
+export interface QueryTexts {
+  /** Of the query, and of the views that it may use. */
+  readonly sql: readonly string[];
+  readonly parameters: readonly Value[];
+}
+
 /**
  * How many rows each table of the query may have. Infinity if the work between two result rows is bounded anyway; null
  * if the query may be slow on tables of any size. Not for recursive queries.
- * @param texts of the query, of the views that it may use, and its text parameters.
  */
-export function mostRowsInline(
-  program: readonly Instruction[],
-  texts: readonly string[],
-): number | null {
+export function mostRowsInline(program: readonly Instruction[], texts: QueryTexts): number | null {
   if (mayBeSlow(program, texts) || count(program, /^VOpen/) > 0) return null;
   if (lengthOf(program) !== "long") return Infinity;
   // A window reads its rows with several cursors, in loops that the bytecode does not show as such.
@@ -52,12 +59,14 @@ export function mostRowsInline(
   const times = 1 + loops.length - overTables;
   // A list of VALUES is a coroutine that yields each of its rows.
   const values = count(program, /^Yield$/) ** count(program, /^InitCoroutine$/);
-  const rounds = mostInstructions / program.length / values ** times;
+  // A row of 200 bytes takes up to four more instructions for each byte of a pattern.
+  const instructions = program.length + 4 * patternBytes(program, texts);
+  const rounds = mostInstructions / instructions / values ** times;
   return rounds < 1 ? null : Math.floor(rounds ** (1 / (Math.max(1, overTables) * times)));
 }
 
 /** Whether a re-run for one key is short or stops itself: each of its loops over a table counts the rows it visits. */
-export function countsVisits(program: readonly Instruction[], texts: readonly string[]): boolean {
+export function countsVisits(program: readonly Instruction[], texts: QueryTexts): boolean {
   if (mayBeSlow(program, texts)) return false;
   const opened = cursorsOf(program, /^OpenRead$/);
   // An index of a table without rowids finds its row by `NotFound`, and always does.
@@ -98,14 +107,28 @@ function cursorsOf(program: readonly Instruction[], opcodes: RegExp): ReadonlySe
  * Whether a function may make a huge value from small ones, or compare two long values at every position. The others
  * take about as long as reading their input.
  */
-function mayBeSlow(program: readonly Instruction[], texts: readonly string[]): boolean {
+function mayBeSlow(program: readonly Instruction[], texts: QueryTexts): boolean {
   // `p1` of a call has a bit for each constant argument.
   if (program.some(({ p1, p4 }) => ((patternBits.get(p4 ?? "") ?? 0) & ~p1) !== 0)) return true;
+  if (patternBytes(program, texts) > mostPatternBytes) return true;
   const called = program.map(functionOf);
   if (called.includes("zeroblob")) return true;
   if (called.filter((name) => name === "replace").length > 2) return true;
   const formats = called.includes("printf") || called.includes("format");
-  return formats && texts.some((text) => wideFormat.test(text));
+  const all = [...texts.sql, ...texts.parameters];
+  return formats && all.some((text) => typeof text === "string" && wideFormat.test(text));
+}
+
+/** The length of all constants together, if any of them may be a pattern; else 0. */
+function patternBytes(program: readonly Instruction[], { parameters }: QueryTexts): number {
+  if (!program.some(({ p4 }) => patternBits.has(p4 ?? ""))) return 0;
+  let bytes = 0;
+  for (const value of parameters) if (typeof value !== "number") bytes += sizeOf(value);
+  for (const { opcode, p1, p4 } of program) {
+    if (opcode === "String8") bytes += p4?.length ?? 0;
+    else if (opcode === "Blob") bytes += p1;
+  }
+  return bytes;
 }
 
 function functionOf(instruction: Instruction | undefined): string | null {

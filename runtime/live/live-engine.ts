@@ -14,6 +14,7 @@ import { LiveMemory } from "./live-memory.ts";
 import { LiveQuery } from "./live-query.ts";
 import { describesSchema } from "./live-schema.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, Versions } from "./messages.ts";
+import { OnePerTurn } from "./one-per-turn.ts";
 import { usualPace } from "./pace.ts";
 import { Publisher } from "./publisher.ts";
 import type { Replacing } from "./query-rows.ts";
@@ -26,6 +27,7 @@ import { finish, type Steps } from "./steps.ts";
 import { Turns } from "./turns.ts";
 
 const lookMs = 30_000;
+const loggedSqlLength = 200;
 
 export class LiveEngine {
   readonly #send: (answer: LiveAnswer) => void;
@@ -38,6 +40,8 @@ export class LiveEngine {
   readonly #memory: LiveMemory;
   readonly #publisher: Publisher;
   readonly #background: Background;
+  /** Thousands of new subscriptions must not keep the reports of writes waiting behind them. */
+  readonly #newcomers = new OnePerTurn();
   /** For each actor, the version up to which all writes are visible to reads from now on. */
   #versions: Versions = {};
   #watched = "";
@@ -125,7 +129,8 @@ export class LiveEngine {
         break;
       }
       case "follow":
-        void this.#follow(command);
+        if (this.#isNew(command.asked)) this.#newcomers.add(() => void this.#follow(command));
+        else void this.#follow(command);
         break;
       case "read": {
         const read = (): void => this.#listeners.read(command.listener, command.after);
@@ -183,6 +188,7 @@ export class LiveEngine {
     clearInterval(this.#cleanupTimer);
     this.#turns.stop();
     this.#background.stop();
+    this.#newcomers.stop();
     this.#runner.close();
   }
 
@@ -236,6 +242,10 @@ export class LiveEngine {
     return await new Promise<string | null>((resolve) => live.waiting.push(resolve));
   }
 
+  #isNew(asked: LiveRequest | string): boolean {
+    return typeof asked !== "string" && this.#subscriptions.asking(asked) === undefined;
+  }
+
   #whenDone(live: Subscription): Promise<void> {
     return new Promise((resolve) => this.#background.after(live, resolve));
   }
@@ -284,6 +294,7 @@ export class LiveEngine {
     const schemaChanges = this.#schemaChanges;
     let replacing: Replacing;
     try {
+      this.#announce(live);
       replacing = await query.open();
     } catch (error) {
       const isOutdated = this.#isOfFormerSchema(error, schemaChanges);
@@ -334,12 +345,16 @@ export class LiveEngine {
     }
   }
 
+  /** Tells the node whom to blame if this process stops answering. */
+  #announce({ id, query }: Subscription): void {
+    if (this.#lastStartedId === id) return;
+    this.#lastStartedId = id;
+    this.#send({ type: "begun", id, sql: query.request.statement.sql.slice(0, loggedSqlLength) });
+  }
+
   #runNow(live: Subscription, sinceMs: number | null): void {
     const { query } = live;
-    if (!query.isSurelyShort && this.#lastStartedId !== live.id) {
-      this.#lastStartedId = live.id;
-      this.#send({ type: "begun", id: live.id });
-    }
+    if (!query.isSurelyShort) this.#announce(live);
     const replacing = query.runNow();
     this.#turns.ran(live);
     if (replacing === null) {

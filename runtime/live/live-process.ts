@@ -91,6 +91,7 @@ export class LiveProcess implements LiveQueries {
   #areAllSlow = false;
   /** The subscription whose query the process began last. */
   #lastStartedId = "";
+  #lastStartedSql = "";
   /** Set from a kill for memory until the next process starts. */
   #wasTooLarge = false;
   /** `#lastStartedId` at the last kill for memory. */
@@ -242,6 +243,7 @@ export class LiveProcess implements LiveQueries {
     switch (answer.type) {
       case "begun":
         this.#lastStartedId = answer.id;
+        this.#lastStartedSql = answer.sql;
         break;
       case "page":
         this.#page(answer);
@@ -489,6 +491,7 @@ export class LiveProcess implements LiveQueries {
       "a live query takes too long; it runs in a process of its own from now on",
       {
         subscription: this.#lastStartedId,
+        sql: this.#lastStartedSql,
       },
     );
     host.kill();

@@ -8,7 +8,7 @@ import { beginWork } from "../process/clock.ts";
 import type { LiveRequest } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
-import { countsVisits, mostRowsInline } from "./inline-limit.ts";
+import { callsFunctions, countsVisits, mostRowsInline } from "./inline-limit.ts";
 import { type KeyedQuery, type KeyedSource, keyedQuery } from "./keyed-query.ts";
 import type { FreshRow, KeyedRows } from "./keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "./keyed-run.ts";
@@ -30,6 +30,8 @@ const firstMs = 15_000;
 const againMs = 60_000;
 /** A query whose last full run took more CPU time than this no longer runs inline, where it blocks others. */
 const quickMs = 5;
+/** The same for a re-run by key. Its limits are meant to keep it far below this. */
+const blockingMs = 200;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
@@ -61,7 +63,8 @@ export class LiveQuery implements QueryDependencies {
   #mostRowsInline: number | null = null;
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
-  /** The schema version that those two were worked out for. */
+  #callsFunctions = true;
+  /** The schema version that these were worked out for. */
   #boundUnder = -1;
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
   #schemas = 0;
@@ -118,10 +121,8 @@ export class LiveQuery implements QueryDependencies {
     this.#boundUnder = this.#runner.schemaVersion;
     const { statement } = this.request;
     const { sql, parameters } = statement;
-    const texts = [
-      ...schema.textsOf(sql),
-      ...Object.values(parameters).filter((value) => typeof value === "string"),
-    ];
+    const texts = { sql: schema.textsOf(sql), parameters: Object.values<Value>(parameters) };
+    this.#callsFunctions = program === null || callsFunctions(program);
     this.#mostRowsInline =
       program === null || this.#isRecursive ? null : mostRowsInline(program, texts);
     const isSafe = ({ byKey, keyWidth }: KeyedSource): boolean => {
@@ -210,7 +211,7 @@ export class LiveQuery implements QueryDependencies {
 
   /** Whether the next run is short, whatever the tables hold. */
   get isSurelyShort(): boolean {
-    return !this.asksAll && this.keyed?.sources.length === 1;
+    return !this.asksAll && this.keyed?.sources.length === 1 && !this.#callsFunctions;
   }
 
   /** Whether the next run may happen inline, where it blocks others. Call within a snapshot. */
@@ -247,6 +248,7 @@ export class LiveQuery implements QueryDependencies {
       return null;
     } finally {
       this.tookMs = workedMs();
+      if (!isFull && this.tookMs > blockingMs && this.#runner.readers !== null) this.isSlow = true;
       if (this.#written === null) this.#keyedRun = null;
       this.#runner.memory.end(run);
     }

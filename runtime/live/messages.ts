@@ -96,6 +96,6 @@ export type LiveAnswer =
   /** The tables to watch for changes, in lower case; null for all. */
   | { readonly type: "tables"; readonly tables: readonly string[] | null }
   /** The process is starting this subscription's query, which may take long. */
-  | { readonly type: "begun"; readonly id: string }
+  | { readonly type: "begun"; readonly id: string; readonly sql: string }
   /** The number of subscriptions has changed. */
   | { readonly type: "count"; readonly subscriptions: number };

@@ -20,6 +20,8 @@ import { RunMemory } from "./run-memory.ts";
 import { TableSizes } from "./table-sizes.ts";
 
 const cacheKiB = 8192;
+/** A byte that is passed to a function counts as this many that are only returned. */
+const functionCost = 8;
 
 /** Stops an inline run that does more than `Pace` allows. */
 export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
@@ -63,7 +65,7 @@ export class QueryRunner {
         return 1;
       });
       db.function(widthFunction, (bytes: unknown) => {
-        this.#bytesLeft -= Number(bytes);
+        this.#bytesLeft -= functionCost * Number(bytes);
         if (this.#bytesLeft < 0) throw tooMuch;
         return 1;
       });

@@ -10,12 +10,15 @@ db.exec(
 afterAll(() => void db.close());
 
 const most = (sql: string): number | null =>
-  mostRowsInline(db.prepare(`EXPLAIN ${sql}`).all() as Instruction[], [sql]);
+  mostRowsInline(db.prepare(`EXPLAIN ${sql}`).all() as Instruction[], {
+    sql: [sql],
+    parameters: [],
+  });
 
 test.each([
   ["SELECT y FROM a ORDER BY id LIMIT 9", Infinity, Infinity],
   ["SELECT count(*), max(lower(y)) FROM a", 20_000, 100_000],
-  ["SELECT instr(x, 'a'), trim(y) FROM a WHERE x LIKE '%' || 'a' || '%'", 20_000, 100_000],
+  ["SELECT instr(x, 'a'), trim(y) FROM a WHERE x LIKE '%' || 'a' || '%'", 10_000, 100_000],
   ["SELECT y FROM a ORDER BY x LIMIT 9", 20_000, 100_000],
   ["SELECT x, printf('%5d', count(*)) FROM a GROUP BY x", 10_000, 100_000],
   ["SELECT count(*) FROM a JOIN b ON b.id = a.x", 20_000, 100_000],
@@ -38,6 +41,8 @@ test.each([
   "SELECT replace(replace(replace(x, 'a', x), 'a', x), 'a', x) FROM a",
   "SELECT instr(x, y) FROM a",
   "SELECT id FROM a WHERE x LIKE '%' || y || '%'",
+  `SELECT trim(x, '${"b".repeat(101)}') FROM a`,
+  `SELECT id FROM a WHERE x LIKE '%${"a".repeat(60)}' || '${"a".repeat(60)}%'`,
   "SELECT json_patch(x, y) FROM a",
   "SELECT trim(x, y) FROM a",
   "SELECT y, value FROM a, json_each(a.x)",

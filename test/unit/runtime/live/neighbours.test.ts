@@ -198,6 +198,18 @@ describe("live queries", () => {
     await expect.poll(() => adoptions.mock.calls.length).toBe(201);
   });
 
+  test("LQ07: are told of a write before a crowd of new subscriptions has begun", async () => {
+    const { live, write, follow } = started();
+    const client = await follow("SELECT n FROM probe");
+    const crowd = Array.from({ length: 100 }, (_, i) =>
+      follow(`SELECT v FROM big WHERE id = ${i}`),
+    );
+    write("INSERT INTO probe VALUES (1, 1)");
+    while (client.change === 0) await new Promise((resolve) => setImmediate(resolve));
+    expect((await live.list()).length).toBeLessThan(100);
+    await Promise.all(crowd);
+  });
+
   test("LQ07: are not run again for new statistics", async () => {
     const { write, follow, store } = started();
     const [, other] = [await follow("SELECT id FROM big"), await follow("SELECT n FROM probe")];
