@@ -1,4 +1,5 @@
 /** Measures, shrinks and copies the file of an open store. */
+import { open } from "node:fs/promises";
 import { backupFrom, type Copied } from "./engine/backup.ts";
 import {
   type CheckpointOptions,
@@ -42,6 +43,16 @@ export class StoreFile {
   /** Bytes of the write-ahead log. */
   walBytes(): number {
     return walBytesOf(this.#path);
+  }
+
+  /**
+   * Begins to sync the write-ahead log on another thread. SQLite keeps no locks on that file, so closing it drops none.
+   * A failure is left to SQLite's own sync to report.
+   */
+  syncWalSoon(): void {
+    open(`${this.#path}-wal`, "r+")
+      .then((file) => file.datasync().finally(() => file.close()))
+      .catch(() => {});
   }
 
   /** Keeps the write-ahead log small; see `upkeep.ts`. */

@@ -43,6 +43,7 @@ export interface ScrubTimes {
 
 export class Maintenance {
   readonly #store: SqliteStore;
+  #isWalSyncing = false;
   readonly #path: string;
   readonly #outcomes: OutcomeTable;
   readonly #statistics: Statistics;
@@ -112,9 +113,17 @@ export class Maintenance {
       this.#unsaved = true;
       return "now";
     }
+    const wasWritten = dirty || this.#isWalSyncing;
     if (this.#store.file.walBytes() > walWorthCopying) {
+      // A checkpoint first syncs the log, which would stop the writer for 10 ms. By the next slice little is left.
+      this.#isWalSyncing = dirty && !this.#isWalSyncing;
+      if (this.#isWalSyncing) {
+        this.#store.file.syncWalSoon();
+        return "now";
+      }
       this.#store.file.checkpointWal({ maxBytes: maxWalBytes, waitMs: 20 });
     }
+    this.#isWalSyncing = false;
     if (this.#store.engine.held.size > 0 && nowMs - this.#releasedMs >= releaseEveryMs) {
       this.#releasedMs = nowMs;
       if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";
@@ -129,7 +138,7 @@ export class Maintenance {
       this.#store.schemaChanges.forgetOldUndo(wallMs);
       this.#forgotMs = nowMs;
     }
-    if (dirty && this.#updateStatistics()) return "now";
+    if (wasWritten && this.#updateStatistics()) return "now";
     const free = freePagesOf(this.#store.engine.db);
     if (free >= freePagesWorth && this.#store.file.vacuumSome(vacuumPages) > 0) return "now";
     if (this.#scrubIfDue(wallMs, nowMs)) return "later";
