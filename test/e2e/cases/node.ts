@@ -49,7 +49,7 @@ export function nodeCases(here: Here): void {
       },
     );
 
-    test("three nodes followed at once agree row by row", async () => {
+    test.runIf(isThorough)("three nodes followed at once agree row by row", async () => {
       const cluster = await startedCluster();
       const server = await startReplayServer({
         assets: here().assets,

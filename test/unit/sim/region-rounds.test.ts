@@ -1,5 +1,10 @@
 /** Rounds of collection that cover regions, among simulated nodes. */
 import { expect, test } from "vitest";
+import type { Address } from "../../../core/base/ids.ts";
+import type { Effect } from "../../../core/node/event.ts";
+import { markOf } from "../../../core/node/region.ts";
+import { encodeRegional } from "../../../core/wire/regional.ts";
+import { encodeAsk } from "../../../core/wire/sync-messages.ts";
 import { createRun } from "../../../sim/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 
@@ -133,4 +138,28 @@ test("RG11: a region with many tombstones asks the leader for a round, which com
   expect(first).toBeGreaterThan(0);
   expect(eraAfterWishAt(6000)).toBe(first);
   expect(eraAfterWishAt(14_000)).toBeGreaterThan(first);
+});
+
+test("RG10: a member whose regional rows are of another era is told so, and its message is not read", () => {
+  const { run, until, eraOf } = started(2, {
+    collect: { everyMs: 3000, forgetAfterMs: 5000 },
+    workload: [ops(1000, 4, insert("a"))],
+  });
+  until(5000);
+  const [node, peer] = [run.world.nodes[4], run.world.nodes[5]];
+  const answersTo = (era: number): string[] => {
+    const message = encodeAsk(1, { hi: 1, lo: 1 }, new Int32Array(2));
+    const bytes = encodeRegional(markOf("ams"), { era, round: 0, message });
+    const out: Effect[] = [];
+    const event = {
+      type: "message",
+      from: peer?.address as Address,
+      plane: "sync",
+      bytes,
+    } as const;
+    node?.replica?.handle({ monoMs: 5000, wallMs: 5000 }, event, out);
+    return out.flatMap((effect) => (effect.type === "send" ? effect.kind : []));
+  };
+  expect(answersTo(0)).toEqual(["standing"]);
+  expect(answersTo(eraOf(4))).toContain("syncSummary");
 });

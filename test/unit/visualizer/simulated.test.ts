@@ -12,6 +12,7 @@ import { statusAt } from "../../../visualizer/model/timeline.ts";
 import { buildIndex, type TraceIndex } from "../../../visualizer/model/trace-index.ts";
 import { runInPage } from "../../../visualizer/worker/run.ts";
 import { readTrace } from "./read.ts";
+import { isThorough } from "../../depth.ts";
 
 function scenarioOf(name: string): Scenario {
   const builtIn = findBuiltIn(name);
@@ -51,10 +52,9 @@ const sorted = (rows: readonly unknown[]): string[] =>
 describe("simulated traces", () => {
   test.each([
     "split-heal",
-    "delete-reinsert-storm",
     "crash-torn",
     "crash-lost",
-    "hot-row",
+    ...(isThorough ? ["delete-reinsert-storm", "hot-row"] : []),
     "random-nemesis",
     "forgotten-rows",
   ])("of %s: nothing unknown, and every running node shows the rows that it ended with", (name) => {
