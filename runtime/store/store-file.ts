@@ -7,6 +7,7 @@ import {
   vacuumSome,
   type WalCheckpoint,
   walBytesOf,
+  walPagesLeftOf,
 } from "./engine/upkeep.ts";
 import type { Db } from "./file/db.ts";
 import type { GuardedWork } from "./guarded-work.ts";
@@ -43,6 +44,11 @@ export class StoreFile {
   /** Bytes of the write-ahead log. */
   walBytes(): number {
     return walBytesOf(this.#path);
+  }
+
+  /** Pages of the write-ahead log that the next checkpoint would copy. */
+  walPagesLeft(): number {
+    return this.#work.guard(() => walPagesLeftOf(this.#db));
   }
 
   /**

@@ -6,6 +6,7 @@ import { freePagesOf } from "../store/engine/upkeep.ts";
 import { storeError } from "../store/file/store-error.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
+import { WalUpkeep } from "./wal-upkeep.ts";
 
 /** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
 const saveEveryMs = 15_000;
@@ -16,10 +17,6 @@ const forgetEveryMs = 60_000;
 const releaseEveryMs = 1000;
 /** How often to retry a schema change that ran out of disk space. */
 const finishEveryMs = 10_000;
-/** A larger write-ahead log is copied into the database. */
-const walWorthCopying = 4 * 1024 * 1024;
-/** A larger write-ahead log is restarted, which waits briefly for readers. */
-const maxWalBytes = 64 * 1024 * 1024;
 /** With this many free pages the file is shrunk, `vacuumPages` at a time. */
 const freePagesWorth = 256;
 const vacuumPages = 64;
@@ -43,7 +40,7 @@ export interface ScrubTimes {
 
 export class Maintenance {
   readonly #store: SqliteStore;
-  #isWalSyncing = false;
+  readonly #wal: WalUpkeep;
   readonly #path: string;
   readonly #outcomes: OutcomeTable;
   readonly #statistics: Statistics;
@@ -62,6 +59,7 @@ export class Maintenance {
   /** @param scrub when to scan the log for damage; null: never */
   constructor(store: SqliteStore, path: string, outcomes: OutcomeTable, scrub: ScrubTimes | null) {
     this.#store = store;
+    this.#wal = new WalUpkeep(store.file);
     this.#path = path;
     this.#outcomes = outcomes;
     this.#scrub = new Scrub(store.engine);
@@ -113,17 +111,9 @@ export class Maintenance {
       this.#unsaved = true;
       return "now";
     }
-    const wasWritten = dirty || this.#isWalSyncing;
-    if (this.#store.file.walBytes() > walWorthCopying) {
-      // A checkpoint first syncs the log, which would stop the writer for 10 ms. By the next slice little is left.
-      this.#isWalSyncing = dirty && !this.#isWalSyncing;
-      if (this.#isWalSyncing) {
-        this.#store.file.syncWalSoon();
-        return "now";
-      }
-      this.#store.file.checkpointWal({ maxBytes: maxWalBytes, waitMs: 20 });
-    }
-    this.#isWalSyncing = false;
+    const wasWritten = dirty || this.#wal.isDue;
+    this.#wal.run(dirty);
+    if (this.#wal.isDue) return "now";
     if (this.#store.engine.held.size > 0 && nowMs - this.#releasedMs >= releaseEveryMs) {
       this.#releasedMs = nowMs;
       if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";

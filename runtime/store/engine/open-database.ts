@@ -47,7 +47,7 @@ export interface DatabaseOptions {
 /**
  * SQLite checkpoints the write-ahead log at this many pages (63 MiB). Larger is cheaper, since a page that many
  * transactions write is copied only once. But a commit waits for the checkpoint, and opening after a crash reads the
- * whole log. An idle node checkpoints sooner (`upkeep.ts`).
+ * whole log. A node checkpoints sooner, between transactions (`writer/wal-upkeep.ts`).
  */
 export const walPages = 16000;
 

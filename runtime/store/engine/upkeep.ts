@@ -58,7 +58,13 @@ export function checkpointWal(
   return { pages, copied, emptied, walBytes: walBytesOf(path) };
 }
 
-function run(db: Db, mode: "PASSIVE" | "TRUNCATE"): PragmaRow {
+/** The number of pages in the write-ahead log that no checkpoint has copied yet. */
+export function walPagesLeftOf(db: Db): number {
+  const { log, checkpointed } = run(db, "NOOP");
+  return log - checkpointed;
+}
+
+function run(db: Db, mode: "NOOP" | "PASSIVE" | "TRUNCATE"): PragmaRow {
   return (db.pragma(`wal_checkpoint(${mode})`) as PragmaRow[])[0] as PragmaRow;
 }
 
