@@ -30,6 +30,10 @@ export const costly: Readonly<Record<string, readonly string[]>> = {
     { length: 6 },
     (_, i) => `SELECT count(*) + ${i} ${joined} CROSS JOIN big b WHERE b.v > a.v`,
   ),
+  "24 that read their table too": Array.from(
+    { length: 24 },
+    (_, i) => `SELECT count(*) + ${i} ${joined} CROSS JOIN big b CROSS JOIN probe WHERE b.v > a.v`,
+  ),
 };
 
 /** @returns for each cheap query the median and the longest wait from a write's answer to its line, in ms. */

@@ -42,8 +42,8 @@ export async function subscribe(
 ): Promise<void> {
   const statement = await ctx.statements.one(exchangeOf(request, reply));
   const start = startOf(queryOf(request));
-  await follow(ctx, request, reply, (caller, follower) =>
-    ctx.service.subscribe(caller, statement, start, new QuerySink(follower, start)),
+  await follow(ctx, request, reply, (caller, follower, left) =>
+    ctx.service.subscribe(caller, statement, start, new QuerySink(follower, start), left),
   );
 }
 
@@ -57,7 +57,7 @@ export async function subscribeByUrl(
   const statement = statementOf(query);
   const start = startOf(query);
   const last = lastEventOf(request);
-  await follow(ctx, request, reply, async (caller, follower) => {
+  await follow(ctx, request, reply, async (caller, follower, left) => {
     const sink = new QuerySink(follower, start);
     if (last !== null) {
       try {
@@ -68,7 +68,7 @@ export async function subscribeByUrl(
         if (code !== "not_found" && code !== "bad_parameter") throw error;
       }
     }
-    return await ctx.service.subscribe(caller, statement, start, sink);
+    return await ctx.service.subscribe(caller, statement, start, sink, left);
   });
 }
 
@@ -180,7 +180,7 @@ async function follow(
   ctx: ApiContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  begin: (caller: Caller, follower: Follower) => Promise<LiveSubscription>,
+  begin: (caller: Caller, follower: Follower, left: AbortSignal) => Promise<LiveSubscription>,
 ): Promise<void> {
   const { headers, url = "" } = request.raw;
   // Read the request to its end, even if it has no body.
@@ -202,7 +202,7 @@ async function follow(
   let found: LiveSubscription;
   try {
     const { principal, token } = callerOf(request);
-    found = await begin({ principal, token }, follower);
+    found = await whileConnected(response, (left) => begin({ principal, token }, follower, left));
   } catch (error) {
     follower.close();
     throw error;
@@ -237,6 +237,20 @@ async function follow(
     outlet.out.write(bytesOf([plain(JSON.stringify({ subscription: found.id }))], outlet.form));
   }
   follower.open(outlet, found);
+}
+
+async function whileConnected<T>(
+  response: FastifyReply["raw"],
+  work: (left: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const left = new AbortController();
+  const leave = (): void => left.abort();
+  response.on("close", leave);
+  try {
+    return await work(left.signal);
+  } finally {
+    response.off("close", leave);
+  }
 }
 
 function headersOf({ id, hash }: LiveSubscription, byEvents: boolean): Record<string, string> {

@@ -44,6 +44,10 @@ export class Background {
     else job.waiting.push(call);
   }
 
+  done(owner: object): Promise<void> {
+    return new Promise((resolve) => this.after(owner, resolve));
+  }
+
   drop(owner: object): void {
     const job = this.#jobs.get(owner);
     this.#jobs.delete(owner);

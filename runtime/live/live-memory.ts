@@ -33,12 +33,12 @@ export class LiveMemory {
    * Makes room for a subscription whose rows have changed.
    * @returns why it cannot be kept, in which case the caller must end it; null if it fits.
    */
-  fit(live: Subscription): ServiceError | null {
+  fit(live: Subscription, isNew = false): ServiceError | null {
     const { room, subscriptions, end } = this.#options;
     subscriptions.weigh(live);
     if (live.query.result.bytes > room.oneBytes) return resultTooLarge(room.oneBytes);
     this.#dropUnused(subscriptions.bytes - room.allBytes, live);
-    const rank = live.opening === null ? live.bytes : live.bytes * displaceTimes;
+    const rank = isNew ? live.bytes * displaceTimes : live.bytes;
     while (subscriptions.bytes > room.allBytes) {
       const largest = this.#largest();
       if (largest === null || largest.bytes <= rank) return noRoom();

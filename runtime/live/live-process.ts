@@ -66,7 +66,7 @@ interface Call {
 
 const startProcess: StartLive = (answer, ended) => {
   const script = new URL("./main.ts", import.meta.url);
-  return new Child<LiveCommand, LiveAnswer>({ script, frame: answer, ended });
+  return new Child<LiveCommand, LiveAnswer>({ script, isPeer: true, frame: answer, ended });
 };
 
 export class LiveProcess implements LiveQueries {
@@ -168,8 +168,13 @@ export class LiveProcess implements LiveQueries {
 
   // Client requests
 
-  subscribe(request: LiveRequest, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
-    return this.#follow(request, start, sink);
+  subscribe(
+    request: LiveRequest,
+    start: LiveStart,
+    sink: LiveSink,
+    signal?: AbortSignal,
+  ): Promise<LiveSubscription> {
+    return this.#follow(request, start, sink, signal);
   }
 
   resume(id: string, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
@@ -180,11 +185,11 @@ export class LiveProcess implements LiveQueries {
     asked: LiveRequest | string,
     start: LiveStart,
     sink: LiveSink,
+    signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     const listener = ++this.#lastId;
     const command = { type: "follow", call: listener, listener, asked, start } as const;
-    const reply = (await this.#request(command)) as Extract<Reply, { type: "following" }>;
-    const { id, hash, subscription } = reply;
+    const { id, hash, subscription } = await this.#admit(command, signal);
     const follower = new Follower(
       { number: listener, subscription, id, sink, start },
       {
@@ -196,6 +201,21 @@ export class LiveProcess implements LiveQueries {
     // Deferred, so that the caller can send its headers first.
     setImmediate(() => this.#host?.send({ type: "read", listener, after: null }));
     return { id, hash, stop: () => follower.stop() };
+  }
+
+  async #admit(
+    command: Extract<LiveCommand, { type: "follow" }>,
+    signal?: AbortSignal,
+  ): Promise<Extract<Reply, { type: "following" }>> {
+    const leave = (): void => this.#host?.send({ type: "leave", listener: command.listener });
+    const reply = this.#request(command);
+    if (signal?.aborted === true) leave();
+    signal?.addEventListener("abort", leave);
+    try {
+      return (await reply) as Extract<Reply, { type: "following" }>;
+    } finally {
+      signal?.removeEventListener("abort", leave);
+    }
   }
 
   async find(id: string): Promise<LiveRequest | null> {

@@ -14,6 +14,7 @@ import type { FreshRow, KeyedRows } from "./keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "./keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, type PreparedQuery, tooMuch } from "./query-runner.ts";
+import { planOf, unknownPlan } from "./query-plan.ts";
 import { areSortable, freshRow, type Holds, QueryRows, type Replacing } from "./query-rows.ts";
 import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList } from "./result-list.ts";
@@ -26,6 +27,8 @@ import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.
 
 /** The timeout of the first run. */
 const firstMs = 15_000;
+/** How long the first run may wait for a reader. */
+const firstWaitMs = 30_000;
 /** The timeout of later runs. */
 const againMs = 60_000;
 /** A query whose last full run took more CPU time than this no longer runs inline, where it blocks others. */
@@ -35,6 +38,9 @@ const blockingMs = 200;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
+
+/** Ends a run that waits for a reader although its clients have left. */
+export const notWanted = new ServiceError("overloaded", "nobody waits for the answer any more");
 
 export class LiveQuery implements QueryDependencies {
   readonly #runner: QueryRunner;
@@ -69,6 +75,9 @@ export class LiveQuery implements QueryDependencies {
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
   #schemas = 0;
   #isRecursive = false;
+  #plan = unknownPlan;
+  /** Whether anybody waits for its runs. */
+  isWanted = (): boolean => true;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
   #ready: PreparedQuery | null = null;
@@ -87,7 +96,9 @@ export class LiveQuery implements QueryDependencies {
     const { statement, reads, prompt } = this.request;
     if (isExplaining(statement.sql)) throw plan();
     refuseUnwatchable(statement.sql, reads);
-    const program = await this.#runner.explain(statement, prompt);
+    const untilMs = performance.now() + firstWaitMs;
+    const givesUp = (): ServiceError | null => this.#givesUp(untilMs);
+    const program = await this.#runner.explain(statement, prompt, givesUp);
     this.#runner.begin();
     try {
       const { schema } = this.#runner;
@@ -103,7 +114,7 @@ export class LiveQuery implements QueryDependencies {
     } finally {
       this.#runner.end();
     }
-    const replacing = await this.runLater(firstMs);
+    const replacing = await this.runLater(firstMs, untilMs);
     assert(replacing !== null, "a query adopts no schema before its first run has ended");
     return replacing;
   }
@@ -122,6 +133,7 @@ export class LiveQuery implements QueryDependencies {
     const { statement } = this.request;
     const { sql, parameters } = statement;
     const texts = { sql: schema.textsOf(sql), parameters: Object.values<Value>(parameters) };
+    this.#plan = planOf(program, this.request.reads, this.#isRecursive);
     this.#callsFunctions = program === null || callsFunctions(program);
     this.#mostRowsInline =
       program === null || this.#isRecursive ? null : mostRowsInline(program, texts);
@@ -323,8 +335,18 @@ export class LiveQuery implements QueryDependencies {
     return this.#fullRunMs === null ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 
-  /** Runs in a reader process. @returns null if the schema has changed meanwhile. @throws ServiceError */
-  async runLater(timeoutMs = this.#timeoutMs): Promise<Replacing | null> {
+  #givesUp(untilMs: number): ServiceError | null {
+    if (!this.isWanted()) return notWanted;
+    return untilMs < Infinity && performance.now() > untilMs ? noReader() : null;
+  }
+
+  /**
+   * Runs in a reader process.
+   * @param untilMs when it stops waiting for one.
+   * @returns null if the schema has changed meanwhile.
+   * @throws ServiceError
+   */
+  async runLater(timeoutMs = this.#timeoutMs, untilMs = Infinity): Promise<Replacing | null> {
     const { readers, memory } = this.#runner;
     assert(readers !== null, "without readers every query runs inline");
     const { keyed, request } = this;
@@ -338,7 +360,8 @@ export class LiveQuery implements QueryDependencies {
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
       timeoutMs,
       lastMs: this.#fullRunMs,
-      tables: request.reads,
+      plan: this.#plan,
+      givesUp: () => this.#givesUp(untilMs),
       isRepeated: !this.#areKeysSafe,
       begin: () => {
         let count = 0;
@@ -393,6 +416,13 @@ export class LiveQuery implements QueryDependencies {
 
 function unchanged(): Replacing {
   return mapped([], (change) => change);
+}
+
+function noReader(): ServiceError {
+  const why = `the query has waited ${firstWaitMs / 1000} s for its first run, behind other costly ones`;
+  return new ServiceError("overloaded", why, {
+    hint: "try again later; `patina subs` shows which live queries are costly",
+  });
 }
 
 function plan(): ServiceError {

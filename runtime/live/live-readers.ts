@@ -11,7 +11,9 @@ import { leastPriority, lowerPriority } from "../process/priority.ts";
 import { type ReaderHost, thisMachine } from "../readers/reader-host.ts";
 import { ReaderPool, StepTooLongError } from "../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
+import type { QueryPlan } from "./query-plan.ts";
 import { RunSlots } from "./run-slots.ts";
+import { Suspects } from "./suspects.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
 const quickMs = 50;
@@ -21,8 +23,6 @@ const shortStepMs = 100;
 const trialMs = 1000;
 const mediumMs = 3000;
 const mediumPriority = 10;
-/** Quick runs that turn out slow within this time of each other probably have one cause. */
-const togetherMs = 1000;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
 /** The size limit of one subscription's result. */
@@ -39,8 +39,9 @@ export interface Reading<T> {
   readonly timeoutMs: number | null;
   /** The CPU time of its last run; null before the first. */
   readonly lastMs: number | null;
-  /** The tables that it reads; null if unknown. */
-  readonly tables: readonly string[] | null;
+  readonly plan: QueryPlan;
+  /** See `Claim`. A run that has begun is not stopped: its client may be about to come back. */
+  readonly givesUp: () => ServiceError | null;
   /** Whether its later runs will need a reader too. */
   readonly isRepeated: boolean;
   /** Called each time the run begins. @returns a function that converts a row, or stops the run by throwing. */
@@ -55,9 +56,9 @@ export class LiveReaders {
   readonly #trialSlot = new RunSlots(1);
   readonly #mediumSlot = new RunSlots(1);
   readonly #longSlots: RunSlots;
-  /** The runs in the quick pool, with the tables that they read. Aborting one sends it to the trial pool. */
-  readonly #quickRuns = new Map<AbortController, Tables>();
-  #lastOverrun: { readonly atMs: number; readonly tables: Tables } | null = null;
+  /** The runs in the quick pool. Aborting one sends it to the trial pool. */
+  readonly #quickRuns = new Map<AbortController, QueryPlan>();
+  readonly #suspects = new Suspects();
   #firstRepeated: Statement["sql"] | null = null;
   /** Whether several queries have used the quick pool. */
   #isShared = false;
@@ -95,6 +96,11 @@ export class LiveReaders {
     for (const pool of this.#pools) pool.endTooLarge(pid);
   }
 
+  /** Call now and then. */
+  dropGivenUp(): void {
+    for (const slots of [this.#trialSlot, this.#mediumSlot, this.#longSlots]) slots.dropGivenUp();
+  }
+
   /** @throws ServiceError */
   async read<T>(reading: Reading<T>): Promise<ReadRows<T>> {
     const { lastMs } = reading;
@@ -107,7 +113,7 @@ export class LiveReaders {
   async #readQuick<T>(reading: Reading<T>): Promise<ReadRows<T> | null> {
     this.#keepReady(reading);
     const run = new AbortController();
-    this.#quickRuns.set(run, reading.tables);
+    this.#quickRuns.set(run, reading.plan);
     let isTooLong: boolean;
     try {
       return await readFrom(this.#quick, reading, run.signal);
@@ -117,42 +123,41 @@ export class LiveReaders {
     } finally {
       this.#quickRuns.delete(run);
     }
-    if (isTooLong) this.#moveSuspects(reading.tables);
+    if (isTooLong) this.#moveSuspects(reading.plan);
     // A killed reader is replaced first. Starting others at the same time would delay that.
     await started(this.#quick).catch(() => {});
     return isTooLong ? null : await this.#readOnTrial(reading);
   }
 
-  /**
-   * One write can make many queries slow, and each would hold up the quick pool in turn. So after the second, the runs
-   * that share a table with both go on trial.
-   */
-  #moveSuspects(tables: Tables): void {
-    const last = this.#lastOverrun;
-    const atMs = performance.now();
-    this.#lastOverrun = { atMs, tables };
-    if (last === null || atMs - last.atMs > togetherMs) return;
-    for (const [run, read] of this.#quickRuns) {
-      if (overlap(read, tables) && overlap(read, last.tables)) run.abort();
-    }
+  /** Each of them might hold up the quick pool in turn. */
+  #moveSuspects(slow: QueryPlan): void {
+    const isSuspect = this.#suspects.turnedSlow(slow, performance.now());
+    for (const [run, plan] of this.#quickRuns) if (isSuspect(plan)) run.abort();
   }
 
   /** @returns null if it took too long. */
   async #readOnTrial<T>(reading: Reading<T>): Promise<ReadRows<T> | null> {
-    const rows = await this.#trialSlot.run(() => readWithin(this.#trial, reading, trialMs), false);
-    if (rows !== null) this.#keepReady(reading);
-    return rows;
+    const { plan, givesUp } = reading;
+    const trial = async (): Promise<ReadRows<T> | null> => {
+      const rows = await readWithin(this.#trial, reading, trialMs);
+      if (rows === null) this.#suspects.overran(plan, performance.now());
+      else this.#keepReady(reading);
+      return rows;
+    };
+    const rank = (): number => this.#suspects.rank(plan, performance.now());
+    return await this.#trialSlot.run(trial, { rank, givesUp });
   }
 
   /** @param expectedMs null if it has just taken longer than expected. */
   async #readSlow<T>(reading: Reading<T>, expectedMs: number | null): Promise<ReadRows<T>> {
-    const isKnown = expectedMs !== null;
+    const { plan, givesUp } = reading;
+    const claim = { rank: () => (expectedMs === null ? 1 + plan.depth : 0), givesUp };
     if (!this.#longSlots.hasFree && (expectedMs ?? 0) < mediumMs / 2) {
       const medium = () => readWithin(this.#medium, reading, mediumMs);
-      const rows = await this.#mediumSlot.run(medium, isKnown);
+      const rows = await this.#mediumSlot.run(medium, claim);
       if (rows !== null) return rows;
     }
-    return await this.#longSlots.run(() => readFrom(this.#long, reading), isKnown);
+    return await this.#longSlots.run(() => readFrom(this.#long, reading), claim);
   }
 
   /** Starts a reader for the next run. With two queries, a spare too: one may become slow and hold up the first. */
@@ -162,12 +167,6 @@ export class LiveReaders {
     this.#isShared ||= sql !== this.#firstRepeated;
     if (this.#quick.size === 0 || this.#isShared) this.#quick.startSpare();
   }
-}
-
-type Tables = Reading<unknown>["tables"];
-
-function overlap(some: Tables, others: Tables): boolean {
-  return some === null || others === null || some.some((table) => others.includes(table));
 }
 
 /** This machine, with readers at a lower priority. */

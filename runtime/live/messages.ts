@@ -41,6 +41,7 @@ export type LiveCommand =
     }
   /** Requests the next page for a listener that has not joined. @param after if set, the changes after this one. */
   | { readonly type: "read"; readonly listener: number; readonly after: number | null }
+  /** May also come before the answer to `follow`, which is then a failure. */
   | { readonly type: "leave"; readonly listener: number }
   | { readonly type: "find"; readonly call: number; readonly id: string }
   | { readonly type: "list"; readonly call: number }

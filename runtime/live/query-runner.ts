@@ -16,6 +16,7 @@ import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "./live-schema.ts";
 import type { Instruction } from "./nondeterminism.ts";
 import { type Pace, usualPace } from "./pace.ts";
+import { unknownPlan } from "./query-plan.ts";
 import { RunMemory } from "./run-memory.ts";
 import { TableSizes } from "./table-sizes.ts";
 
@@ -179,10 +180,11 @@ export class QueryRunner {
     }
   }
 
-  /** SQLite's bytecode for the query. */
+  /** SQLite's bytecode for the query. @param givesUp see `Reading`. */
   async explain(
     { sql, parameters }: Statement,
     isPrompt: boolean,
+    givesUp: () => ServiceError | null,
   ): Promise<readonly Instruction[]> {
     const explain = `EXPLAIN ${sql}`;
     if (!isPrompt && this.readers !== null) {
@@ -190,7 +192,8 @@ export class QueryRunner {
         statement: { sql: explain, parameters },
         timeoutMs: null,
         lastMs: null,
-        tables: null,
+        plan: unknownPlan,
+        givesUp,
         isRepeated: false,
         begin:
           () =>

@@ -1,10 +1,25 @@
 /** Admits one run per reader, so that waiting for a reader does not count against a run's timeout. */
+import type { ServiceError } from "../service/node-service.ts";
+
+export interface Claim {
+  /**
+   * The lowest goes first. Among runs that are expected to finish (rank 0) the oldest does, and among others the newest,
+   * so that a newcomer does not wait behind a flood of costly ones.
+   */
+  readonly rank: () => number;
+  /** @returns why the run should wait no longer; null if it should. */
+  readonly givesUp: () => ServiceError | null;
+}
+
+interface Waiting extends Claim {
+  readonly admit: () => void;
+  readonly refuse: (why: ServiceError) => void;
+}
+
 export class RunSlots {
   #free: number;
-  /** Runs that are expected to finish go first, in order. */
-  readonly #proven: (() => void)[] = [];
-  /** Then the newest of the others, so that a newcomer does not wait behind a flood of costly ones. */
-  readonly #unproven: (() => void)[] = [];
+  /** The oldest first. */
+  readonly #waiting = new Set<Waiting>();
 
   constructor(slots: number) {
     this.#free = slots;
@@ -14,16 +29,42 @@ export class RunSlots {
     return this.#free > 0;
   }
 
-  async run<T>(work: () => Promise<T>, isProven: boolean): Promise<T> {
-    const waiting = isProven ? this.#proven : this.#unproven;
+  /** @throws ServiceError if it gives up waiting. */
+  async run<T>(work: () => Promise<T>, claim: Claim): Promise<T> {
     if (this.#free > 0) this.#free--;
-    else await new Promise<void>((resolve) => waiting.push(resolve));
+    else await new Promise<void>((admit, refuse) => this.#waiting.add({ ...claim, admit, refuse }));
     try {
       return await work();
     } finally {
-      const next = this.#proven.shift() ?? this.#unproven.pop();
-      if (next === undefined) this.#free++;
-      else next();
+      this.#handOn();
+    }
+  }
+
+  dropGivenUp(): void {
+    for (const one of this.#waiting) this.#dropsOut(one);
+  }
+
+  #dropsOut(one: Waiting): boolean {
+    const why = one.givesUp();
+    if (why === null) return false;
+    this.#waiting.delete(one);
+    one.refuse(why);
+    return true;
+  }
+
+  #handOn(): void {
+    let next: Waiting | null = null;
+    let lowest = Infinity;
+    for (const one of this.#waiting) {
+      const rank = one.rank();
+      if (rank > lowest || this.#dropsOut(one)) continue;
+      [next, lowest] = [one, rank];
+      if (rank === 0) break;
+    }
+    if (next === null) this.#free++;
+    else {
+      this.#waiting.delete(next);
+      next.admit();
     }
   }
 }

@@ -98,3 +98,8 @@ export function textOf({ statement: { sql, parameters }, ordered }: LiveRequest)
   const values = Object.entries(parameters).map(([name, value]) => `${name}=${valueText(value)}`);
   return [sql, ordered, ...values].join("\n");
 }
+
+/** Wakes the callers that wait for the subscription to be up to date. */
+export function wake({ waiting }: Subscription, whyOver: string | null): void {
+  for (const resolve of waiting.splice(0)) resolve(whyOver);
+}

@@ -17,7 +17,14 @@ import { type CanaryRequest, orderCanary } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
-import type { LiveInfo, LiveSink, LiveStart, LiveSubscription, UpdateSink } from "./live.ts";
+import type {
+  LiveInfo,
+  LiveRequest,
+  LiveSink,
+  LiveStart,
+  LiveSubscription,
+  UpdateSink,
+} from "./live.ts";
 import {
   type NodeService,
   type PeersWanted,
@@ -292,28 +299,37 @@ export class ClientService {
     }
   }
 
-  /** Subscribes to a live query. The sink is also ended if the caller loses permission. @throws ServiceError */
+  /**
+   * Subscribes to a live query. The sink is also ended if the caller loses permission.
+   * @param signal see `LiveQueries.subscribe`
+   * @throws ServiceError
+   */
   async subscribe(
     caller: Caller,
     asked: Statement,
     start: LiveStart,
     sink: LiveSink,
+    signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     const statement = this.#binder.bind(asked);
-    const check = (): boolean | Promise<boolean> => this.#permitRead(caller, statement);
-    this.running.enter();
-    try {
-      const follow = async (prompt: boolean, schemaVersion: number): Promise<LiveSubscription> => {
+    const check = this.#readCheck(caller, statement);
+    // Only the check counts as a request. A crowd that waits for first runs must not get writes refused.
+    const permit = async (): Promise<Pick<LiveRequest, "prompt" | "reads">> => {
+      this.running.enter();
+      try {
+        const prompt = await check();
         const { inspection } = await this.permissions.statement(caller, statement);
-        const reads = readsOf(inspection);
-        const request = { statement, reads, schemaVersion, prompt, ordered: start.ordered };
-        return await this.node.live.subscribe(request, start, sink);
-      };
-      const found = await withCurrentSchema(this.node, check, follow);
-      return this.#endWhenDenied(found, check, sink);
-    } finally {
-      this.running.leave();
-    }
+        return { prompt, reads: readsOf(inspection) };
+      } finally {
+        this.running.leave();
+      }
+    };
+    return await this.#whilePermitted(check, sink, () =>
+      withCurrentSchema(this.node, permit, (permitted, schemaVersion) => {
+        const request = { statement, ...permitted, schemaVersion, ordered: start.ordered };
+        return this.node.live.subscribe(request, start, sink, signal);
+      }),
+    );
   }
 
   /** Joins an existing subscription by its id. @throws ServiceError */
@@ -328,9 +344,11 @@ export class ClientService {
     if (request === null) {
       throw new ServiceError("not_found", `could not find subscription with id ${id}`);
     }
-    const check = (): boolean | Promise<boolean> => this.#permitRead(caller, request.statement);
-    await check();
-    return this.#endWhenDenied(await this.node.live.resume(id, start, sink), check, sink);
+    const check = this.#readCheck(caller, request.statement);
+    return await this.#whilePermitted(check, sink, async () => {
+      await check();
+      return await this.node.live.resume(id, start, sink);
+    });
   }
 
   /** Reports which rows of a table are written. @param from see `LiveQueries.watch` @throws ServiceError */
@@ -347,13 +365,12 @@ export class ClientService {
       if (reads.length === 1 && reads[0] === foldCase(table)) return reads[0];
       throw noTable(table);
     };
-    let name: string;
-    try {
-      name = await check();
-    } catch (error) {
-      throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
-    }
-    return this.#endWhenDenied(await this.node.live.watch(name, from, sink), check, sink);
+    return await this.#whilePermitted(check, sink, async () => {
+      const name = await check().catch((error: unknown) => {
+        throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
+      });
+      return await this.node.live.watch(name, from, sink);
+    });
   }
 
   /** Lists the live queries. @throws ServiceError */
@@ -362,20 +379,35 @@ export class ClientService {
     return await this.node.live.list();
   }
 
-  #endWhenDenied(
-    found: LiveSubscription,
+  #readCheck(caller: Caller, statement: Statement): () => boolean | Promise<boolean> {
+    return () => this.#permitRead(caller, statement);
+  }
+
+  /** Ends a stream once `check` fails. The permission may be lost even while `begin` waits for the first rows. */
+  async #whilePermitted(
     check: () => unknown,
     sink: Pick<LiveSink, "end">,
-  ): LiveSubscription {
+    begin: () => Promise<LiveSubscription>,
+  ): Promise<LiveSubscription> {
+    const stream: { found?: LiveSubscription; denial?: ServiceError } = {};
     const held = this.#held.watch(check, (why) => {
-      found.stop();
+      stream.denial = why;
+      if (stream.found === undefined) return;
+      stream.found.stop();
       sink.end(why);
     });
     const stop = (): void => {
       this.#held.forget(held);
-      found.stop();
+      stream.found?.stop();
     };
-    return { ...found, stop };
+    try {
+      stream.found = await begin();
+      if (stream.denial !== undefined) throw stream.denial;
+      return { ...stream.found, stop };
+    } catch (error) {
+      stop();
+      throw error;
+    }
   }
 
   async #waitForVersion(

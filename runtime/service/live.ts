@@ -115,9 +115,15 @@ export interface LiveInfo {
 export interface LiveQueries {
   /**
    * The sink gets its first event in a later turn of the event loop.
+   * @param signal says that the client has left. If the first run still waits for a reader, it is given up.
    * @throws ServiceError: `refused` for a query that cannot be live, `bad_parameter` for an unknown `from`.
    */
-  subscribe(request: LiveRequest, start: LiveStart, sink: LiveSink): Promise<LiveSubscription>;
+  subscribe(
+    request: LiveRequest,
+    start: LiveStart,
+    sink: LiveSink,
+    signal?: AbortSignal,
+  ): Promise<LiveSubscription>;
   /** Like `subscribe`, for an existing subscription. @throws ServiceError `not_found` */
   resume(id: string, start: LiveStart, sink: LiveSink): Promise<LiveSubscription>;
   /** A subscription's request, for checking the permissions of a new listener. Null if the id is unknown. */

@@ -11,8 +11,8 @@ import type { Found, SinkNumber, Told, ToWorker } from "./messages.ts";
 const maxFrames = 32;
 
 interface Follower {
-  /** Null until the subscription is established. */
-  found: LiveSubscription | null;
+  /** Ends its subscription, or the wait for it. */
+  stop: () => void;
   isBehind: boolean;
   /** Promises that resolve once the worker has acknowledged `frame` and the client is not behind. */
   waiting: { readonly frame: number; readonly done: () => void }[];
@@ -33,17 +33,19 @@ export class LiveEndpoint {
   /** @param follow starts the subscription that feeds the sink. @throws ServiceError */
   async follow(
     sink: SinkNumber,
-    follow: (sink: LiveSink & UpdateSink) => Promise<LiveSubscription>,
+    follow: (sink: LiveSink & UpdateSink, left: AbortSignal) => Promise<LiveSubscription>,
   ): Promise<Found> {
-    const follower: Follower = { found: null, isBehind: false, waiting: [] };
+    const left = new AbortController();
+    const follower: Follower = { stop: left.abort.bind(left), isBehind: false, waiting: [] };
     this.#followers.set(sink, follower);
     try {
-      const found = await follow({
+      const to = {
         take: (told: Told) => this.#enqueue(sink, follower, told),
         end: (why: ServiceError) => this.#end(sink, why),
-      });
-      // The worker may have exited meanwhile.
-      if (this.#followers.get(sink) === follower) follower.found = found;
+      };
+      const found = await follow(to, left.signal);
+      // The client may have left meanwhile, or the worker exited.
+      if (this.#followers.get(sink) === follower) follower.stop = () => found.stop();
       else found.stop();
       return { id: found.id, hash: found.hash };
     } catch (error) {
@@ -56,7 +58,7 @@ export class LiveEndpoint {
     const follower = this.#followers.get(sink);
     if (follower === undefined) return;
     this.#followers.delete(sink);
-    follower.found?.stop();
+    follower.stop();
     for (const { done } of follower.waiting.splice(0)) done();
   }
 

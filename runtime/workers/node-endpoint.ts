@@ -66,7 +66,7 @@ export class NodeEndpoint {
       },
       reload: () => node.reload(),
       subscribe: ({ request, start, sink }) =>
-        live.follow(sink, (to) => node.live.subscribe(request, start, to)),
+        live.follow(sink, (to, left) => node.live.subscribe(request, start, to, left)),
       resume: ({ id, start, sink }) => live.follow(sink, (to) => node.live.resume(id, start, to)),
       watch: ({ table, from, sink }) => live.follow(sink, (to) => node.live.watch(table, from, to)),
       find: (id) => node.live.find(id),

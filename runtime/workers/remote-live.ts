@@ -70,11 +70,17 @@ export class RemoteLive implements LiveQueries {
     this.#nextSink = nextSink;
   }
 
-  subscribe(request: LiveRequest, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
+  subscribe(
+    request: LiveRequest,
+    start: LiveStart,
+    sink: LiveSink,
+    signal?: AbortSignal,
+  ): Promise<LiveSubscription> {
     return this.#follow(
       (told) => sink.take(told as LiveEvent),
       sink,
       (number) => this.#calls.ask("subscribe", { request, start, sink: number }),
+      signal,
     );
   }
 
@@ -106,6 +112,7 @@ export class RemoteLive implements LiveQueries {
     take: (told: Told) => void | Promise<void>,
     sink: Pick<LiveSink, "end">,
     ask: (number: SinkNumber) => Promise<Found>,
+    signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     const number = this.#nextSink();
     const listener = new Listener(
@@ -117,15 +124,19 @@ export class RemoteLive implements LiveQueries {
       },
     );
     this.#listeners.set(number, listener);
+    const stop = (): void => {
+      if (this.#listeners.delete(number)) this.#send({ type: "stop", sink: number });
+    };
     try {
-      const found = await ask(number);
-      const stop = (): void => {
-        if (this.#listeners.delete(number)) this.#send({ type: "stop", sink: number });
-      };
-      return { ...found, stop };
+      const found = ask(number);
+      if (signal?.aborted === true) stop();
+      signal?.addEventListener("abort", stop);
+      return { ...(await found), stop };
     } catch (error) {
       this.#listeners.delete(number);
       throw error;
+    } finally {
+      signal?.removeEventListener("abort", stop);
     }
   }
 

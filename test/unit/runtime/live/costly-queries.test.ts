@@ -2,7 +2,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { LiveQuery } from "../../../../runtime/live/live-query.ts";
 import { QueryRunner } from "../../../../runtime/live/query-runner.ts";
-import { RunSlots } from "../../../../runtime/live/run-slots.ts";
 import { infoOf, subscriptionOf } from "../../../../runtime/live/subscription.ts";
 import { storeFiles } from "../store/files.ts";
 
@@ -44,24 +43,4 @@ describe("a live query", () => {
     live.running = { staleMs: 0, beganMs: 1000 };
     expect(infoOf(live, 7000)).toMatchObject({ lagSeconds: 7, cost: 0.1 });
   });
-});
-
-test("a run waits for a slot, and gets that of a run that failed", async () => {
-  const slots = new RunSlots(1);
-  let began = false;
-  const first = slots.run(() => Promise.reject(new Error("timeout")), true);
-  const second = slots.run(() => Promise.resolve((began = true)), true);
-  expect(began).toBe(false);
-  await expect(first).rejects.toThrow("timeout");
-  expect(await second).toBe(true);
-});
-
-test("runs that are expected to finish go first, then the newest of the others", async () => {
-  const slots = new RunSlots(1);
-  const order: string[] = [];
-  const names = ["running", "old", "proven 1", "new", "proven 2"];
-  await Promise.all(
-    names.map((name) => slots.run(async () => order.push(name), name.startsWith("proven"))),
-  );
-  expect(order).toEqual(["running", "proven 1", "proven 2", "new", "old"]);
 });

@@ -52,7 +52,11 @@ describe("live queries", () => {
         "failed",
       );
     };
-    const follow = async (sql: string, versions = false): Promise<Subscriber> => {
+    const follow = async (
+      sql: string,
+      versions = false,
+      signal?: AbortSignal,
+    ): Promise<Subscriber> => {
       const inspector = new SqlInspector(() => schema);
       const found = inspector.inspect(sql);
       inspector.close();
@@ -69,8 +73,9 @@ describe("live queries", () => {
         request,
         { from: null, skipRows: false, ordered: false, versions },
         client,
+        signal,
       );
-      await expect.poll(() => client.change, { interval: 5 }).toBe(0);
+      await expect.poll(() => client.change, { interval: 5 }).toBeGreaterThanOrEqual(0);
       return client;
     };
     return { live, write, follow, store };
@@ -107,8 +112,6 @@ describe("live queries", () => {
     const slow = await follow(
       "SELECT count(*) FROM probe, big a, big b WHERE a.id < 200 AND a.v + b.v > n",
     );
-    const endless = (i: number): string =>
-      `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c WHERE a.v + b.v + c.v < n`;
     for (let i = 0; i < 40; i++) await follow(endless(i));
     const kills = vi.spyOn(PooledReader.prototype, "kill");
     onTestFinished(() => kills.mockRestore());
@@ -121,6 +124,85 @@ describe("live queries", () => {
     await follow("SELECT n + 1 FROM probe, json_each('[1]')");
     await expect.poll(() => cellsOf(slow)).toEqual(["[1990000]"]);
     expect(kills.mock.calls.length).toBeLessThan(60);
+  });
+
+  const endless = (i: number, more = ""): string =>
+    `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c ${more} WHERE a.v + b.v + c.v < knob.n`;
+
+  test.each([
+    ["one shape", () => ""],
+    ["many shapes", (i: number) => "CROSS JOIN probe ".repeat(i)],
+  ])(
+    "LQ08: go on before the endless queries of %s on their table have been tried",
+    async (_, more) => {
+      const { write, follow } = started();
+      write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
+      write("INSERT INTO probe VALUES (1, 0)");
+      const flood = (from: number) =>
+        Promise.all(
+          Array.from({ length: 12 }, (_none, i) => follow(endless(from + i, more(from + i)))),
+        );
+      await flood(0);
+      const cheap = await follow("SELECT knob.n FROM knob, json_each('[1]')");
+      await flood(12);
+      const kills = vi.spyOn(PooledReader.prototype, "kill");
+      onTestFinished(() => kills.mockRestore());
+      write("INSERT INTO knob VALUES (1, 0)");
+      await expect.poll(() => cellsOf(cheap), { interval: 5 }).toEqual(["[0]"]);
+      expect(kills.mock.calls.length).toBeLessThan(8);
+    },
+  );
+
+  test("LQ08: give up their first run when their clients leave, or when it has waited too long", async () => {
+    const { live, write, follow } = started();
+    write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
+    write("INSERT INTO knob VALUES (1, 0)");
+    const leaving = new AbortController();
+    const refusals: string[] = [];
+    for (let i = 0; i < 60; i++) {
+      follow(endless(i), false, i % 2 === 0 ? leaving.signal : undefined).catch((error: Error) =>
+        refusals.push(error.message),
+      );
+    }
+    const count = async () => (await live.list()).length;
+    await expect.poll(count).toBe(60);
+    leaving.abort();
+    // Those that have a reader go on: one on trial, one medium and four long.
+    await expect.poll(count).toBeLessThanOrEqual(36);
+    expect(await count()).toBeGreaterThanOrEqual(30);
+    const now = performance.now.bind(performance);
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 30_000);
+    onTestFinished(() => clock.mockRestore());
+    await expect.poll(count).toBeLessThanOrEqual(6);
+    expect(refusals).toContainEqual(expect.stringContaining("has waited 30 s for its first run"));
+  });
+
+  test("LQ01: tell a newcomer of a write that came while their first run had no client", async () => {
+    const { live, write, follow } = started();
+    const sql = "SELECT n FROM probe, json_each('[1]')";
+    const other = await follow("SELECT n FROM probe");
+    const [read, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
+      this: LiveQuery,
+    ) {
+      const replacing = await this.runLater();
+      read.resolve();
+      await go.promise;
+      return replacing;
+    });
+    onTestFinished(() => runs.mockRestore());
+    const leaving = new AbortController();
+    const first = follow(sql, false, leaving.signal).catch(() => null);
+    await read.promise;
+    leaving.abort();
+    write("INSERT INTO probe VALUES (1, 7)");
+    await expect.poll(() => other.change).toBe(1);
+    const second = follow(sql);
+    await expect.poll(() => live.list()).toMatchObject([{}, { listeners: 1 }]);
+    go.resolve();
+    const client = await second;
+    await expect.poll(() => cellsOf(client)).toEqual(["[7]"]);
+    expect(await first).toBeNull();
   });
 
   test.each([
