@@ -1,8 +1,8 @@
 /** Load for live queries, of any node that speaks Corrosion's API: streams that are read with little work, and writes beside them. */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Figure, freshIds, insert } from "./cluster-driver.ts";
-import { LoadConnection, quantile, steadily } from "./http-load.ts";
+import { freshIds, insert } from "./cluster-driver.ts";
+import { LoadConnection, steadily } from "./http-load.ts";
 
 const connectionsForWrites = 16;
 /** Not counted. At this rate V8 takes so long to compile what a version runs through. */
@@ -55,15 +55,17 @@ export class LiveStream {
 }
 
 export interface DelayPlan {
-  /** The first is written to; each is followed. */
-  readonly urls: readonly string[];
+  /** The node that is written to. */
+  readonly writer: string;
+  /** Each of these nodes has a subscriber. */
+  readonly followed: readonly string[];
   readonly perSecond: number;
   readonly seconds: number;
 }
 
-/** From the answer to a write until its line has come to those who follow, on the same node and on the others. */
-export async function measureDelays({ urls, perSecond, seconds }: DelayPlan): Promise<Figure[]> {
-  const [writer] = urls as [string, ...string[]];
+/** @returns for each subscriber, the milliseconds from the answer to each write until its line has come. */
+export async function measureDelays(plan: DelayPlan): Promise<number[][]> {
+  const { writer, followed: urls, perSecond, seconds } = plan;
   const firstId = freshIds();
   const seen = urls.map(() => new Map<number, number>());
   const statement = ["SELECT id, v FROM bench WHERE id >= ?", [firstId]];
@@ -95,24 +97,7 @@ export async function measureDelays({ urls, perSecond, seconds }: DelayPlan): Pr
   await sleep(lateMs);
   for (const stream of [...streams, ...pool]) stream.close();
   const counted = Math.ceil(perSecond * warmUpSeconds);
-  const delays = (nodes: readonly Map<number, number>[]): number[] =>
-    nodes
-      .flatMap((node) =>
-        answeredMs
-          .map((atMs, n) => Math.max(0, (node.get(n) ?? Infinity) - atMs))
-          .filter((_, n) => n >= counted),
-      )
-      .toSorted((a, b) => a - b);
-  const [here = new Map<number, number>(), ...others] = seen;
-  const figures = (where: string, list: readonly number[], goals: readonly number[]): Figure[] =>
-    [0.5, 0.99].map((part, i) => ({
-      label: `a line on ${where}, ${part === 0.5 ? "median" : "p99"}`,
-      value: quantile(list, part),
-      unit: "ms",
-      goal: goals[i] as number,
-    }));
-  return [
-    ...figures("the node that was written to", delays([here]), [2, 10]),
-    ...(others.length === 0 ? [] : figures("the others", delays(others), [10, 30])),
-  ];
+  return seen.map((lines) =>
+    answeredMs.map((atMs, n) => Math.max(0, (lines.get(n) ?? Infinity) - atMs)).slice(counted),
+  );
 }

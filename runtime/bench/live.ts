@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { formatBytes, formatTable } from "../cli/format.ts";
 import { freshIds } from "./cluster-driver.ts";
 import { OwnCluster } from "./cluster-own.ts";
-import { LoadConnection, steadily } from "./http-load.ts";
+import { LoadConnection, quantile, steadily } from "./http-load.ts";
 import { LiveStream, measureDelays } from "./live-load.ts";
 import { costly, measureNeighbours, neighbourSchema } from "./live-neighbours.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
@@ -17,13 +17,13 @@ import { cpuOfTree, useOf } from "./process-use.ts";
 const parts = ["delay", "keyed", "fan", "costly"] as const;
 type Part = (typeof parts)[number];
 
-const usage = `usage: npm run bench live -- [PART…] [--against URL,URL…] [--seconds N] [--synchronous full] [--dir DIR]
+const usage = `usage: npm run bench live -- [PART…] [--against URL,URL,URL] [--seconds N] [--synchronous full] [--dir DIR]
 
   delay           three nodes, 200 writes a second: from the answer of a write to a subscriber's line
   keyed           1,000 subscriptions by key over 100,000 rows, 1,000 changes a second: CPU of the node
   fan             10,000 clients on one subscription: memory of the node
   costly          one write makes live queries costly: how long the clients of cheap ones wait
-  --against URLS  nodes of another system with this API, to run delay on as well
+  --against URLS  three nodes of another system with this API, to run delay on as well
   --seconds N     how long each load lasts (default 10)
   --synchronous X normal (default) or full, which waits for the disk at each commit
   --dir DIR       where the databases stand meanwhile (default: ${tmpdir()})
@@ -51,12 +51,12 @@ export async function run(args: readonly string[]): Promise<void> {
   });
   const seconds = Number(values.seconds);
   const isUnknown = positionals.some((word) => !parts.includes(word as Part));
-  if (values.help || isUnknown || !(seconds >= 1)) {
+  const against = values.against.split(",").filter((url) => url !== "");
+  if (values.help || isUnknown || !(seconds >= 1) || ![0, 3].includes(against.length)) {
     process.stderr.write(usage);
     process.exitCode = 2;
     return;
   }
-  const against = values.against.split(",").filter((url) => url !== "");
   const rows: Row[] = [["", "Patina", against.length > 0 ? "the other" : "", "goal"]];
   for (const part of parts) {
     if (positionals.length > 0 && !positionals.includes(part)) continue;
@@ -79,20 +79,47 @@ export async function run(args: readonly string[]): Promise<void> {
   process.stdout.write(`${formatTable(rows, ["left", "right", "right", "right"]).join("\n")}\n`);
 }
 
+/** Which nodes are written to and followed, and the goals for the median and the 99th percentile in milliseconds. */
+const delayCases = [
+  { what: "a subscriber on the node that is written to", writer: 1, followed: [1], goals: [2, 10] },
+  { what: "a subscriber on another node", writer: 0, followed: [1], goals: [10, 30] },
+  // Last, because its subscriptions outlive their clients. The subscriber on the writer's node is not counted.
+  { what: "the same while every node has one", writer: 0, followed: [0, 1, 2], goals: [10, 30] },
+] as const;
+
+/** @returns for each case its median and its 99th percentile. */
+async function delaysOf(urls: readonly string[], seconds: number): Promise<number[][]> {
+  const figures: number[][] = [];
+  for (const { writer, followed } of delayCases) {
+    const found = await measureDelays({
+      writer: urls[writer] as string,
+      followed: followed.map((i) => urls[i] as string),
+      perSecond: 200,
+      seconds,
+    });
+    const counted = (found.length > 1 ? found.slice(1) : found).flat().sort((a, b) => a - b);
+    figures.push([quantile(counted, 0.5), quantile(counted, 0.99)]);
+  }
+  return figures;
+}
+
 async function delays(
   cluster: OwnCluster,
   against: readonly string[],
   seconds: number,
 ): Promise<Row[]> {
-  const own = await measureDelays({ urls: cluster.urls, perSecond: 200, seconds });
+  const own = await delaysOf(cluster.urls, seconds);
   // They would take turns with the others on the same cores.
   await cluster.stopAll();
-  const other =
-    against.length === 0 ? [] : await measureDelays({ urls: against, perSecond: 200, seconds });
-  const text = (ms: number | undefined): string => (ms === undefined ? "" : `${ms.toFixed(1)} ms`);
-  return own.map(({ label, value, goal }, i) => {
-    return [label, text(value), text(other[i]?.value), `≤ ${text(goal)}`];
-  });
+  const others = against.length === 0 ? [] : await delaysOf(against, seconds);
+  const text = (ms: number): string => `${ms.toFixed(1)} ms`;
+  return delayCases.flatMap(({ what, goals }, i) =>
+    goals.map((goal, n): Row => {
+      const [ms, otherMs] = [own[i]?.[n] as number, others[i]?.[n]];
+      const other = otherMs === undefined ? "" : `${text(otherMs)}, ${(otherMs / ms).toFixed(0)}×`;
+      return [`${what}, ${n === 0 ? "median" : "p99"}`, text(ms), other, `≤ ${text(goal)}`];
+    }),
+  );
 }
 
 async function keyed(cluster: OwnCluster, seconds: number): Promise<Row[]> {
