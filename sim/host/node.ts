@@ -18,7 +18,7 @@ import { carryOver } from "../../core/node/carry-over.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
-import { evCheckpoint, evFree, evTimer } from "../event-kinds.ts";
+import { evCheckpoint, evTimer } from "../event-kinds.ts";
 import type { Kernel } from "../kernel.ts";
 import { Packet, planes } from "../network/packet.ts";
 import { randomHexId } from "../rng.ts";
@@ -26,20 +26,19 @@ import type { DiskFate, NodeSpec } from "../scenario/scenario.ts";
 import type { Disk, SchemaEdit, SimStore } from "../store-factory.ts";
 import * as cost from "./costs.ts";
 import { nextCheckpointUs } from "./checkpoint-schedule.ts";
+import { EventLoop, type Life } from "./event-loop.ts";
 import { answers, message, now, out, timer } from "./handler.ts";
 import { emptyList } from "../../core/base/arrays.ts";
 import { replicaConfig, type ReplicaProfile, type SharedByReplicas } from "./replica-config.ts";
 import { migrate, replicaOf, tellSchema } from "./replica-of.ts";
 import { Sender } from "./sender.ts";
 import { runTask, type Task } from "./task.ts";
-import { type Item, Signal, Waiting } from "./waiting.ts";
+import { type Item, Signal } from "./waiting.ts";
 import type { WallClock } from "./wall-clock.ts";
 import type { World } from "./world-port.ts";
 
 /** Tombstones removed per checkpoint. */
 const forgottenAtOnce = 16;
-
-export type Life = "running" | "paused" | "crashed" | "left";
 
 export class SimNode {
   readonly n: number;
@@ -76,14 +75,10 @@ export class SimNode {
   readonly #world: World;
   readonly #kernel: Kernel;
   readonly #rng: Rng;
-  readonly #waiting = new Waiting();
-  readonly #busyUntilUs: number[];
-  /** The number of items in `#waiting`. Usually 0, which saves looking at the queues. */
-  #queued = 0;
+  readonly #loop: EventLoop;
   /** Transactions held until it is known whether the node may write as its author. Null if it may. */
   #held: Task[] | null = null;
   #freshAuthors = 0;
-  #freeScheduled = false;
   #checkpointScheduled = false;
 
   constructor(
@@ -98,7 +93,7 @@ export class SimNode {
   ) {
     this.#world = world;
     this.#kernel = world.kernel;
-    this.#busyUntilUs = world.busyUntilUs;
+    this.#loop = new EventLoop(world, this, (item) => this.#handleItem(item));
     this.#rng = rng;
     this.n = n;
     this.name = spec.name;
@@ -160,8 +155,7 @@ export class SimNode {
     this.rareEvents = new RareEvents(opened.store.collection);
     this.life = "running";
     this.leaving = false;
-    this.#busyUntilUs[this.n] = this.#kernel.nowUs;
-    this.#freeScheduled = false;
+    this.#loop.start();
     this.#held = this.doubt === "none" ? null : [];
     // The next checkpoint saves whatever a crash left unsaved.
     this.#scheduleCheckpoint();
@@ -186,7 +180,7 @@ export class SimNode {
       this.#runEffects();
     }
     this.#handle({ type: "start", seeds, known: this.#remembered }, cost.timerUs);
-    this.#drainQueue();
+    this.#loop.drain();
   }
 
   crash(fate: DiskFate): void {
@@ -222,10 +216,9 @@ export class SimNode {
     this.replica?.membership.dispose();
     this.replica = null;
     this.sender.clear();
-    this.#queued = 0;
     for (const _ of this.#held ?? []) this.#world.writeFailed(this);
     this.#held = null;
-    this.#waiting.clear((item) => {
+    this.#loop.stop((item) => {
       if (item instanceof Packet) this.#world.network.lose(item, "dead");
       else if (typeof item === "object" && !(item instanceof Signal)) this.#world.writeFailed(this);
     });
@@ -239,8 +232,7 @@ export class SimNode {
   resume(): void {
     assert(this.life === "paused", "a paused node is resumed");
     this.life = "running";
-    this.#waiting.beginRound();
-    this.#drainQueue();
+    this.#loop.resume();
   }
 
   block(): void {
@@ -249,7 +241,7 @@ export class SimNode {
 
   unblock(): void {
     this.sender.unblock(this.#kernel.nowUs);
-    this.#drainQueue();
+    this.#loop.drain();
   }
 
   leave(): void {
@@ -260,43 +252,37 @@ export class SimNode {
 
   /** A packet has come to this machine. */
   arrived(packet: Packet): void {
-    if (this.#isFree() && !this.sender.blocked) {
+    if (this.#loop.isFree && !this.sender.blocked) {
       this.#receive(packet);
       return;
     }
-    if (this.#waiting.addPacket(packet)) {
-      this.#queued++;
-      this.#drainQueue(true);
-    } else this.#world.network.lose(packet, "overflow");
+    if (this.#loop.addPacket(packet)) this.#loop.drain(true);
+    else this.#world.network.lose(packet, "overflow");
   }
 
   signal(event: Event): void {
-    this.#waiting.addSignal(event);
-    this.#queued++;
-    this.#drainQueue();
+    this.#loop.addSignal(event);
+    this.#loop.drain();
   }
 
   timerDue(token: number): void {
-    if (this.#isFree()) {
+    if (this.#loop.isFree) {
       this.#fire(token);
       return;
     }
-    this.#waiting.addTimer(token);
-    this.#queued++;
-    this.#drainQueue(true);
+    this.#loop.addTimer(token);
+    this.#loop.drain(true);
   }
 
   /** Called when the node's busy time is over. */
   free(): void {
-    this.#freeScheduled = false;
-    this.#drainQueue(true);
+    this.#loop.free();
   }
 
   /** Queues a transaction. Returns false if the node is down or the queue is full. */
   submit(task: Task): boolean {
-    if (this.replica === null || !this.#waiting.addTask(task)) return false;
-    this.#queued++;
-    this.#drainQueue();
+    if (this.replica === null || !this.#loop.addTask(task)) return false;
+    this.#loop.drain();
     return true;
   }
 
@@ -315,7 +301,7 @@ export class SimNode {
       this.#fail(error);
       return;
     }
-    this.#spend(cost.checkpointUs);
+    this.#loop.spend(cost.checkpointUs);
     this.#world.checkpointed(this);
   }
 
@@ -328,36 +314,6 @@ export class SimNode {
     this.#checkpointScheduled = true;
     const atUs = nextCheckpointUs(this.n, this.#kernel.nowUs);
     this.#kernel.schedule(atUs, evCheckpoint, this.n, 0, this.boot, null);
-  }
-
-  #isFree(): boolean {
-    return (
-      this.life === "running" &&
-      this.#kernel.nowUs >= (this.#busyUntilUs[this.n] as number) &&
-      (this.#queued === 0 || this.#waiting.isIdle(this.sender.blocked))
-    );
-  }
-
-  /**
-   * Handles queued work until there is none or the process is busy. `last`: the caller has nothing more to do at this
-   * instant, so the clock may skip ahead to when the process is free.
-   */
-  #drainQueue(last = false): void {
-    const { blocked } = this.sender;
-    while (this.life === "running") {
-      const busyUntilUs = this.#busyUntilUs[this.n] as number;
-      if (this.#kernel.nowUs < busyUntilUs) {
-        if (this.#freeScheduled || this.#waiting.isIdle(blocked)) return;
-        if (last && this.#kernel.skipTo(busyUntilUs)) continue;
-        this.#freeScheduled = true;
-        this.#kernel.schedule(busyUntilUs, evFree, this.n, 0, this.boot, null);
-        return;
-      }
-      const item = this.#waiting.next(blocked);
-      if (item === undefined) return;
-      this.#queued--;
-      this.#handleItem(item);
-    }
   }
 
   #handleItem(item: Item): void {
@@ -404,14 +360,14 @@ export class SimNode {
       return;
     }
     if (outcome.type === "failed") {
-      this.#spend(cost.commitUs);
+      this.#loop.spend(cost.commitUs);
       this.#world.writeFailed(this);
       return;
     }
     const { chunks, summary } = outcome;
     this.#world.committed(this, task, chunks, summary);
     const spent = cost.commitCost(chunks);
-    if (chunks.length === 0) this.#spend(spent);
+    if (chunks.length === 0) this.#loop.spend(spent);
     else this.#handle({ type: "committed", chunks, summary }, spent);
   }
 
@@ -470,13 +426,6 @@ export class SimNode {
     this.#world.broke(this, error);
   }
 
-  #spend(us: number): void {
-    const { nowUs } = this.#kernel;
-    const busyUntilUs = this.#busyUntilUs[this.n] as number;
-    const from = busyUntilUs > nowUs ? busyUntilUs : nowUs;
-    this.#busyUntilUs[this.n] = from + us * this.slowFactor;
-  }
-
   #prepareNow(): void {
     now.set(this.#kernel.nowUs, this.clock);
   }
@@ -488,7 +437,7 @@ export class SimNode {
 
   /** Handles one event and the store responses that it leads to. */
   #handle(event: Event, costUs: number): void {
-    this.#spend(costUs);
+    this.#loop.spend(costUs);
     try {
       this.#prepareNow();
       this.#replicaRunning().handle(now, event, out);
@@ -509,7 +458,7 @@ export class SimNode {
       const effect = out[i] as Effect;
       switch (effect.type) {
         case "send":
-          this.sender.send(effect, this.#busyUntilUs[this.n] as number);
+          this.sender.send(effect, this.#loop.busyUntilUs);
           break;
         case "timer":
           this.#kernel.schedule(
@@ -582,8 +531,7 @@ export class SimNode {
     const held = this.#held ?? [];
     this.#held = null;
     for (const task of held) {
-      if (this.#waiting.addTask(task)) this.#queued++;
-      else this.#world.writeFailed(this);
+      if (!this.#loop.addTask(task)) this.#world.writeFailed(this);
     }
   }
 
@@ -595,7 +543,7 @@ export class SimNode {
     const response = runStore(store, now.wallMs, request);
     // Reports the schema change first, because the response already reflects the new schema.
     if (store.followed !== followed) tellSchema(this.#replicaRunning(), store);
-    this.#spend(cost.storeCost(request, response));
+    this.#loop.spend(cost.storeCost(request, response));
     this.#world.stored(this, request, response);
     answers.push({ type: "stored", id: effect.id, response });
   }

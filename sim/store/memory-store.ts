@@ -42,11 +42,12 @@ import type {
 } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
-import { maxChunksPerVersion, maxPayloadBytes, targetChunkBytes } from "../../core/wire/limits.ts";
+import { targetChunkBytes } from "../../core/wire/limits.ts";
 import type { Stamp } from "../../core/wire/row-state.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import { Forgotten } from "./forgotten.ts";
 import { Batch } from "./batch.ts";
+import { assemble, reportBuffered } from "./chunk-buffer.ts";
 import { MemoryCanaries } from "./memory-canaries.ts";
 import { type MemoryInserts, ownInsertsIn } from "./memory-inserts.ts";
 import { MemoryRegion } from "./memory-region.ts";
@@ -60,16 +61,11 @@ import {
   schemaDigest,
   whyWaiting,
 } from "./memory-schema.ts";
+import { chunksOf } from "./own-chunks.ts";
 import { rotOneCell } from "./rot.ts";
 import { serveVersions } from "./serve.ts";
-import {
-  type BrokenCheck,
-  brokenIn,
-  type Check,
-  latestOverwritten,
-  Transaction,
-} from "./transaction.ts";
-import { type PartialVersion, someLiving, StoredVersion, VersionLog } from "./version-log.ts";
+import { type BrokenCheck, brokenIn, type Check, Transaction } from "./transaction.ts";
+import { someLiving, StoredVersion, VersionLog } from "./version-log.ts";
 
 export interface MemoryStoreOptions {
   readonly actor: ActorId;
@@ -270,33 +266,10 @@ export class MemoryStore implements Store {
     this.#beginEra();
   }
 
-  /** Anything that can fail runs before the clock or the version number advances. */
   #commitChanges(wallMs: number, own: VersionLog, changes: readonly NetChange[]): Chunk[] {
-    const payloads = encodeChunks(
-      changes.map((change) => change.sent),
-      this.#options.chunkBytes ?? targetChunkBytes,
-    );
-    const count = payloads.length;
-    if (count > maxChunksPerVersion || payloads.some((bytes) => bytes.length > maxPayloadBytes)) {
-      throw new OpError("SQLITE_TOOBIG", "a row or the whole transaction is too large to be sent");
-    }
-    const hlc = this.#clock.tick(wallMs, latestOverwritten(changes));
-    if (hlc === null) {
-      throw new OpError(
-        "SQLITE_RANGE",
-        "a cell has the last stamp there is and cannot be written again",
-      );
-    }
-    const { actor } = own;
-    const version = own.head + 1;
-    const chunks = payloads.map((payload, index) => ({
-      actor,
-      version,
-      index,
-      count,
-      hlc,
-      payload,
-    }));
+    const { chunkBytes = targetChunkBytes } = this.#options;
+    const chunks = chunksOf(changes, own, this.#clock, wallMs, chunkBytes);
+    const { actor, version, hlc } = chunks[0] as Chunk;
     const stored = new StoredVersion(own, hlc, version, chunks, this.#dead);
     const inserts = changes.flatMap(({ change }) => (this.#state.begins(change) ? change : []));
     if (!this.#inserts.has(actor)) this.#inserts.set(actor, new Map());
@@ -322,57 +295,15 @@ export class MemoryStore implements Store {
       for (const [low, high] of log.held.gaps(from, to)) this.#noteUnsafe(log, low, high);
       log.mark(from, to);
     }
-    for (const { first, have, log } of batch.touched) {
-      const partial = log.partials.get(first.version);
-      if (partial === undefined) continue;
-      partial.listed = false;
-      const { actor, version, count: of } = first;
-      batch.versions.push({ type: "buffered", actor, version, have: have.count, of });
-    }
+    reportBuffered(batch);
     if (this.#isSchemaBehind) this.#followClusterSchema(wallMs, batch);
     return batch.finish(this.summary());
   }
 
   #accept(wallMs: number, chunk: Chunk, batch: Batch): void {
     const log = this.#logOf(chunk.actor);
-    const { actor, version, index, count } = chunk;
-    if (log.held.has(version)) {
-      batch.known(actor, version);
-      return;
-    }
-    if (index >= count || count < 1 || count > maxChunksPerVersion) {
-      batch.versions.push({ type: "rejected", actor, version, why: "chunk index past its count" });
-      return;
-    }
-    if (count === 1 && !log.partials.has(version)) {
-      this.#complete(wallMs, log, [chunk], batch);
-      return;
-    }
-    const partial = this.#buffer(log, chunk, batch);
-    if (partial === null || partial.have.count < count) return;
-    log.partials.delete(version);
-    const whole: Chunk[] = [];
-    for (let i = 0; i < count; i++) whole.push(partial.chunks.get(i) as Chunk);
-    this.#complete(wallMs, log, whole, batch);
-  }
-
-  /** Buffers a chunk. If it contradicts the buffered chunks, drops them all and returns null: either could be wrong. */
-  #buffer(log: VersionLog, chunk: Chunk, batch: Batch): PartialVersion | null {
-    const { actor, version, index, count, hlc } = chunk;
-    let partial = log.partials.get(version);
-    if (partial === undefined) {
-      partial = { log, first: chunk, chunks: new Map(), have: new IntervalSet(), listed: false };
-      log.partials.set(version, partial);
-    } else if (partial.first.count !== count || compareHlc(partial.first.hlc, hlc) !== 0) {
-      log.partials.delete(version);
-      const why = "chunks of one version contradict each other";
-      batch.versions.push({ type: "rejected", actor, version, why });
-      return null;
-    }
-    if (partial.have.add(index) === 1) partial.chunks.set(index, chunk);
-    if (!partial.listed) batch.touch(partial);
-    partial.listed = true;
-    return partial;
+    const whole = assemble(log, chunk, batch);
+    if (whole !== null) this.#complete(wallMs, log, whole, batch);
   }
 
   #complete(wallMs: number, log: VersionLog, chunks: readonly Chunk[], batch: Batch): void {
@@ -621,16 +552,8 @@ export class MemoryStore implements Store {
     const { forgotten } = this.#state;
     store.#source = this;
     for (const log of this.#logs.values()) {
-      const lost = lostOf(log);
-      const markers = log.overwritten.clone();
-      markers.removeAll(lost);
-      const chunks: Chunk[] = [];
-      for (const [version, stored] of log.versions) {
-        if (stored === hidden) markers.add(version);
-        else if (!lost.has(version)) chunks.push(...stored.chunks);
-      }
-      const ranges = markers.ranges().map(([from, to]) => ({ actor: log.actor, from, to }));
-      store.receive(wallMs, chunks, ranges);
+      const { chunks, overwritten } = log.contents(lostOf(log), hidden);
+      store.receive(wallMs, chunks, overwritten);
     }
     store.#source = null;
     store.#collection = this.#collection;

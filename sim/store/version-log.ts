@@ -4,7 +4,7 @@ import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import type { ActorHoldings, Chunk, PartialHolding } from "../../core/node/store.ts";
+import type { ActorHoldings, Chunk, PartialHolding, VersionRange } from "../../core/node/store.ts";
 
 /** A complete version with its content. Also the `Origin` of the state that it wrote. */
 export class StoredVersion extends Origin {
@@ -82,6 +82,26 @@ export class VersionLog {
   shrink(stored: StoredVersion): void {
     assert(stored.log === this && stored.live === 0, "what is dropped is overwritten");
     if (this.versions.delete(stored.version)) this.overwritten.add(stored.version);
+  }
+
+  /**
+   * What a copy of this log is made of.
+   * @param lost versions to leave out.
+   * @param hidden a version to mark as overwritten although it is not.
+   */
+  contents(
+    lost: IntervalSet,
+    hidden: StoredVersion | null,
+  ): { readonly chunks: readonly Chunk[]; readonly overwritten: readonly VersionRange[] } {
+    const markers = this.overwritten.clone();
+    markers.removeAll(lost);
+    const chunks: Chunk[] = [];
+    for (const [version, stored] of this.versions) {
+      if (stored === hidden) markers.add(version);
+      else if (!lost.has(version)) chunks.push(...stored.chunks);
+    }
+    const { actor } = this;
+    return { chunks, overwritten: markers.ranges().map(([from, to]) => ({ actor, from, to })) };
   }
 
   holdings(): ActorHoldings {

@@ -15,22 +15,22 @@ const gossipTests = ["test/unit/core/gossip", "test/unit/core/node"];
 export const storeMutants: readonly Mutant[] = [
   {
     name: "store-applies-an-incomplete-version",
-    file: "sim/store/memory-store.ts",
-    find: `if (partial === null || partial.have.count < count) return;
-    log.partials.delete(version);
-    const whole: Chunk[] = [];
-    for (let i = 0; i < count; i++) whole.push(partial.chunks.get(i) as Chunk);`,
-    replace: `if (partial === null || partial.have.count < count - 1) return;
-    log.partials.delete(version);
-    const whole: Chunk[] = [];
-    for (const held of partial.chunks.values()) whole.push(held);`,
+    file: "sim/store/chunk-buffer.ts",
+    find: `if (partial === null || partial.have.count < count) return null;
+  log.partials.delete(version);
+  const whole: Chunk[] = [];
+  for (let i = 0; i < count; i++) whole.push(partial.chunks.get(i) as Chunk);`,
+    replace: `if (partial === null || partial.have.count < count - 1) return null;
+  log.partials.delete(version);
+  const whole: Chunk[] = [];
+  for (const held of partial.chunks.values()) whole.push(held);`,
     fault: "a version is applied before its last chunk is there",
     sim: large,
     tests: storeTests,
   },
   {
     name: "store-mixes-versions-of-two-stamps",
-    file: "sim/store/memory-store.ts",
+    file: "sim/store/chunk-buffer.ts",
     find: "partial.first.count !== count || compareHlc(partial.first.hlc, hlc) !== 0",
     replace: "partial.first.count !== count",
     fault: "chunks that contradict each other are put together to one version",
@@ -57,8 +57,8 @@ export const storeMutants: readonly Mutant[] = [
   },
   {
     name: "store-power-loss-keeps-markers",
-    file: "sim/store/memory-store.ts",
-    find: "      markers.removeAll(lost);\n",
+    file: "sim/store/version-log.ts",
+    find: "    markers.removeAll(lost);\n",
     replace: "",
     fault: "after a power loss a version counts as held whose successor is gone",
     sim: disks,
