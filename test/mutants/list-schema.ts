@@ -2,7 +2,9 @@
 import type { Mutant, SimTry } from "./mutant.ts";
 
 const sim: readonly SimTry[] = [{ scenario: "schema-changes", seeds: 60 }];
-const tests = ["test/unit/runtime/store/cluster-schema.test.ts"];
+const tests = ["cluster-schema", "destructive-schema", "schema-undo"].map(
+  (name) => `test/unit/runtime/store/${name}.test.ts`,
+);
 
 export const schemaMutants: readonly Mutant[] = [
   {
