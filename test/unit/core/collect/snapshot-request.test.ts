@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { type Address, address } from "../../../../core/base/ids.ts";
+import type { CollectorOptions } from "../../../../core/collect/context.ts";
+import { SnapshotRequest } from "../../../../core/collect/snapshot-request.ts";
+import type { Effect, Now } from "../../../../core/node/event.ts";
+
+test("CT11: after 15 s a node asks any member that is not behind it, since those ahead may have gone", () => {
+  const [self, ahead, level, behind, down] = [1, 2, 3, 4, 5].map((n) => address(`10.0.0.${n}:1`));
+  const members = [self, level, behind, down].map((one) => ({
+    address: one,
+    state: one === down ? "down" : "alive",
+  }));
+  const options = {
+    self,
+    members: { members: () => members },
+    ids: { next: () => 1 },
+    rng: { below: () => 0 },
+  };
+  const request = new SnapshotRequest(options as unknown as CollectorOptions, {
+    ahead: () => ({ peers: [ahead as Address], era: 1 }),
+    isLevel: (_now, member) => member !== behind,
+  });
+  const askedAt = (monoMs: number) => {
+    const out: Effect[] = [];
+    request.ask({ monoMs } as Now, out);
+    return out.flatMap((effect) => (effect.type === "outdated" ? effect.peers : []));
+  };
+  expect([1000, 15_999, 16_000].map(askedAt)).toEqual([[ahead], [ahead], [ahead, level]]);
+});
