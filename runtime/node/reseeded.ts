@@ -1,8 +1,6 @@
 /**
  * Finds the reseed id: a cluster that was restored from a snapshot uses it between peers in place of its cluster id.
  */
-import { randomHexId } from "../process/random.ts";
-import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { holdsDatabase, reseedIdOf, writeReseedId } from "../store/engine/reseed-id.ts";
@@ -32,8 +30,7 @@ export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise
 /** Creates an empty database for the peers of the reseeded cluster to fill. @throws StoreOpenError */
 export async function makeEmpty(path: string, reseedId: number): Promise<void> {
   // Imported lazily, or every node would load the store's code into its main process too.
-  const { SqliteStore } = await import("../store/sqlite-store.ts");
-  const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
-  new SqliteStore({ path, actor, node, schema: null, lock: false }).close();
+  const { openStoreFile } = await import("../store/open-file.ts");
+  openStoreFile(path).close();
   writeReseedId(path, reseedId);
 }

@@ -1,10 +1,9 @@
 /** The row-by-row check of `patina doctor --deep`, for a backup. */
 import { constants, copyFileSync, rmSync } from "node:fs";
-import type { ActorId } from "../../../core/base/ids.ts";
-import { randomHexId } from "../../process/random.ts";
 import { useAnother } from "../../store/engine/backup.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
 
 /**
  * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.
@@ -19,8 +18,7 @@ export function checkRows(backup: string, name: string): void {
   remove();
   try {
     copyFileSync(backup, path, constants.COPYFILE_FICLONE);
-    const actor = randomHexId() as ActorId;
-    store = new SqliteStore({ path, actor, schema: null, lock: false, synchronous: "off" });
+    store = openStoreFile(path, { synchronous: "off" });
     const [problem] = store.check();
     if (problem === undefined) return;
     throw new StoreOpenError(

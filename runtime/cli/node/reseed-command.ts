@@ -11,6 +11,7 @@ import { makeEmpty } from "../../node/reseeded.ts";
 import { partialOf, refusePlace } from "../../store/engine/backup.ts";
 import { holdsDatabase, reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
 import { removeDatabase } from "../../writer/rebuild/database-files.ts";
+import { waitingRegionOf } from "../../writer/rebuild/region-backup.ts";
 import { syncFile, syncFolder } from "../../store/file/sync.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
 import { type ExitCode, exitCodes, usageError } from "../exit-codes.ts";
@@ -135,12 +136,15 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
   try {
     const regional = regionalOfBackup(file, config.gossip.region);
     const former = hasJoined(path, id) ? null : await replaceByEmpty(path, id);
-    const isTaken = bringRegion(file, config);
+    const outcome = bringRegion(file, config);
     const tables = contents.tables.filter(({ name }) => regional.tables.includes(name));
     const rows = tables.map(({ name, rows: count }) => `${name}: ${formatCount(count)}`).join(", ");
-    const what = isTaken
-      ? `took the regional rows of ${regionText(regional.region)} (${rows}), and nothing else`
-      : "has every regional write of this backup already, and maybe later ones; nothing was changed";
+    const taken = `the regional rows of ${regionText(regional.region)} (${rows})`;
+    const what = {
+      taken: `took ${taken}, and nothing else`,
+      held: "has every regional write of this backup already, and maybe later ones; nothing was changed",
+      waits: `${taken} wait in ${waitingRegionOf(path)} for the cluster's tables. If that file is still there once the node has them, stop the node and run this again`,
+    }[outcome];
     return {
       lines: [`${path}: ${what}${formerText(former)}`, startNext],
       json: { reseed_id: id, former, ...backupContentsJson({ ...contents, tables }), regional },

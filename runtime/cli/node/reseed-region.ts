@@ -4,18 +4,24 @@
  */
 import { existsSync, renameSync } from "node:fs";
 import Database from "better-sqlite3";
-import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { reseededEra } from "../../../core/node/collection.ts";
 import { regionalVersions } from "../../../core/node/copy-region.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import { randomHexId } from "../../process/random.ts";
 import { holdsNoRegion } from "../../store/migration/region-change.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
-import { takeRegionBackup, waitingRegionOf } from "../../writer/rebuild/region-backup.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { removeDatabase } from "../../writer/rebuild/database-files.ts";
+import {
+  hasRegionalTables,
+  takeRegionBackup,
+  waitingRegionOf,
+} from "../../writer/rebuild/region-backup.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { giveToNode } from "./restore-command.ts";
+
+export type RegionBrought = "taken" | "held" | "waits";
 
 export interface Regional {
   readonly region: string;
@@ -61,24 +67,24 @@ export function regionalOfBackup(backup: string, region: string): Regional {
  * Merges the backup's regional versions into the node's database. Not even the schema comes along: in an empty database
  * they wait for the cluster's (SC02). Repeating this changes nothing.
  * @param backup a private copy, which is written to and may be moved.
- * @returns false if the node has all of it already. @throws CliError, StoreOpenError
+ * @returns `held` if the node has all of it already; `waits` if it needs the cluster's regional tables first.
+ * @throws CliError, StoreOpenError
  */
-export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): boolean {
-  const from = open(backup, name);
+export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): RegionBrought {
+  const from = openStoreFile(backup, { name });
+  const waiting = waitingRegionOf(path);
   let into: SqliteStore | null = null;
-  let outcome: "waits" | ReturnType<typeof takeRegionBackup>;
+  let outcome: RegionBrought | "refused";
   try {
-    into = open(path, name);
+    into = openStoreFile(path, { name });
     const { engine } = into;
     if (into.region !== from.region && !holdsNoRegion(engine)) {
       const why = `${path} still has the rows of ${regionText(into.region)}; start the node, and run this again once it has moved`;
       throw new CliError(exitCodes.failure, why);
     }
     engine.inTransaction(() => engine.region.keep(from.region));
-    const hasTables = into.tables.some(({ regional }) => regional === true);
-    const waiting = waitingRegionOf(path);
-    if (existsSync(waiting)) outcome = compareWith(waiting, from, name);
-    else if (from.collection.region === undefined || hasTables)
+    if (existsSync(waiting)) outcome = besideWaiting(waiting, from, into);
+    else if (from.collection.region === undefined || hasRegionalTables(into))
       outcome = takeRegionBackup(from, into);
     else outcome = regionalVersions(into).length === 0 ? "waits" : "refused";
     if (outcome === "refused") {
@@ -89,20 +95,33 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
     from.close();
     into?.close();
   }
-  if (outcome !== "waits") return outcome === "taken";
-  renameSync(backup, waitingRegionOf(path));
-  giveToNode(waitingRegionOf(path));
-  return true;
+  if (outcome !== "waits") removeDatabase(waiting);
+  else if (!existsSync(waiting)) {
+    renameSync(backup, waiting);
+    giveToNode(waiting);
+  }
+  return outcome;
 }
 
-/** A second backup is accepted beside one that waits only if it adds nothing. */
-function compareWith(waiting: string, second: SqliteStore, name: string): "held" | "refused" {
-  const first = open(waiting, name);
-  const held = VersionSet.heldIn(first.holdings());
-  first.close();
-  return VersionSet.of(regionalVersions(second)).without(held).ranges().length === 0
-    ? "held"
-    : "refused";
+/**
+ * A second backup is accepted beside one that waits only if it adds nothing. The one that waits is taken in now if the
+ * tables have come by another way than a snapshot.
+ */
+function besideWaiting(
+  waiting: string,
+  second: SqliteStore,
+  into: SqliteStore,
+): RegionBrought | "refused" {
+  const first = openStoreFile(waiting);
+  try {
+    const added = VersionSet.of(regionalVersions(second)).without(
+      VersionSet.heldIn(first.holdings()),
+    );
+    if (added.ranges().length > 0 || first.region !== into.region) return "refused";
+    return hasRegionalTables(into) ? takeRegionBackup(first, into) : "waits";
+  } finally {
+    first.close();
+  }
 }
 
 /**
@@ -110,7 +129,7 @@ function compareWith(waiting: string, second: SqliteStore, name: string): "held"
  * every node that joins must take a snapshot, with which a waiting backup is taken in.
  */
 export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
-  const store = open(backup, name);
+  const store = openStoreFile(backup, { name });
   try {
     const { era, stable, members, free, agreed, region: own } = store.collection;
     const region = own && { ...own, era: reseededEra };
@@ -126,9 +145,4 @@ export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
   } finally {
     store.close();
   }
-}
-
-function open(path: string, name: string): SqliteStore {
-  const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
-  return new SqliteStore({ path, actor, node, name, schema: null, lock: false });
 }

@@ -3,17 +3,16 @@
  * carried over (`core/node/carry-over.ts`), and so are its local tables. The former file is kept beside the new one.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
-import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { carryOver } from "../../../core/node/carry-over.ts";
-import { randomHexId } from "../../process/random.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { takeFreshActor } from "../author-key.ts";
 import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";
-import { takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
+import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./verify-snapshot.ts";
 
 export interface Installed {
@@ -33,7 +32,7 @@ export interface Installed {
  */
 export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): Proof {
   try {
-    openWith(snapshot, schema).close();
+    openStoreFile(snapshot, { schema }).close();
     return { type: "proven" };
   } catch (error) {
     if (error instanceof SchemaRefusedError) return { type: "unfit", why: error.message };
@@ -56,12 +55,14 @@ export function installSnapshot(
   const next = nextOf(path);
   removeDatabase(next);
   renameSync(snapshot, next);
-  const [into, from] = [openWith(next, null), openWith(path, null, region)];
+  const into = openStoreFile(next);
+  const from = openStoreFile(path, region === undefined ? {} : { region });
   const held = from.holdings().length > 0;
   if (signing !== null) takeFreshActor(into, signing);
   const { versions, leftOut } = carryOver(from, into, Date.now(), (chunk) => into.sealed(chunk));
   const backup = waitingRegionOf(path);
-  const isTaken = !existsSync(backup) || takeWaiting(backup, into);
+  const isDue = existsSync(backup) && hasRegionalTables(into);
+  const isTaken = isDue && takeWaiting(backup, into);
   into.saveEpoch(from.epoch);
   from.close();
   carryLocal(path, into.engine.db);
@@ -75,31 +76,19 @@ export function installSnapshot(
   }
   finishInstall(path);
   if (isTaken) removeDatabase(backup);
-  return { written: versions.length, leftOut, aside, regionLeft: isTaken ? null : backup };
+  return {
+    written: versions.length,
+    leftOut,
+    aside,
+    regionLeft: isDue && !isTaken ? backup : null,
+  };
 }
 
 function takeWaiting(backup: string, into: SqliteStore): boolean {
-  const from = openWith(backup, null);
+  const from = openStoreFile(backup);
   try {
     return from.region === into.region && takeRegionBackup(from, into) !== "refused";
   } finally {
     from.close();
   }
-}
-
-/** @param schema null keeps the file's schema */
-function openWith(
-  path: string,
-  schema: readonly SchemaSource[] | null,
-  region?: string,
-): SqliteStore {
-  const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
-  return new SqliteStore({
-    path,
-    actor,
-    node,
-    schema,
-    lock: false,
-    ...(region === undefined ? {} : { region }),
-  });
 }

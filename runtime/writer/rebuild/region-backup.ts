@@ -12,6 +12,11 @@ export function waitingRegionOf(path: string): string {
   return `${path}-region`;
 }
 
+/** Without them, a waiting backup cannot be taken in yet. */
+export function hasRegionalTables({ tables }: SqliteStore): boolean {
+  return tables.some(({ regional }) => regional === true);
+}
+
 /**
  * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
  *   reseed, or has forgotten tombstones since. Either could bring back what the backup has deleted, or the reverse.

@@ -4,9 +4,8 @@
  * example with false markers, but anti-entropy finds that.
  */
 import { renameSync } from "node:fs";
-import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import type { ActorId } from "../../../core/base/ids.ts";
 import type { Chunk, Want } from "../../../core/node/store.ts";
-import { randomHexId } from "../../process/random.ts";
 import { Authors } from "../../security/authors.ts";
 import { readCertificate } from "../../security/certificate-info.ts";
 import { SealCheck } from "../../security/seal-check.ts";
@@ -15,7 +14,8 @@ import { syncFile } from "../../store/file/sync.ts";
 import { missingInSchema, quarantinedVersions } from "../../store/merge/quarantine.ts";
 import { Roots } from "../../store/engine/roots.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
-import { SqliteStore } from "../../store/sqlite-store.ts";
+import { openStoreFile } from "../../store/open-file.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { removeDatabase } from "./database-files.ts";
 
@@ -78,13 +78,8 @@ export async function verifySnapshot(
 }
 
 function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore {
-  const [actor, node] = [randomHexId() as ActorId, randomHexId() as NodeId];
-  return new SqliteStore({
-    path,
-    actor,
-    node,
+  return openStoreFile(path, {
     schema,
-    lock: false,
     synchronous: "normal",
     // The snapshot's triggers and views are untrusted.
     ...(schema === null ? { prepare: (db) => void db.pragma("trusted_schema = OFF") } : {}),

@@ -8,7 +8,7 @@ import { backupCommand } from "../../../../runtime/cli/backup-command.ts";
 import { reseedCommand } from "../../../../runtime/cli/node/reseed-command.ts";
 import { processTerminal } from "../../../../runtime/cli/terminal.ts";
 import { backupDatabase } from "../../../../runtime/store/engine/backup.ts";
-import { reseedIdOf } from "../../../../runtime/store/engine/reseed-id.ts";
+import { reseedIdOf, writeReseedId } from "../../../../runtime/store/engine/reseed-id.ts";
 import { installSnapshot } from "../../../../runtime/writer/rebuild/install-snapshot.ts";
 import { storeFiles } from "../store/files.ts";
 import { rows, sql } from "../store/stores.ts";
@@ -75,7 +75,8 @@ describe("a reseed with regional tables", () => {
     ]);
   });
 
-  test("RG07: a backup whose region has forgotten tombstones waits for the first snapshot, and brings no row back", async () => {
+  /** Makes `later.backup`, after region b has forgotten a tombstone. */
+  function backUpLater(): void {
     const before = open("b");
     sql(before, ["INSERT INTO r VALUES (5, 'stays'), (6, 'gone')"]);
     sql(before, ["DELETE FROM r WHERE id = 6"]);
@@ -84,6 +85,10 @@ describe("a reseed with regional tables", () => {
     while (before.forgetDead(100));
     before.close();
     backupDatabase(at("b"), at("later.backup"));
+  }
+
+  test("RG07: a backup whose region has forgotten tombstones waits for the first snapshot, and brings no row back", async () => {
+    backUpLater();
     await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
     const first = open("a");
     expect(first.collection.era).toBe(reseededEra);
@@ -93,11 +98,27 @@ describe("a reseed with regional tables", () => {
     await expect(join("later.backup", "other")).rejects.toThrow("has rows from another backup");
     await join("later.backup");
     await join("b.backup");
-    expect(printed).toContain("nothing was changed");
+    expect(printed).toContain("wait in");
     installSnapshot(at("b"), at("snapshot"), null);
     const store = open("b");
     expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
     expect([store.collection.region?.era, globSync(at("b-region*"))]).toEqual([reseededEra, []]);
+  });
+
+  test("RG07: a backup waits on while the cluster has no regional tables, and the command takes it in then", async () => {
+    backUpLater();
+    await join("later.backup");
+    expect(printed).toContain("stop the node and run this again");
+    files.open("c", { path: at("c"), schema: schema.slice(0, 1) }).close();
+    backupDatabase(at("c"), at("snapshot"));
+    writeReseedId(at("snapshot"), id);
+    expect(installSnapshot(at("b"), at("snapshot"), null).regionLeft).toBeNull();
+    open("b").close();
+    await join("later.backup");
+    expect(printed).toContain("took the regional rows");
+    const store = open("b");
+    expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
+    expect(globSync(at("b-region*"))).toEqual([]);
   });
 
   test("RG07: says which rows it leaves behind, and the command that it names brings them later", async () => {
