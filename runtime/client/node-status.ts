@@ -117,6 +117,6 @@ export interface Followed {
   readonly cost: number;
   /** Whether the node re-runs the query only for the rows that were written, or for all rows. */
   readonly asks: "keys" | "all";
-  /** Where its last run was: in the process that all subscriptions share, or in a reader process. */
-  readonly runs: "shared" | "reader";
+  /** Where its last run was: in the process that all subscriptions share, or in a reader process. `queued`: it waits for one. */
+  readonly runs: "shared" | "reader" | "queued";
 }

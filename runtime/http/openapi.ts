@@ -175,7 +175,7 @@ const subscription = {
     lag: { ...real, description: "Seconds that a change has waited to be looked at" },
     cost: { ...real, description: "Of a core, in the last minute" },
     asks: { type: "string", enum: ["keys", "all"] },
-    runs: { type: "string", enum: ["shared", "reader"] },
+    runs: { type: "string", enum: ["shared", "reader", "queued"] },
   },
 };
 

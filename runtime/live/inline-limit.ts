@@ -33,6 +33,9 @@ const patternBits = new Map([
 ]);
 /** Those functions may compare each byte of a value with each of the constants. Past this length they are slow. */
 const mostPatternBytes = 100;
+/** Each of these may double the length of a value, and they may be nested. */
+const doubling = new Set(["hex", "quote", "unistr_quote", "json_quote"]);
+const mostDoublings = 6;
 /** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
@@ -114,6 +117,7 @@ function mayBeSlow(program: readonly Instruction[], texts: QueryTexts): boolean 
   const called = program.map(functionOf);
   if (called.includes("zeroblob")) return true;
   if (called.filter((name) => name === "replace").length > 2) return true;
+  if (called.filter((name) => doubling.has(name ?? "")).length > mostDoublings) return true;
   const formats = called.includes("printf") || called.includes("format");
   const all = [...texts.sql, ...texts.parameters];
   return formats && all.some((text) => typeof text === "string" && wideFormat.test(text));

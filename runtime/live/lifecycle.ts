@@ -1,6 +1,5 @@
 /** Adds, restores, ends and removes subscriptions, and tells the node how many there are and which tables they read. */
 import { randomUUID } from "node:crypto";
-import type { LiveRoom } from "../config/memory.ts";
 import type { LiveRequest } from "../service/live.ts";
 import { plainError } from "../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
@@ -15,10 +14,12 @@ import { type Subscription, wake } from "./subscription.ts";
 export class Lifecycle {
   readonly memory: LiveMemory;
   readonly #parts: EngineParts;
+  readonly #slow: LiveOptions["slow"];
   /** The tables that were reported last, as JSON. */
   #watched = "";
 
-  constructor(parts: EngineParts, room: LiveRoom) {
+  constructor(parts: EngineParts, { room, slow }: LiveOptions) {
+    this.#slow = slow;
     this.#parts = parts;
     this.memory = new LiveMemory({
       room,
@@ -29,7 +30,7 @@ export class Lifecycle {
   }
 
   /** Adds the subscriptions that a previous process left in the log. */
-  restore({ slow, room, wasTooLarge, awaited: ids }: LiveOptions): void {
+  restore({ room, wasTooLarge, awaited: ids }: LiveOptions): void {
     const { log, publisher, subscriptions, turns } = this.#parts;
     const awaited = new Set(ids);
     const loaded = log.load(({ id, request }, bytes) => {
@@ -43,7 +44,6 @@ export class Lifecycle {
       const { n, id, request, columns, rows, lastRow, lastChange, heardMs } = kept;
       const live = this.#add(request, { n, id, heardMs }, new ResultList(rows, lastRow));
       live.query.columns = columns;
-      live.query.isSlow = slow === "all" || slow.includes(id);
       live.lastChange = lastChange;
       live.keptChange = kept.keptChange;
       live.isAwaited = awaited.has(id);
@@ -89,6 +89,7 @@ export class Lifecycle {
       list,
     );
     const live = subscriptions.add(query, known);
+    query.isSlow = this.#slow === "all" || this.#slow.includes(live.hash);
     query.isWanted = () => live.listeners.size > 0;
     turns.relevance.add(query);
     return live;

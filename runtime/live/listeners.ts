@@ -11,8 +11,11 @@ import type { Subscription } from "./subscription.ts";
 
 /** The most rows or changes in a page. */
 const pageRows = 1000;
-/** A page also ends with the row that takes it past this many characters. */
-const pageLength = 256 * 1024;
+/**
+ * A page also ends with the row that takes it past its length in characters. Each listener that has not caught up may
+ * have one on its way, so pages shrink as the crowd grows.
+ */
+const pageLength = { most: 256 * 1024, least: 4096, ofAll: 2 * 1024 * 1024 };
 
 interface Listener {
   readonly live: Subscription;
@@ -27,6 +30,8 @@ export class Listeners {
   readonly #log: LiveLog;
   readonly #send: (answer: LiveAnswer) => void;
   readonly #all = new Map<number, Listener>();
+  /** Those that read page by page. */
+  readonly #paging = new Set<number>();
 
   constructor(log: LiveLog, send: (answer: LiveAnswer) => void) {
     this.#log = log;
@@ -38,6 +43,7 @@ export class Listeners {
     const rows =
       from !== null || skipRows ? null : { all: query.result.rows, at: -1, change: lastChange };
     this.#all.set(number, { live, versions, rows, after: from ?? lastChange });
+    this.#paging.add(number);
     if (versions) live.wantVersions = true;
   }
 
@@ -47,13 +53,17 @@ export class Listeners {
 
   /** Drops the listeners of a subscription that has ended. */
   forget(live: Subscription): void {
-    for (const number of live.listeners) this.#all.delete(number);
+    for (const number of live.listeners) {
+      this.#all.delete(number);
+      this.#paging.delete(number);
+    }
   }
 
   leave(number: number): void {
     const listener = this.#all.get(number);
     if (listener === undefined) return;
     this.#all.delete(number);
+    this.#paging.delete(number);
     const { live } = listener;
     live.listeners.delete(number);
     if (live.listeners.size > 0) return;
@@ -75,16 +85,21 @@ export class Listeners {
     }
     if (after !== null) listener.after = after;
     const { live, rows } = listener;
-    const events = rows === null ? this.#changesFor(number, listener) : rowsFor(listener, rows);
+    this.#paging.add(number);
+    const { most, least, ofAll } = pageLength;
+    const length = Math.min(most, Math.max(least, ofAll / this.#paging.size));
+    const events =
+      rows === null ? this.#changesFor(number, listener, length) : rowsFor(listener, rows, length);
     if (events === null) return;
     const joined = listener.rows === null && listener.after === live.lastChange;
+    if (joined) this.#paging.delete(number);
     if (joined && listener.versions) events.push({ type: "applied", versions: live.versions });
     const answer = { type: "page", listener: number, events } as const;
     this.#send({ ...answer, joined: joined ? live.lastChange : null });
   }
 
   /** Returns null, and ends the listener, if the changes that it needs have been purged. */
-  #changesFor(number: number, listener: Listener): LiveEvent[] | null {
+  #changesFor(number: number, listener: Listener, mostLength: number): LiveEvent[] | null {
     const { live, after } = listener;
     if (after === live.lastChange) return [];
     const first = this.#log.firstChange(live.n) ?? live.lastChange + 1;
@@ -97,21 +112,25 @@ export class Listeners {
       this.leave(number);
       return null;
     }
-    const changes = this.#log.changes(live.n, after, pageRows, pageLength);
+    const changes = this.#log.changes(live.n, after, pageRows, mostLength);
     listener.after = changes.at(-1)?.change ?? after;
     return [{ type: "changes", changes }];
   }
 }
 
 /** The next page of initial rows. The last page ends with `ready` and the change that the rows reflect. */
-function rowsFor(listener: Listener, rows: NonNullable<Listener["rows"]>): LiveEvent[] {
+function rowsFor(
+  listener: Listener,
+  rows: NonNullable<Listener["rows"]>,
+  mostLength: number,
+): LiveEvent[] {
   const { columns, tookMs } = listener.live.query;
   const events: LiveEvent[] = rows.at < 0 ? [{ type: "columns", columns }] : [];
   let at = Math.max(0, rows.at);
   const page: LiveRow[] = [];
   for (
     let length = 0;
-    at < rows.all.length && page.length < pageRows && length < pageLength;
+    at < rows.all.length && page.length < pageRows && length < mostLength;
     at++
   ) {
     const row = rows.all[at] as LiveRow;

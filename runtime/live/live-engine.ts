@@ -52,7 +52,7 @@ export class LiveEngine {
     });
     const parts = { send, runner, log, subscriptions, listeners, turns, publisher, background };
     this.#parts = parts;
-    this.#lifecycle = new Lifecycle(parts, room);
+    this.#lifecycle = new Lifecycle(parts, options);
     this.#runs = new Runs(parts, this.#lifecycle);
     this.#admissions = new Admissions(parts, this.#lifecycle, this.#runs);
     this.#lifecycle.restore(options);

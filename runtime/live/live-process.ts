@@ -17,6 +17,7 @@ import type {
 } from "../service/live.ts";
 import { type NodeService, ServiceError, type TableChange } from "../service/node-service.ts";
 import { errorOf } from "../service/result.ts";
+import { Blame, isStuck, type Ping } from "./blame.ts";
 import { Follower, type Followers, type RunResult } from "./followers.ts";
 import { removeLog } from "./live-log.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions } from "./messages.ts";
@@ -47,9 +48,6 @@ export interface LiveProcessOptions
 /** How long the process stays alive without subscriptions. */
 const idleMs = 60_000;
 const pingMs = 1000;
-/** The process is stuck if a ping is unanswered after this much CPU time or, if that is unknown, wall time. */
-const stuckWorkMs = 2500;
-const stuckWaitMs = 30_000;
 /** After more exits than this within `endsMs`, the process is not restarted. */
 const maxEnds = 5;
 const endsMs = 60_000;
@@ -86,20 +84,15 @@ export class LiveProcess implements LiveQueries {
   #unwatch: (() => void) | null = null;
   #tables: ReadonlySet<string> | null = new Set();
   #forgetSchema: (() => void) | null = null;
-  readonly #slow = new Set<string>();
-  /** Set if the process got stuck and the query at fault is unknown. */
-  #areAllSlow = false;
-  /** The subscription whose query the process began last. */
-  #lastStartedId = "";
-  #lastStartedSql = "";
+  readonly #blame = new Blame();
+  /** Set from a kill for a stuck query that is now known, until the process has ended. */
+  #hasCulprit = false;
   /** Set from a kill for memory until the next process starts. */
   #wasTooLarge = false;
-  /** `#lastStartedId` at the last kill for memory. */
-  #suspectId: string | null = null;
   readonly #exitTimes: number[] = [];
   #idleTimer: NodeJS.Timeout | null = null;
   #pinging: NodeJS.Timeout | null = null;
-  #ping: { readonly sinceMs: number; readonly workedMs: number | null } | null = null;
+  #ping: Ping | null = null;
   /** Whether the process has answered yet. Until then it is starting, and is not pinged. */
   #hasAnswered = false;
   #closed = false;
@@ -159,9 +152,7 @@ export class LiveProcess implements LiveQueries {
     }
     if (this.#wasTooLarge) return true;
     this.#wasTooLarge = true;
-    // A query at work in two kills may need the memory inside SQLite. In a reader, it alone is ended.
-    if (this.#lastStartedId === this.#suspectId) this.#slow.add(this.#lastStartedId);
-    this.#suspectId = this.#lastStartedId;
+    this.#blame.tooLarge();
     host.kill();
     return true;
   }
@@ -262,8 +253,7 @@ export class LiveProcess implements LiveQueries {
   #onMessage(answer: LiveAnswer): void {
     switch (answer.type) {
       case "begun":
-        this.#lastStartedId = answer.id;
-        this.#lastStartedSql = answer.sql;
+        this.#blame.last = answer;
         break;
       case "page":
         this.#page(answer);
@@ -380,7 +370,7 @@ export class LiveProcess implements LiveQueries {
       () => this.#onExit(host),
     );
     this.#host = host;
-    const slow = this.#areAllSlow ? "all" : [...this.#slow];
+    const { slow } = this.#blame;
     const { room = fitLive(Infinity) } = this.#options;
     const awaited = [...new Set(Array.from(this.#followers.values(), ({ id }) => id))];
     const past = { slow, awaited, wasTooLarge: this.#wasTooLarge } as const;
@@ -434,7 +424,9 @@ export class LiveProcess implements LiveQueries {
       return;
     }
     const nowMs = performance.now();
-    this.#exitTimes.push(nowMs);
+    // That cause is gone, so others must not be ended for it.
+    if (!this.#hasCulprit) this.#exitTimes.push(nowMs);
+    this.#hasCulprit = false;
     this.#options.log?.(
       "warn",
       "the process that keeps live queries has ended and is being restarted",
@@ -498,22 +490,11 @@ export class LiveProcess implements LiveQueries {
       );
       return;
     }
-    const { sinceMs, workedMs: before } = this.#ping;
-    const isStuck =
-      workedMs === null || before === null
-        ? performance.now() - sinceMs > stuckWaitMs
-        : workedMs - before > stuckWorkMs;
-    if (!isStuck) return;
-    if (this.#lastStartedId === "" || this.#slow.has(this.#lastStartedId)) this.#areAllSlow = true;
-    else this.#slow.add(this.#lastStartedId);
-    this.#options.log?.(
-      "warn",
-      "a live query takes too long; it runs in a process of its own from now on",
-      {
-        subscription: this.#lastStartedId,
-        sql: this.#lastStartedSql,
-      },
-    );
+    if (!isStuck(this.#ping, workedMs)) return;
+    this.#hasCulprit = this.#blame.stuck();
+    const { id: subscription = "", sql = "" } = this.#blame.last ?? {};
+    const what = "a live query takes too long; it runs in a process of its own from now on";
+    this.#options.log?.("warn", what, { subscription, sql });
     host.kill();
   }
 }

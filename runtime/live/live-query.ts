@@ -5,7 +5,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { beginWork } from "../process/clock.ts";
-import type { LiveRequest } from "../service/live.ts";
+import type { LiveInfo, LiveRequest } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { isExplaining } from "../service/query-rules.ts";
 import { callsFunctions, countsVisits, mostRowsInline } from "./inline-limit.ts";
@@ -64,7 +64,10 @@ export class LiveQuery implements QueryDependencies {
   /** The CPU time of the last full run; null before the first. */
   #fullRunMs: number | null = null;
   #isQuick = true;
-  #ranInReader = false;
+  /** Where its last run was, or its current one is. */
+  place: LiveInfo["runs"] = "shared";
+  /** Since when a reader has been on its current run; null if none is. */
+  readingSinceMs: number | null = null;
   /** See `mostRowsInline`. */
   #mostRowsInline: number | null = null;
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
@@ -211,11 +214,6 @@ export class LiveQuery implements QueryDependencies {
     return this.#areKeysSafe;
   }
 
-  /** Whether its last run was in a reader process. */
-  get ranInReader(): boolean {
-    return this.#ranInReader;
-  }
-
   /** Whether a re-run by key has begun, and continues in the next turn. */
   get isUnderWay(): boolean {
     return this.#keyedRun !== null;
@@ -246,7 +244,7 @@ export class LiveQuery implements QueryDependencies {
     const byKey = this.result.byKey;
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
-    this.#ranInReader = false;
+    this.place = "shared";
     this.#runner.beginRun();
     try {
       if (!isFull) return this.#runKeys(keyed, byKey, written, run);
@@ -353,7 +351,7 @@ export class LiveQuery implements QueryDependencies {
     const schemas = this.#schemas;
     this.#written = new Map();
     this.#keyedRun = null;
-    this.#ranInReader = true;
+    this.place = "queued";
     const run = (this.#readRows = memory.begin());
     const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
@@ -363,6 +361,10 @@ export class LiveQuery implements QueryDependencies {
       plan: this.#plan,
       givesUp: () => this.#givesUp(untilMs),
       isRepeated: !this.#areKeysSafe,
+      reads: (isReading) => {
+        this.place = isReading ? "reader" : "queued";
+        this.readingSinceMs = isReading ? performance.now() : null;
+      },
       begin: () => {
         let count = 0;
         memory.add(run, -run.bytes);
@@ -372,12 +374,14 @@ export class LiveQuery implements QueryDependencies {
         };
       },
     });
-    const { columns, rows, tookMs } = await reading.catch((error: unknown) => {
-      memory.end(run);
-      const isLate = error instanceof ServiceError && error.code === "timeout";
-      if (!isLate || !this.#isRecursive) throw error;
-      throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
-    });
+    const { columns, rows, tookMs } = await reading
+      .finally(() => (this.place = "reader"))
+      .catch((error: unknown) => {
+        memory.end(run);
+        const isLate = error instanceof ServiceError && error.code === "timeout";
+        if (!isLate || !this.#isRecursive) throw error;
+        throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
+      });
     if (schemas !== this.#schemas) {
       memory.end(run);
       return null;

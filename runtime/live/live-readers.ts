@@ -12,7 +12,7 @@ import { type ReaderHost, thisMachine } from "../readers/reader-host.ts";
 import { ReaderPool, StepTooLongError } from "../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
 import type { QueryPlan } from "./query-plan.ts";
-import { RunSlots } from "./run-slots.ts";
+import { FairRanks, RunSlots } from "./run-slots.ts";
 import { Suspects } from "./suspects.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
@@ -23,10 +23,14 @@ const shortStepMs = 100;
 const trialMs = 1000;
 const mediumMs = 3000;
 const mediumPriority = 10;
+/** The runs that are handed to each quick reader at a time. The others wait where shapes can take turns. */
+const quickDepth = 4;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
 /** The size limit of one subscription's result. */
 const maxBytes = 128 * 1024 * 1024;
+
+const suspected = new ServiceError("internal", "the run must go on trial");
 
 export interface ReadRows<T> {
   readonly columns: readonly string[];
@@ -44,6 +48,8 @@ export interface Reading<T> {
   readonly givesUp: () => ServiceError | null;
   /** Whether its later runs will need a reader too. */
   readonly isRepeated: boolean;
+  /** Called each time it gets a reader (true), and when it has left that reader. */
+  readonly reads?: (isReading: boolean) => void;
   /** Called each time the run begins. @returns a function that converts a row, or stops the run by throwing. */
   readonly begin: () => (row: readonly unknown[]) => T;
 }
@@ -53,6 +59,8 @@ export class LiveReaders {
   readonly #trial: ReaderPool;
   readonly #medium: ReaderPool;
   readonly #long: ReaderPool;
+  readonly #quickSlots: RunSlots;
+  readonly #quickTurns = new FairRanks();
   readonly #trialSlot = new RunSlots(1);
   readonly #mediumSlot = new RunSlots(1);
   readonly #longSlots: RunSlots;
@@ -80,6 +88,7 @@ export class LiveReaders {
       maxReaders: 2 * readers,
       host: yielding(leastPriority),
     });
+    this.#quickSlots = new RunSlots(quickDepth * readers);
     this.#longSlots = new RunSlots(2 * readers);
   }
 
@@ -98,7 +107,8 @@ export class LiveReaders {
 
   /** Call now and then. */
   dropGivenUp(): void {
-    for (const slots of [this.#trialSlot, this.#mediumSlot, this.#longSlots]) slots.dropGivenUp();
+    for (const slots of [this.#quickSlots, this.#trialSlot, this.#mediumSlot, this.#longSlots])
+      slots.dropGivenUp();
   }
 
   /** @throws ServiceError */
@@ -114,14 +124,18 @@ export class LiveReaders {
     this.#keepReady(reading);
     const run = new AbortController();
     this.#quickRuns.set(run, reading.plan);
+    const rank = this.#quickTurns.enter(reading.plan.shape);
     let isTooLong: boolean;
     try {
-      return await readFrom(this.#quick, reading, run.signal);
+      const read = () => readFrom(this.#quick, reading, run.signal);
+      const givesUp = () => (run.signal.aborted ? suspected : reading.givesUp());
+      return await this.#quickSlots.run(read, { rank: () => rank, givesUp });
     } catch (error) {
       isTooLong = error instanceof StepTooLongError;
       if (!isTooLong && !run.signal.aborted) throw error;
     } finally {
       this.#quickRuns.delete(run);
+      this.#quickTurns.leave(reading.plan.shape, rank);
     }
     if (isTooLong) this.#moveSuspects(reading.plan);
     // A killed reader is replaced first. Starting others at the same time would delay that.
@@ -133,6 +147,7 @@ export class LiveReaders {
   #moveSuspects(slow: QueryPlan): void {
     const isSuspect = this.#suspects.turnedSlow(slow, performance.now());
     for (const [run, plan] of this.#quickRuns) if (isSuspect(plan)) run.abort();
+    this.#quickSlots.dropGivenUp();
   }
 
   /** @returns null if it took too long. */
@@ -211,10 +226,23 @@ async function started(readers: ReaderPool): Promise<void> {
 
 async function readFrom<T>(
   readers: ReaderPool,
-  { statement, timeoutMs, begin }: Reading<T>,
+  reading: Reading<T>,
   signal?: AbortSignal,
 ): Promise<ReadRows<T>> {
   if (readers.size === 0) await started(readers);
+  reading.reads?.(true);
+  try {
+    return await readRows(readers, reading, signal);
+  } finally {
+    reading.reads?.(false);
+  }
+}
+
+async function readRows<T>(
+  readers: ReaderPool,
+  { statement, timeoutMs, begin }: Reading<T>,
+  signal?: AbortSignal,
+): Promise<ReadRows<T>> {
   const take = begin();
   const request = { ...statement, timeoutMs, ...(signal === undefined ? {} : { signal }) };
   const { columns, batches, workedMs } = await readers.query(request);

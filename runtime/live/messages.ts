@@ -6,6 +6,7 @@ import type { LiveRoom } from "../config/memory.ts";
 import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
+import type { Begun } from "./blame.ts";
 
 export interface LiveOptions {
   /** Of the database. */
@@ -16,7 +17,7 @@ export interface LiveOptions {
   readonly keepMs: number;
   /** The approximate size limit of the log. */
   readonly logBytes: number;
-  /** Subscriptions whose queries once blocked the process. They run in reader processes. */
+  /** The hashes of the queries that once blocked the process. They run in reader processes. */
   readonly slow: readonly string[] | "all";
   readonly room: LiveRoom;
   /** The subscriptions whose clients are about to rejoin. */
@@ -97,6 +98,6 @@ export type LiveAnswer =
   /** The tables to watch for changes, in lower case; null for all. */
   | { readonly type: "tables"; readonly tables: readonly string[] | null }
   /** The process is starting this subscription's query, which may take long. */
-  | { readonly type: "begun"; readonly id: string; readonly sql: string }
+  | ({ readonly type: "begun" } & Begun)
   /** The number of subscriptions has changed. */
   | { readonly type: "count"; readonly subscriptions: number };

@@ -68,3 +68,22 @@ export class RunSlots {
     }
   }
 }
+
+/** Ranks by which groups take turns (fair queueing): each run comes after the last of its group, or else next. */
+export class FairRanks {
+  /** The highest rank of each group that has runs. */
+  readonly #last = new Map<string, number>();
+  /** The rank of the run that ended last. */
+  #now = 0;
+
+  enter(group: string): number {
+    const rank = Math.max(this.#now, this.#last.get(group) ?? 0) + 1;
+    this.#last.set(group, rank);
+    return rank;
+  }
+
+  leave(group: string, rank: number): void {
+    this.#now = rank;
+    if (this.#last.get(group) === rank) this.#last.delete(group);
+  }
+}

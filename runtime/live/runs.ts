@@ -37,6 +37,7 @@ export class Runs {
     const { log, publisher, turns } = this.#parts;
     const { n, id, query } = live;
     live.busy = true;
+    live.running = { staleMs: performance.now() };
     live.versions = this.versions;
     const schemaChanges = this.#schemaChanges;
     let replacing: Replacing;
@@ -61,6 +62,7 @@ export class Runs {
     // The first run has worked out more exactly what the query depends on.
     turns.relevance.add(query);
     live.opening = null;
+    live.running = null;
     live.busy = false;
     // The schema changed during the first run.
     if (schemaChanges !== this.#schemaChanges) turns.outdate(live);
@@ -89,11 +91,11 @@ export class Runs {
   }
 
   /** Tells the node whom to blame if this process stops answering. */
-  #announce({ id, query }: Subscription): void {
+  #announce({ id, hash, query }: Subscription): void {
     if (this.#lastStartedId === id) return;
     this.#lastStartedId = id;
     const sql = query.request.statement.sql.slice(0, loggedSqlLength);
-    this.#parts.send({ type: "begun", id, sql });
+    this.#parts.send({ type: "begun", id, hash, sql });
   }
 
   #runNow(live: Subscription, sinceMs: number | null): void {
@@ -139,7 +141,7 @@ export class Runs {
 
   #begin(live: Subscription, staleMs: number | null): void {
     live.busy = true;
-    live.running = { beganMs: performance.now(), staleMs };
+    live.running = { staleMs };
     this.#parts.turns.relevance.setChanging(live.query, true);
   }
 

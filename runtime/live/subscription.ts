@@ -33,7 +33,7 @@ export interface Subscription {
   /** Whether a run is in progress in a reader, or its rows are still being worked on. */
   busy: boolean;
   /** The run in progress, and since when the writes that it covers have waited. */
-  running: { readonly beganMs: number; readonly staleMs: number | null } | null;
+  running: { readonly staleMs: number | null } | null;
   /** Settled when it has run for the first time. */
   opening: Promise<void> | null;
   /** Called once it is up to date again (with null), or with the reason why it ended. */
@@ -87,9 +87,9 @@ export function infoOf(
     rows: query.result.size,
     change: lastChange,
     lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
-    cost: cost.part(running === null ? 0 : nowMs - running.beganMs),
+    cost: cost.part(nowMs - (query.readingSinceMs ?? nowMs)),
     asks: query.asksKeys ? "keys" : "all",
-    runs: query.ranInReader ? "reader" : "shared",
+    runs: query.place,
   };
 }
 

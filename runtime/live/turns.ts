@@ -1,8 +1,9 @@
 /**
  * Schedules the re-runs of queries. All stale queries run in one turn, from one snapshot, once the rows changed by its
- * commits have been reported. Slow queries pause between runs, so that the others get their turn.
+ * commits have been reported. Slow queries pause between runs, and crowds of queries take turns with the others.
  */
 import type { TableChange } from "../service/node-service.ts";
+import { FairQueue } from "./fair-queue.ts";
 import type { LiveQuery } from "./live-query.ts";
 import type { QueryRunner } from "./query-runner.ts";
 import { Relevance } from "./relevance.ts";
@@ -38,8 +39,7 @@ export class Turns {
     if (live !== undefined) this.mark(live);
   });
   readonly #options: TurnsOptions;
-  /** In the order in which they became stale. */
-  readonly #stale = new Set<Subscription>();
+  readonly #stale = new FairQueue<Subscription>();
   /** Stale only because the schema has changed. Their rows are probably the same, so they run last. */
   readonly #outdated = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */
@@ -93,7 +93,7 @@ export class Turns {
   /** Marks a query as stale. Without listeners, it is not re-run until one returns. */
   mark(live: Subscription): void {
     live.staleMs ??= performance.now();
-    if (live.listeners.size > 0) this.#stale.add(live);
+    if (live.listeners.size > 0) this.#stale.add(live, groupOf);
   }
 
   /** Schedules a full run under a new schema. */
@@ -106,14 +106,14 @@ export class Turns {
   /** Schedules a run without a pause, because a client is waiting for it. */
   hurry(live: Subscription): void {
     live.restsUntilMs = 0;
-    this.#stale.add(live);
+    this.#stale.add(live, groupOf);
     this.soon();
   }
 
   /** Schedules a retry of a run that could not be done this time. */
   again(live: Subscription): void {
     live.restsUntilMs = performance.now() + retryMs;
-    this.#stale.add(live);
+    this.#stale.add(live, groupOf);
     this.#scheduleAt(live.restsUntilMs);
   }
 
@@ -216,6 +216,7 @@ export class Turns {
     const beganMs = performance.now();
     let nextMs = Infinity;
     this.relevance.settle(runner);
+    const { added } = this.#stale;
     for (const live of this.#due()) {
       if (live.busy) continue;
       if (live.listeners.size === 0) {
@@ -235,7 +236,13 @@ export class Turns {
     }
     runner.end();
     ended();
-    if (nextMs === 0) this.soon();
+    if (nextMs === 0 || this.#stale.added > added) this.soon();
     else if (nextMs < Infinity) this.#scheduleAt(nextMs);
   }
+}
+
+/** A write may make thousands of queries stale. Those of other tables, and quicker ones, do not wait for them. */
+function groupOf({ query: { asksAll, tookMs, request } }: Subscription): string {
+  const cost = asksAll ? (tookMs > cheapMs ? "costly" : "cheap") : "keys";
+  return `${cost} ${request.reads?.join() ?? ""}`;
 }

@@ -17,6 +17,7 @@ import { type CanaryRequest, orderCanary } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
+import { holdStream } from "./held-stream.ts";
 import type {
   LiveInfo,
   LiveRequest,
@@ -324,10 +325,15 @@ export class ClientService {
         this.running.leave();
       }
     };
-    return await this.#whilePermitted(check, sink, () =>
+    return await holdStream(this.#held, check, sink, (lost) =>
       withCurrentSchema(this.node, permit, (permitted, schemaVersion) => {
         const request = { statement, ...permitted, schemaVersion, ordered: start.ordered };
-        return this.node.live.subscribe(request, start, sink, signal);
+        return this.node.live.subscribe(
+          request,
+          start,
+          sink,
+          signal === undefined ? lost : AbortSignal.any([lost, signal]),
+        );
       }),
     );
   }
@@ -345,7 +351,7 @@ export class ClientService {
       throw new ServiceError("not_found", `could not find subscription with id ${id}`);
     }
     const check = this.#readCheck(caller, request.statement);
-    return await this.#whilePermitted(check, sink, async () => {
+    return await holdStream(this.#held, check, sink, async () => {
       await check();
       return await this.node.live.resume(id, start, sink);
     });
@@ -365,7 +371,7 @@ export class ClientService {
       if (reads.length === 1 && reads[0] === foldCase(table)) return reads[0];
       throw noTable(table);
     };
-    return await this.#whilePermitted(check, sink, async () => {
+    return await holdStream(this.#held, check, sink, async () => {
       const name = await check().catch((error: unknown) => {
         throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
       });
@@ -381,33 +387,6 @@ export class ClientService {
 
   #readCheck(caller: Caller, statement: Statement): () => boolean | Promise<boolean> {
     return () => this.#permitRead(caller, statement);
-  }
-
-  /** Ends a stream once `check` fails. The permission may be lost even while `begin` waits for the first rows. */
-  async #whilePermitted(
-    check: () => unknown,
-    sink: Pick<LiveSink, "end">,
-    begin: () => Promise<LiveSubscription>,
-  ): Promise<LiveSubscription> {
-    const stream: { found?: LiveSubscription; denial?: ServiceError } = {};
-    const held = this.#held.watch(check, (why) => {
-      stream.denial = why;
-      if (stream.found === undefined) return;
-      stream.found.stop();
-      sink.end(why);
-    });
-    const stop = (): void => {
-      this.#held.forget(held);
-      stream.found?.stop();
-    };
-    try {
-      stream.found = await begin();
-      if (stream.denial !== undefined) throw stream.denial;
-      return { ...stream.found, stop };
-    } catch (error) {
-      stop();
-      throw error;
-    }
   }
 
   async #waitForVersion(

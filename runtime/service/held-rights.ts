@@ -69,7 +69,10 @@ async function denialOf(check: Check): Promise<ServiceError | null> {
 }
 
 /** The result of `work`. @throws ServiceError if the permission is lost first */
-export async function whileHeld<T>({ signal }: HeldRight, work: Promise<T>): Promise<T> {
+export async function whileHeld<T>(
+  { signal }: Pick<HeldRight, "signal">,
+  work: Promise<T>,
+): Promise<T> {
   let stop = (): void => {};
   const lost = new Promise<never>((_, reject) => {
     stop = () => reject(signal.reason as ServiceError);

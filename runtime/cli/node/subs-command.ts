@@ -15,7 +15,7 @@ const head = ["CLIENTS", "LAG", "COST", "ROWS", "RUNS", "ID", "SQL"];
 export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
     const all = await client.subscriptions();
-    const subscriptions = all.toSorted((a, b) => b.cost - a.cost);
+    const subscriptions = all.toSorted((a, b) => b.cost - a.cost || b.lag - a.lag);
     if (flags.json === true) terminal.print(JSON.stringify({ subscriptions }));
     else if (all.length === 0) terminal.talk("nobody follows a query of this node");
     else {
@@ -33,7 +33,9 @@ function cellsOf({ listeners, lag, cost, rows, asks, runs, id, sql }: Followed):
     formatDuration(lag * 1000),
     `${formatDuration(cost * 1000)}/s`,
     formatCount(rows),
-    runs === "reader" ? "in a reader" : asks === "keys" ? "by keys" : "in full",
+    { queued: "queued", reader: "in a reader", shared: asks === "keys" ? "by keys" : "in full" }[
+      runs
+    ],
     id,
     sql.replace(/\s+/g, " ").trim(),
   ];

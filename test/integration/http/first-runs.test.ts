@@ -44,9 +44,9 @@ describe("a client that waits for its first rows", () => {
       }[method]();
       await expect.poll(() => calls.length).toBe(1);
       served.api.reloadTokens([{ ...rights, read: [] }]);
-      await new Promise((resolve) => setImmediate(resolve));
-      release();
       expect((await answer).status).toBe(403);
+      release();
+      await subscribe(served, {}, token);
       await expect.poll(() => served.node.live.listeners).toBe(0);
     },
   );

@@ -40,7 +40,8 @@ describe("a live query", () => {
   test("shows the lag and cost of a run that has not finished", () => {
     const live = subscriptionOf(queryOf(walk), 1, "a", 0);
     live.listeners.add(1);
-    live.running = { staleMs: 0, beganMs: 1000 };
+    live.running = { staleMs: 0 };
+    live.query.readingSinceMs = 1000;
     expect(infoOf(live, 7000)).toMatchObject({ lagSeconds: 7, cost: 0.1 });
   });
 });

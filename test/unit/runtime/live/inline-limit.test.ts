@@ -39,6 +39,7 @@ test.each([
   "SELECT printf('%.*c', x, 'x') FROM a",
   "SELECT format('%99999999d', x) FROM a",
   "SELECT replace(replace(replace(x, 'a', x), 'a', x), 'a', x) FROM a",
+  ...["hex", "quote"].map((name) => `SELECT ${`${name}(`.repeat(7)}x${")".repeat(7)} FROM a`),
   "SELECT instr(x, y) FROM a",
   "SELECT id FROM a WHERE x LIKE '%' || y || '%'",
   `SELECT trim(x, '${"b".repeat(101)}') FROM a`,

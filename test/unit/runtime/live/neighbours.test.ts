@@ -153,6 +153,34 @@ describe("live queries", () => {
     },
   );
 
+  test.each([
+    ["in the shared process", "big", "SELECT n FROM probe"],
+    ["in readers", "big, json_each('[1]')", "SELECT n FROM probe, json_each('[1]')"],
+  ])(
+    "LQ08: are told of a write before a crowd on another table has run %s",
+    async (_, from, sql) => {
+      const { write, follow } = started();
+      write(`INSERT INTO big ${upTo(3000)} SELECT x, x, x FROM c`);
+      const client = await follow(sql);
+      const crowd = await Promise.all(
+        Array.from({ length: 100 }, (_none, i) => follow(`SELECT sum(v) + ${i} FROM ${from}`)),
+      );
+      const told = () => crowd.filter(({ change }) => change !== 0).length;
+      let before = 0;
+      const take = client.take.bind(client);
+      client.take = (event) => {
+        before = told();
+        return take(event);
+      };
+      write("UPDATE big SET v = 0 WHERE id = 1");
+      while (told() === 0) await new Promise((resolve) => setImmediate(resolve));
+      const first = told();
+      write("INSERT INTO probe VALUES (1, 1)");
+      await expect.poll(() => [told(), client.change], { interval: 5 }).toEqual([100, 1]);
+      expect(before).toBeLessThan(Math.min(100, first + 60));
+    },
+  );
+
   test("LQ08: give up their first run when their clients leave, or when it has waited too long", async () => {
     const { live, write, follow } = started();
     write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
@@ -170,6 +198,9 @@ describe("live queries", () => {
     // Those that have a reader go on: one on trial, one medium and four long.
     await expect.poll(count).toBeLessThanOrEqual(36);
     expect(await count()).toBeGreaterThanOrEqual(30);
+    expect(await live.list()).toContainEqual(
+      expect.objectContaining({ runs: "queued", lagSeconds: expect.toSatisfy((lag) => lag > 0) }),
+    );
     const now = performance.now.bind(performance);
     const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 30_000);
     onTestFinished(() => clock.mockRestore());

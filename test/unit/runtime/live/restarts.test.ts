@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../runtime/live/in-thread.ts";
 import { Follower } from "../../../../runtime/live/followers.ts";
 import { type LiveHost, LiveProcess } from "../../../../runtime/live/live-process.ts";
+import type { LiveOptions } from "../../../../runtime/live/messages.ts";
 import type { LiveEvent } from "../../../../runtime/service/live.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";
 
@@ -115,4 +116,74 @@ test("a process that one query keeps busy is killed", async () => {
   const kill = vi.spyOn(host, "kill");
   vi.advanceTimersByTime(2000);
   expect(kill).toHaveBeenCalledOnce();
+});
+
+test("LQ07: queries that block the process in their first run go to readers, however many they are", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const node = new SmallNode(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]);
+  let [workedMs, stuck, kills] = [0, 0, 0];
+  const live = new LiveProcess({
+    node,
+    path: node.path,
+    logPath: null,
+    keepMs: 60_000,
+    logBytes: 1e9,
+    // A process that stops answering once it begins a query that it was not warned of.
+    start: (answer, ended) => {
+      let [slow, isStuck]: [LiveOptions["slow"], boolean] = [[], false];
+      const host = inThread()((told) => {
+        if (isStuck) return;
+        answer(told);
+        isStuck = told.type === "begun" && !slow.includes(told.hash);
+        if (isStuck) stuck++;
+      }, ended);
+      return {
+        send: (command) => {
+          if (command.type === "open") ({ slow } = command.options);
+          host.send(command);
+        },
+        kill: () => {
+          kills++;
+          host.kill();
+        },
+        workedMs: () => (workedMs += 3000),
+      };
+    },
+  });
+  onTestFinished(() => {
+    live.abandon();
+    node.close();
+  });
+  const sink = { take: () => {}, end: () => {} };
+  for (let i = 1; i <= 8; i++) {
+    const asked = { ...request, statement: { sql: `SELECT id + ${i} FROM t`, parameters: [] } };
+    const following = live.subscribe(asked, start, sink);
+    await expect.poll(() => stuck, { interval: 2 }).toBe(i);
+    vi.advanceTimersByTime(2000);
+    (await following).stop();
+  }
+  expect(kills).toBe(8);
+});
+
+test("LQ08: the pages for a crowd of new clients are smaller", async () => {
+  const { node, live } = started();
+  const rows = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1000)";
+  node.store.commitSql(Date.now(), [`INSERT INTO t ${rows} SELECT x FROM c`]);
+  const wide = {
+    ...request,
+    statement: { sql: "SELECT printf('%500d', id) FROM t", parameters: [] },
+  };
+  const pages: number[] = [];
+  const stalled = {
+    take: (event: LiveEvent): void | Promise<void> => {
+      if (event.type !== "rows") return;
+      pages.push(event.rows.length * 500);
+      return new Promise(() => {});
+    },
+    end: () => {},
+  };
+  await Promise.all(Array.from({ length: 300 }, () => live.subscribe(wide, start, stalled)));
+  await expect.poll(() => pages.length).toBe(300);
+  expect(pages.reduce((sum, bytes) => sum + bytes)).toBeLessThan(12e6);
 });
