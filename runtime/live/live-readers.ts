@@ -12,7 +12,7 @@ import { type ReaderHost, thisMachine } from "../readers/reader-host.ts";
 import { ReaderPool, StepTooLongError } from "../readers/reader-pool.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
 import type { QueryPlan } from "./query-plan.ts";
-import { FairRanks, RunSlots } from "./run-slots.ts";
+import { RunSlots } from "./run-slots.ts";
 import { Suspects } from "./suspects.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
@@ -60,7 +60,6 @@ export class LiveReaders {
   readonly #medium: ReaderPool;
   readonly #long: ReaderPool;
   readonly #quickSlots: RunSlots;
-  readonly #quickTurns = new FairRanks();
   readonly #trialSlot = new RunSlots(1);
   readonly #mediumSlot = new RunSlots(1);
   readonly #longSlots: RunSlots;
@@ -124,18 +123,20 @@ export class LiveReaders {
     this.#keepReady(reading);
     const run = new AbortController();
     this.#quickRuns.set(run, reading.plan);
-    const rank = this.#quickTurns.enter(reading.plan.shape);
     let isTooLong: boolean;
     try {
       const read = () => readFrom(this.#quick, reading, run.signal);
       const givesUp = () => (run.signal.aborted ? suspected : reading.givesUp());
-      return await this.#quickSlots.run(read, { rank: () => rank, givesUp });
+      return await this.#quickSlots.run(read, {
+        group: reading.plan.shape,
+        rank: () => 0,
+        givesUp,
+      });
     } catch (error) {
       isTooLong = error instanceof StepTooLongError;
       if (!isTooLong && !run.signal.aborted) throw error;
     } finally {
       this.#quickRuns.delete(run);
-      this.#quickTurns.leave(reading.plan.shape, rank);
     }
     if (isTooLong) this.#moveSuspects(reading.plan);
     // A killed reader is replaced first. Starting others at the same time would delay that.
@@ -160,13 +161,14 @@ export class LiveReaders {
       return rows;
     };
     const rank = (): number => this.#suspects.rank(plan, performance.now());
-    return await this.#trialSlot.run(trial, { rank, givesUp });
+    return await this.#trialSlot.run(trial, { group: plan.shape, rank, givesUp });
   }
 
   /** @param expectedMs null if it has just taken longer than expected. */
   async #readSlow<T>(reading: Reading<T>, expectedMs: number | null): Promise<ReadRows<T>> {
     const { plan, givesUp } = reading;
-    const claim = { rank: () => (expectedMs === null ? 1 + plan.depth : 0), givesUp };
+    const rank = expectedMs === null ? 1 + plan.depth : 0;
+    const claim = { group: `${rank} ${plan.shape}`, rank: () => rank, givesUp };
     if (!this.#longSlots.hasFree && (expectedMs ?? 0) < mediumMs / 2) {
       const medium = () => readWithin(this.#medium, reading, mediumMs);
       const rows = await this.#mediumSlot.run(medium, claim);

@@ -7,7 +7,11 @@ import { type Claim, RunSlots } from "../../../../runtime/live/run-slots.ts";
 import { Suspects } from "../../../../runtime/live/suspects.ts";
 import { ServiceError } from "../../../../runtime/service/node-service.ts";
 
-const ranked = (rank: number): Claim => ({ rank: () => rank, givesUp: () => null });
+const ranked = (rank: number, group = String(rank)): Claim => ({
+  group,
+  rank: () => rank,
+  givesUp: () => null,
+});
 
 describe("a run that waits for a slot", () => {
   test("gets that of a run that failed", async () => {
@@ -28,6 +32,24 @@ describe("a run that waits for a slot", () => {
       names.map((name) => slots.run(async () => order.push(name), ranked(Number(name[0])))),
     );
     expect(order).toEqual(["9 running", "0 old", "0 new", "1 new", "1 old", "2 deep"]);
+  });
+
+  test("LQ08: takes turns with other groups", async () => {
+    const slots = new RunSlots(1);
+    const order: string[] = [];
+    const names = ["a0", "a1", "a2", "a3", "b1", "b2"];
+    await Promise.all(
+      names.map((name) => slots.run(async () => order.push(name), ranked(0, name[0]))),
+    );
+    expect(order).toEqual(["a0", "a1", "b1", "a2", "b2", "a3"]);
+  });
+
+  test("LQ08: is not starved by a crowd of a slightly lower rank", async () => {
+    const slots = new RunSlots(1);
+    const order: number[] = [];
+    const ranks = [...Array.from({ length: 200 }, () => 1), 3];
+    await Promise.all(ranks.map((rank) => slots.run(async () => order.push(rank), ranked(rank))));
+    expect(order.indexOf(3)).toBe(33);
   });
 
   test.each([true, false])(
