@@ -35,6 +35,8 @@ const t0 = 1_780_000_000_000;
 const settleMs = 20_000;
 
 interface Following {
+  /** Whether a schema since the last check, perhaps undone by now, did not let the query run. */
+  wasBroken?: boolean;
   readonly statement: Statement;
   readonly ordered: boolean;
   /** The primary keys of the schema that it was written for. Its ORDER BY breaks ties by them. */
@@ -198,6 +200,7 @@ export class LiveWorld {
     const before = this.#statements;
     this.#statements = storedStatements(this.#reader);
     if (before.join(";") === this.#statements.join(";")) return;
+    for (const one of this.#following) one.wasBroken ||= "type" in this.#fresh(one.statement);
     for (const changed of this.#schemaWatchers) changed();
   }
 
@@ -394,13 +397,17 @@ export class LiveWorld {
       if (client.problem !== null) throw new Error(`${client.problem}: ${what}`);
       const fresh = this.#fresh(statement);
       if (client.ended !== null) {
-        const isRight = "type" in fresh || /columns of the query/.test(client.ended.message);
+        const isRight =
+          "type" in fresh ||
+          following.wasBroken === true ||
+          /columns of the query/.test(client.ended.message);
         if (!isRight) throw new Error(`ended, and can be run: ${what}: ${client.ended.stack}`);
         live?.stop();
         this.#following = this.#following.filter((one) => one !== following);
         continue;
       }
       if ("type" in fresh) throw new Error(`cannot be run, and was not ended: ${what}`);
+      following.wasBroken = false;
       this.compared++;
       if (fresh.length > 0) this.filled++;
       this.changes += client.change ?? 0;

@@ -32,10 +32,11 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
 }, 60_000);
 
 test.each([
-  ["a NULL in the key of a local table whose updates are followed", "a1 83"],
-  ["an order of texts that are no UTF-8", "a6 97"],
-])("LQ01, LQ06: the search once found %s", async (_, seed) => {
-  const world = new LiveWorld(new Draw(createRng(seed)), 0, true, slowPace);
+  ["a NULL in the key of a local table whose updates are followed", "a1 83", 0],
+  ["an order of texts that are no UTF-8", "a6 97", 0],
+  ["a query that ends with its table, which an undo then brings back", "dec26r 151", 2],
+])("LQ01, LQ06: the search once found %s", async (_, seed, readers) => {
+  const world = new LiveWorld(new Draw(createRng(seed)), readers, true, slowPace);
   onTestFinished(() => world.close());
   for (let i = 0; i < 60; i++) await world.step();
   expect(world.compared).toBeGreaterThan(0);
