@@ -108,7 +108,7 @@ export interface LiveInfo {
   readonly cost: number;
   /** How changes are found: by querying only the written rows, or by rerunning the whole query. */
   readonly asks: "keys" | "all";
-  /** Where its last run was: in the process that all subscriptions share, or in a reader process. `queued`: it waits for a reader. */
+  /** Where its last run was: in the process that all share, or in a reader. `queued`: it waits for a reader. */
   readonly runs: "shared" | "reader" | "queued";
 }
 
