@@ -5,8 +5,10 @@
  */
 import type { Value } from "../../core/crdt/value.ts";
 import { lengthOf } from "../readers/bounded-query.ts";
+import type { Parameters } from "../service/node-service.ts";
 import { sizeOf } from "../service/query-rules.ts";
 import type { Instruction } from "./nondeterminism.ts";
+import { bytesOfRound } from "./value-sizes.ts";
 
 /** SQLite runs this many instructions in some ten milliseconds. */
 const mostInstructions = 1_000_000;
@@ -15,8 +17,11 @@ export const visitFunction = "patina_visit";
 /** The SQL function that is given the length of each value before any other function gets the value. It throws too. */
 export const widthFunction = "patina_width";
 
-/** A width or precision of `printf` that is an argument, or large. */
-const wideFormat = /%[-+ #!,.\d]*(?:\*|\d{4})/;
+/** Working on this many bytes of values takes about as long as an instruction. */
+const bytesOfInstruction = 40;
+/** A query that may work on more for a single row is slow. */
+const mostRoundBytes = 256 * 1024;
+
 /** Functions whose time is the product of two lengths, with the bit of the argument that is usually a short constant. */
 const patternBits = new Map([
   ...["like(2)", "like(3)", "glob(2)"].map((name) => [name, 1] as const),
@@ -33,27 +38,23 @@ const patternBits = new Map([
 ]);
 /** Those functions may compare each byte of a value with each of the constants. Past this length they are slow. */
 const mostPatternBytes = 100;
-/** Each of these may double the length of a value, and they may be nested. */
-const doubling = new Set(["hex", "quote", "unistr_quote", "json_quote"]);
-const mostDoublings = 6;
 /** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
-
-/** What a query is made of besides its bytecode. */
-export interface QueryTexts {
-  /** Of the query, and of the views that it may use. */
-  readonly sql: readonly string[];
-  readonly parameters: readonly Value[];
-}
 
 /**
  * How many rows each table of the query may have. Infinity if the work between two result rows is bounded anyway; null
  * if the query may be slow on tables of any size. Not for recursive queries.
  */
-export function mostRowsInline(program: readonly Instruction[], texts: QueryTexts): number | null {
-  if (mayBeSlow(program, texts) || count(program, /^VOpen/) > 0) return null;
-  if (lengthOf(program) !== "long") return Infinity;
+export function mostRowsInline(
+  program: readonly Instruction[],
+  parameters: Parameters,
+): number | null {
+  if (searchesSlowly(program, parameters) || count(program, /^VOpen/) > 0) return null;
+  const roundBytes = bytesOfRound(program, parameters);
+  if (roundBytes > mostRoundBytes) return null;
+  if (lengthOf(program) !== "long" && roundBytes < program.length * bytesOfInstruction)
+    return Infinity;
   // A window reads its rows with several cursors, in loops that the bytecode does not show as such.
   if (count(program, /^OpenDup$/) > 0) return null;
   const loops = loopsOf(program);
@@ -63,14 +64,16 @@ export function mostRowsInline(program: readonly Instruction[], texts: QueryText
   // A list of VALUES is a coroutine that yields each of its rows.
   const values = count(program, /^Yield$/) ** count(program, /^InitCoroutine$/);
   // A row of 200 bytes takes up to four more instructions for each byte of a pattern.
-  const instructions = program.length + 4 * patternBytes(program, texts);
+  const instructions =
+    program.length + 4 * patternBytes(program, parameters) + roundBytes / bytesOfInstruction;
   const rounds = mostInstructions / instructions / values ** times;
   return rounds < 1 ? null : Math.floor(rounds ** (1 / (Math.max(1, overTables) * times)));
 }
 
 /** Whether a re-run for one key is short or stops itself: each of its loops over a table counts the rows it visits. */
-export function countsVisits(program: readonly Instruction[], texts: QueryTexts): boolean {
-  if (mayBeSlow(program, texts)) return false;
+export function countsVisits(program: readonly Instruction[], parameters: Parameters): boolean {
+  if (searchesSlowly(program, parameters)) return false;
+  if (bytesOfRound(program, parameters) > mostRoundBytes) return false;
   const opened = cursorsOf(program, /^OpenRead$/);
   // An index of a table without rowids finds its row by `NotFound`, and always does.
   const skipsNoRow = ({ opcode, p1 }: Instruction): boolean =>
@@ -82,8 +85,9 @@ export function countsVisits(program: readonly Instruction[], texts: QueryTexts)
   });
 }
 
+/** `||` counts as one. */
 export function callsFunctions(program: readonly Instruction[]): boolean {
-  return program.some((instruction) => functionOf(instruction) !== null);
+  return program.some(({ opcode }) => opcode.includes("Func") || opcode === "Concat");
 }
 
 interface Loop {
@@ -106,28 +110,19 @@ function cursorsOf(program: readonly Instruction[], opcodes: RegExp): ReadonlySe
   return new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
 }
 
-/**
- * Whether a function may make a huge value from small ones, or compare two long values at every position. The others
- * take about as long as reading their input.
- */
-function mayBeSlow(program: readonly Instruction[], texts: QueryTexts): boolean {
+/** Whether a function may compare two long values at every position. */
+function searchesSlowly(program: readonly Instruction[], parameters: Parameters): boolean {
   // `p1` of a call has a bit for each constant argument.
   if (program.some(({ p1, p4 }) => ((patternBits.get(p4 ?? "") ?? 0) & ~p1) !== 0)) return true;
-  if (patternBytes(program, texts) > mostPatternBytes) return true;
-  const called = program.map(functionOf);
-  if (called.includes("zeroblob")) return true;
-  if (called.filter((name) => name === "replace").length > 2) return true;
-  if (called.filter((name) => doubling.has(name ?? "")).length > mostDoublings) return true;
-  const formats = called.includes("printf") || called.includes("format");
-  const all = [...texts.sql, ...texts.parameters];
-  return formats && all.some((text) => typeof text === "string" && wideFormat.test(text));
+  return patternBytes(program, parameters) > mostPatternBytes;
 }
 
 /** The length of all constants together, if any of them may be a pattern; else 0. */
-function patternBytes(program: readonly Instruction[], { parameters }: QueryTexts): number {
+function patternBytes(program: readonly Instruction[], parameters: Parameters): number {
   if (!program.some(({ p4 }) => patternBits.has(p4 ?? ""))) return 0;
   let bytes = 0;
-  for (const value of parameters) if (typeof value !== "number") bytes += sizeOf(value);
+  for (const value of Object.values<Value>(parameters))
+    if (typeof value !== "number") bytes += sizeOf(value);
   for (const { opcode, p1, p4 } of program) {
     if (opcode === "String8") bytes += p4?.length ?? 0;
     else if (opcode === "Blob") bytes += p1;

@@ -23,6 +23,7 @@ import type { Run } from "./run-memory.ts";
 import { mapped, type Steps } from "./steps.ts";
 import { type Instruction, findNondeterminism } from "./nondeterminism.ts";
 import { cannotFollow, refuseUnwatchable } from "./unwatchable.ts";
+import { bytesOfRound } from "./value-sizes.ts";
 import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
 
 /** The timeout of the first run. */
@@ -73,6 +74,8 @@ export class LiveQuery implements QueryDependencies {
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
   #callsFunctions = true;
+  /** See `bytesOfRound`. */
+  #roundBytes = 0;
   /** The schema version that these were worked out for. */
   #boundUnder = -1;
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
@@ -127,23 +130,22 @@ export class LiveQuery implements QueryDependencies {
     this.schemaText = schema.text;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
     this.keyed = program === null ? null : this.#keyedBy(program, schema);
-    this.#boundWork(program, schema);
+    this.#boundWork(program);
   }
 
   /** Works out where it may run. That depends on SQLite's plan, which changes with the statistics. */
-  #boundWork(program: readonly Instruction[] | null, schema: LiveSchema): void {
+  #boundWork(program: readonly Instruction[] | null): void {
     this.#boundUnder = this.#runner.schemaVersion;
-    const { statement } = this.request;
-    const { sql, parameters } = statement;
-    const texts = { sql: schema.textsOf(sql), parameters: Object.values<Value>(parameters) };
+    const { parameters } = this.request.statement;
     this.#plan = planOf(program, this.request.reads, this.#isRecursive);
     this.#callsFunctions = program === null || callsFunctions(program);
     this.#mostRowsInline =
-      program === null || this.#isRecursive ? null : mostRowsInline(program, texts);
+      program === null || this.#isRecursive ? null : mostRowsInline(program, parameters);
+    this.#roundBytes = program === null ? 0 : bytesOfRound(program, parameters);
     const isSafe = ({ byKey, keyWidth }: KeyedSource): boolean => {
       const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
       const forKey = this.#runner.programOf({ sql: byKey, parameters }, anyKey);
-      return forKey !== null && countsVisits(forKey, texts);
+      return forKey !== null && countsVisits(forKey, parameters);
     };
     const isAlone = this.#runner.readers === null;
     this.#areKeysSafe = this.keyed?.sources.every((one) => isAlone || isSafe(one)) === true;
@@ -229,7 +231,7 @@ export class LiveQuery implements QueryDependencies {
     if (this.#runner.readers === null) return true;
     if (this.isSlow || !this.request.prompt) return false;
     if (this.#boundUnder !== this.#runner.schemaVersion)
-      this.#boundWork(this.#runner.programOf(this.request.statement), this.#runner.schema);
+      this.#boundWork(this.#runner.programOf(this.request.statement));
     if (!this.asksAll && this.result.byKey !== null) return true;
     const most = this.#mostRowsInline;
     return this.#isQuick && most !== null && this.#runner.haveAtMost(this.request.reads, most);
@@ -245,7 +247,7 @@ export class LiveQuery implements QueryDependencies {
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
     this.place = "shared";
-    this.#runner.beginRun();
+    this.#runner.beginRun(this.#roundBytes);
     try {
       if (!isFull) return this.#runKeys(keyed, byKey, written, run);
       const replacing = this.#runAll(run);

@@ -23,6 +23,8 @@ import { TableSizes } from "./table-sizes.ts";
 const cacheKiB = 8192;
 /** A byte that is passed to a function counts as this many that are only returned. */
 const functionCost = 8;
+/** The limits of `Pace` are for queries that work on at most this many bytes for a row. They shrink for others. */
+const usualRoundBytes = 2048;
 
 /** Stops an inline run that does more than `Pace` allows. */
 export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
@@ -54,6 +56,7 @@ export class QueryRunner {
   #visitsLeft = Infinity;
   /** How many more bytes of values the running query may return, or pass to functions. */
   #bytesLeft = Infinity;
+  #functionCost = functionCost;
 
   /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
   constructor(path: string, readers: number, resultBytes = Infinity, pace = usualPace) {
@@ -66,7 +69,7 @@ export class QueryRunner {
         return 1;
       });
       db.function(widthFunction, (bytes: unknown) => {
-        this.#bytesLeft -= functionCost * Number(bytes);
+        this.#bytesLeft -= this.#functionCost * Number(bytes);
         if (this.#bytesLeft < 0) throw tooMuch;
         return 1;
       });
@@ -118,11 +121,13 @@ export class QueryRunner {
     return tables?.every(isSmall) === true;
   }
 
-  /** Call before an inline run. */
-  beginRun(): void {
+  /** Call before an inline run. @param roundBytes see `bytesOfRound`. */
+  beginRun(roundBytes: number): void {
     if (this.readers === null) return;
-    this.#visitsLeft = this.pace.visitsOfRun;
+    const times = Math.max(1, roundBytes / usualRoundBytes);
+    this.#visitsLeft = this.pace.visitsOfRun / times;
     this.#bytesLeft = this.pace.bytesOfRun;
+    this.#functionCost = functionCost * times;
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */

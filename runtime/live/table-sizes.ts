@@ -2,11 +2,10 @@
 import type { Statement } from "../store/file/db.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import type { LiveTable } from "./live-schema.ts";
+import { columnBytes } from "./value-sizes.ts";
 
 /** No query is quick on more rows, so they are not counted. */
 const largeRows = 100_000;
-/** This many bytes of values take about as long to work on as one more row. */
-const bytesOfRow = 200;
 /** A table is measured again after this long, or when the database has grown by so many pages. */
 const measuredMs = 10_000;
 const grownPages = 500;
@@ -37,7 +36,7 @@ export class TableSizes {
   of(table: LiveTable): number {
     let size = this.#sizes.get(table.name);
     if (size !== undefined) return size;
-    size = this.#bytesOf(table) / bytesOfRow;
+    size = this.#bytesOf(table) / columnBytes;
     // This reads only the pages of an index, and is many times faster than measuring.
     if (size < Infinity) size += this.#number(`count(*) FROM ${quoteName(table.name)}`);
     this.#sizes.set(table.name, size);

@@ -10,10 +10,7 @@ db.exec(
 afterAll(() => void db.close());
 
 const most = (sql: string): number | null =>
-  mostRowsInline(db.prepare(`EXPLAIN ${sql}`).all() as Instruction[], {
-    sql: [sql],
-    parameters: [],
-  });
+  mostRowsInline(db.prepare(`EXPLAIN ${sql}`).all() as Instruction[], []);
 
 test.each([
   ["SELECT y FROM a ORDER BY id LIMIT 9", Infinity, Infinity],
@@ -21,6 +18,8 @@ test.each([
   ["SELECT instr(x, 'a'), trim(y) FROM a WHERE x LIKE '%' || 'a' || '%'", 10_000, 100_000],
   ["SELECT y FROM a ORDER BY x LIMIT 9", 20_000, 100_000],
   ["SELECT x, printf('%5d', count(*)) FROM a GROUP BY x", 10_000, 100_000],
+  ["SELECT json_extract(x, '$.a'), json_object('y', y), x || ':' || y FROM a", 5000, 100_000],
+  [`SELECT count(*) FROM a WHERE x || '${"a".repeat(40_000)}' > y`, 100, 1000],
   ["SELECT count(*) FROM a JOIN b ON b.id = a.x", 20_000, 100_000],
   ["SELECT count(*) FROM a, b WHERE a.x < b.x", 100, 300],
   ["SELECT count(*) FROM a WHERE x NOT IN (SELECT b.x + a.x FROM b, a)", 10, 50],
@@ -29,17 +28,26 @@ test.each([
     1,
     15,
   ],
-])("LQ07: %s runs in the shared process on tables of %d to %d rows", (sql, least, highest) => {
-  expect(most(sql)).toBeGreaterThanOrEqual(least);
-  expect(most(sql)).toBeLessThanOrEqual(highest);
-});
+])(
+  "LQ07: query %# runs in the shared process on tables of a size that fits its cost",
+  (sql, least, highest) => {
+    expect(most(sql)).toBeGreaterThanOrEqual(least);
+    expect(most(sql)).toBeLessThanOrEqual(highest);
+  },
+);
 
 test.each([
   "SELECT hex(zeroblob(x)) FROM a",
   "SELECT printf('%.*c', x, 'x') FROM a",
   "SELECT format('%99999999d', x) FROM a",
   "SELECT replace(replace(replace(x, 'a', x), 'a', x), 'a', x) FROM a",
-  ...["hex", "quote"].map((name) => `SELECT ${`${name}(`.repeat(7)}x${")".repeat(7)} FROM a`),
+  ...["hex", "quote"].map((name) => `SELECT ${`${name}(`.repeat(11)}x${")".repeat(11)} FROM a`),
+  `SELECT x FROM ${"(SELECT x || x AS x FROM ".repeat(12)}a${" LIMIT 9 OFFSET 0)".repeat(12)}`,
+  `SELECT ${"json_array('' || ".repeat(11)}x${")".repeat(11)} FROM a`,
+  "SELECT printf('%' || '99999999d', x) FROM a",
+  "SELECT printf(x, 1) FROM a",
+  "SELECT replace(x, 'a', x) FROM a",
+  "SELECT json_pretty(x, y) FROM a",
   "SELECT instr(x, y) FROM a",
   "SELECT id FROM a WHERE x LIKE '%' || y || '%'",
   `SELECT trim(x, '${"b".repeat(101)}') FROM a`,
