@@ -123,3 +123,6 @@ export function fitLive(memoryBytes: number): LiveRoom {
 export function fitCores(memoryBytes: number, cores: number): number {
   return Math.min(cores, 1 + Math.floor((memoryBytes - idleBytes) / 2 / workerBytes));
 }
+
+/** What a node near its limit refuses: first crowds of new live streams, then requests with a body too. */
+export type Shortage = "none" | "streams" | "requests";

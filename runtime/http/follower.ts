@@ -10,6 +10,8 @@ import type { Outlet } from "./outlets.ts";
 
 /** Proxies close idle connections. Browsers do not pass these keep-alives on to the page. */
 const browserBeatMs = 15_000;
+/** A client with more than its share buffered is behind: further changes wait at their source. */
+const bufferedBytes = { most: 256 * 1024, least: 8192, ofAll: 16 * 1024 * 1024 };
 const comment = ":\n\n";
 const ping = Buffer.from([0x89, 0]);
 
@@ -27,6 +29,9 @@ export class Follower implements Ending {
   #followed: LiveSubscription | null = null;
   /** Output that waits for a later turn of the event loop. */
   #waiting: Buffer[] | null = null;
+  #waitingBytes = 0;
+  /** Settled once that output is written or dropped. Null if nobody waits for that. */
+  #written: PromiseWithResolvers<void> | null = null;
   #heartbeat: NodeJS.Timeout | null = null;
   #isOver = false;
   /** The reason, if `end` was called before `open`. */
@@ -79,22 +84,35 @@ export class Follower implements Ending {
     if (this.#earlyError !== null) this.end(this.#earlyError);
   }
 
-  /**
-   * @param most how many bytes may be buffered before the client counts as behind.
-   * @returns a promise if the client is behind; it resolves once the client catches up or disconnects.
-   */
-  write(bytes: Buffer, most = 0): void | Promise<void> {
-    const outlet = this.#outlet;
-    if (outlet === null || this.#isOver) return;
+  /** @returns a promise if the client is behind; it resolves once the client catches up or disconnects. */
+  write(bytes: Buffer): void | Promise<void> {
+    const { most, least, ofAll } = bufferedBytes;
+    const share = Math.min(most, Math.max(least, ofAll / this.#ctx.streams.inside));
+    return this.#write(bytes, share, this.id);
+  }
+
+  /** As `write`, for a page of first rows. The next would follow at once, so nothing may stay buffered. */
+  writeRows(bytes: Buffer): void | Promise<void> {
+    return this.#write(bytes, 0, `rows of ${this.id}`);
+  }
+
+  /** @param most how many bytes may be buffered before the client counts as behind. @param group see `Turns` */
+  #write(bytes: Buffer, most: number, group: string): void | Promise<void> {
+    const out = this.#outlet?.out;
+    if (out === undefined || this.#isOver) return;
     this.#heartbeat?.refresh();
+    if (this.#waiting === null && this.#ctx.turns.take()) {
+      out.write(bytes);
+      return out.writableLength > most ? flushed(out) : undefined;
+    }
     if (this.#waiting !== null) this.#waiting.push(bytes);
-    else if (this.#ctx.turns.take()) outlet.out.write(bytes);
     else {
       this.#waiting = [bytes];
-      this.#ctx.turns.wait(() => this.#writeWaiting());
+      this.#ctx.turns.wait(() => this.#writeWaiting(), group);
     }
-    const { out } = outlet;
-    if (out.writableNeedDrain && out.writableLength > most) return drained(out);
+    this.#waitingBytes += bytes.length;
+    if (this.#waitingBytes + out.writableLength <= most) return;
+    return (this.#written ??= Promise.withResolvers()).promise.then(() => flushed(out));
   }
 
   /** Corks the output until the next tick, so that the following writes are sent together. */
@@ -105,14 +123,19 @@ export class Follower implements Ending {
   }
 
   #writeWaiting(): void {
-    const waiting = this.#waiting;
-    const outlet = this.#outlet;
-    this.#waiting = null;
-    if (waiting === null || outlet === null) return;
+    const out = this.#outlet?.out;
     // Send the backlog in one write, so that a longer backlog takes no more time.
-    outlet.out.cork();
-    for (const bytes of waiting) outlet.out.write(bytes);
-    outlet.out.uncork();
+    out?.cork();
+    for (const bytes of this.#waiting ?? []) out?.write(bytes);
+    out?.uncork();
+    this.#dropWaiting();
+  }
+
+  #dropWaiting(): void {
+    this.#waiting = null;
+    this.#waitingBytes = 0;
+    this.#written?.resolve();
+    this.#written = null;
   }
 
   /** Ends the stream with an error. */
@@ -127,7 +150,7 @@ export class Follower implements Ending {
     const comesBack = told.code === "shutting_down" || told.code === "slow_consumer";
     const { fullErrors } = this.#options;
     // Drop pending output: the client may have lost the right to see it.
-    this.#waiting = null;
+    this.#dropWaiting();
     // An EventSource reconnects even after a clean end. With its id cleared, it starts over or is refused.
     const id = comesBack ? null : "";
     const json = streamErrorJson(told, fullErrors);
@@ -141,7 +164,7 @@ export class Follower implements Ending {
   close(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#waiting = null;
+    this.#dropWaiting();
     if (this.#heartbeat !== null) clearTimeout(this.#heartbeat);
     this.#followed?.stop();
     this.#ctx.live.delete(this);
@@ -149,14 +172,10 @@ export class Follower implements Ending {
   }
 }
 
-async function drained(out: Writable): Promise<void> {
-  await new Promise<void>((resolve) => {
-    const done = (): void => {
-      out.off("drain", done);
-      out.off("close", done);
-      resolve();
-    };
-    out.on("drain", done);
-    out.on("close", done);
-  });
+const nothing = Buffer.alloc(0);
+
+/** @returns a promise if output is buffered; it resolves once the system has taken all of it, or the client is gone. */
+function flushed(out: Writable): void | Promise<void> {
+  if (out.writableLength === 0 || !out.writable) return;
+  return new Promise((resolve) => out.write(nothing, () => resolve()));
 }

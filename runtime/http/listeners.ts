@@ -17,7 +17,9 @@ import { createServer as createTls, type Server as TlsServer, type TLSSocket } f
 import { hostOf } from "../config/listen-guard.ts";
 import { createServer as createHttp1 } from "../process/node-http.ts";
 import { isUpgrade, takeUpgrades } from "./websockets.ts";
+import type { Arrivals } from "./arrivals.ts";
 import type { ClientTimeouts } from "./client-timeouts.ts";
+import { Newcomers } from "./newcomers.ts";
 
 /** The start of the HTTP/2 preface. No HTTP/1.1 request begins with these letters. */
 const prefaceStart = Buffer.from("PRI");
@@ -63,19 +65,25 @@ export class Listeners {
   readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<ServerHttp2Session>();
   readonly #handOver: HandOver | null;
+  readonly #arrivals: Arrivals;
+  readonly #newcomers: Newcomers;
   /** How many connections are still to be closed after their next response. */
   #closesPending = 0;
 
   constructor(
-    handler: RequestListener,
+    answer: RequestListener,
     tls: ListenerTls | null,
     patience: ClientTimeouts,
     maxStreams: number,
+    arrivals: Arrivals,
     handOver: HandOver | null = null,
   ) {
     this.#timeouts = patience;
     this.#maxConnections = mostConnections(maxStreams);
     this.#handOver = handOver;
+    this.#arrivals = arrivals;
+    this.#newcomers = new Newcomers(maxStreams, arrivals);
+    const handler = this.#newcomers.before(answer);
     this.http1 = createHttp1(
       {
         keepAliveTimeout: patience.keepAliveMs,
@@ -129,6 +137,7 @@ export class Listeners {
     // A socket that is handed over must not have been read from.
     const pauseOnConnect = this.#handOver !== null;
     const server = createTcp({ ...options, pauseOnConnect }, (socket) => {
+      this.#arrivals.note();
       if (this.#handOver?.(socket) !== true) this.#accept(socket);
     });
     await new Promise<void>((resolve, reject) => {
@@ -202,7 +211,8 @@ export class Listeners {
       socket.setTimeout(0);
       socket.off("timeout", stop);
       socket.off("end", stop);
-      (alike ? this.#http2 : this.http1).emit("connection", socket);
+      if (alike) this.#http2.emit("connection", socket);
+      else this.#newcomers.connection(socket, held, () => this.http1.emit("connection", socket));
     };
     socket.once("readable", look);
   }
@@ -248,6 +258,7 @@ export class Listeners {
 
   /** Closes all remaining connections. */
   destroy(): void {
+    this.#newcomers.stop();
     for (const session of this.#sessions) session.destroy();
     for (const socket of this.#sockets) socket.destroy();
     // Stops its timeout checks. `close` reports an error because the server never listened.

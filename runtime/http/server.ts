@@ -7,6 +7,7 @@ import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { ClientService } from "../service/client-service.ts";
 import { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 import { whyNotListen } from "../config/listen-guard.ts";
+import type { Shortage } from "../config/memory.ts";
 import type { ApiConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { NodeMetrics } from "../observe/metrics.ts";
@@ -16,6 +17,7 @@ import { ServiceError } from "../service/node-service.ts";
 import type { Access } from "../service/permissions.ts";
 import type { ApiContext } from "./api-context.ts";
 import { admit, readBrowserToken } from "./admission.ts";
+import { Arrivals } from "./arrivals.ts";
 import { BodyReader } from "./body-reader.ts";
 import { type HandOver, Listeners, type ListenerTls } from "./listeners.ts";
 import { withCors } from "./cors.ts";
@@ -54,8 +56,8 @@ export interface ApiServer {
   /** The number of requests whose bodies are still arriving. */
   readonly bodiesArriving: number;
   readonly limits: SharedLimits;
-  /** Starts or stops refusing request bodies for lack of memory. */
-  short(isShort: boolean): void;
+  /** Sets what is refused for lack of memory. */
+  short(shortage: Shortage): void;
   /** A connection that another process has accepted. */
   take(socket: Socket): void;
   /** Closes this many connections after their next response, so that their clients reconnect. */
@@ -83,6 +85,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
   const refusal = whyNotListen(config);
   if (refusal !== null) throw new ListenError(refusal);
   const patience = { ...usualTimeouts, ...options.patience };
+  const arrivals = new Arrivals();
   let made: Listeners | null = null;
   const ctx: ApiContext = {
     service,
@@ -92,7 +95,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     bodies: new BodyReader({ config, running: service.running, patience }),
     streams: new ConcurrencyLimit(config.maxStreams, "live streams"),
     live: new Set(),
-    turns: new Turns(),
+    turns: new Turns(arrivals),
     metrics: options.metrics,
     spans: options.spans ?? noSpans,
     log: options.log,
@@ -111,7 +114,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     clientErrorHandler: (error, socket) => refuseBroken(error, socket),
     serverFactory: (handler) => {
       const answer = withCors(config.corsOrigins, fastPath(ctx, shortRoutes, handler));
-      made = new Listeners(answer, tls, patience, config.maxStreams, options.handOver);
+      made = new Listeners(answer, tls, patience, config.maxStreams, arrivals, options.handOver);
       return made.http1;
     },
   });
@@ -147,9 +150,9 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
       return ctx.bodies.arriving;
     },
     limits,
-    short: (isShort) => {
-      limits.short(isShort);
-      if (isShort) ctx.statements.endIdle();
+    short: (shortage) => {
+      limits.short(shortage);
+      if (shortage === "requests") ctx.statements.endIdle();
     },
     take: (socket) => listeners.take(socket),
     closeAfterAnswer: (connections) => listeners.closeAfterAnswer(connections),

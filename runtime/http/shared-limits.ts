@@ -4,6 +4,7 @@
  * pay nothing extra. A burst that hits several processes in one turn can exceed a limit, because each admits requests
  * that the others do not know of yet.
  */
+import type { Shortage } from "../config/memory.ts";
 import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 import type { BodyReader } from "./body-reader.ts";
 
@@ -15,6 +16,8 @@ export interface Counts {
   readonly bodies: number;
   readonly bodyBytes: number;
   readonly connections: number;
+  /** Whether the node has too little memory for a crowd of new streams. */
+  readonly isFull: boolean;
 }
 
 export const noCounts: Counts = {
@@ -23,18 +26,20 @@ export const noCounts: Counts = {
   bodies: 0,
   bodyBytes: 0,
   connections: 0,
+  isFull: false,
 };
 
 export function sumOf(all: Iterable<Counts>): Counts {
-  let { requests, streams, bodies, bodyBytes, connections } = noCounts;
+  let { requests, streams, bodies, bodyBytes, connections, isFull } = noCounts;
   for (const one of all) {
     requests += one.requests;
     streams += one.streams;
     bodies += one.bodies;
     bodyBytes += one.bodyBytes;
     connections += one.connections;
+    isFull ||= one.isFull;
   }
-  return { requests, streams, bodies, bodyBytes, connections };
+  return { requests, streams, bodies, bodyBytes, connections, isFull };
 }
 
 export function areSame(a: Counts, b: Counts): boolean {
@@ -43,7 +48,8 @@ export function areSame(a: Counts, b: Counts): boolean {
     a.streams === b.streams &&
     a.bodies === b.bodies &&
     a.bodyBytes === b.bodyBytes &&
-    a.connections === b.connections
+    a.connections === b.connections &&
+    a.isFull === b.isFull
   );
 }
 
@@ -60,6 +66,7 @@ export class SharedLimits {
   readonly #parts: LimitedParts;
   #report: ((own: Counts) => void) | null = null;
   #reported = noCounts;
+  #isFull = false;
   #isReportScheduled = false;
   #reportTimer: NodeJS.Timeout | null = null;
 
@@ -75,6 +82,7 @@ export class SharedLimits {
       bodies: bodies.moving,
       bodyBytes: bodies.heldBytes,
       connections: listeners.connections,
+      isFull: this.#isFull,
     };
   }
 
@@ -90,14 +98,17 @@ export class SharedLimits {
     if (tell !== null) this.tellNow();
   }
 
-  /** Sets whether the node is short of memory for more requests. It applies to all of the node's processes. */
-  short(isShort: boolean): void {
-    this.#parts.bodies.isShort = isShort;
+  /** Sets what the node has no memory for. It applies to all of the node's processes. */
+  short(shortage: Shortage): void {
+    this.#isFull = shortage !== "none";
+    this.#parts.streams.isLowered = this.#isFull;
+    this.#parts.bodies.isShort = shortage === "requests";
     this.tellNow();
   }
 
   /** Records the usage of the other processes. */
-  takeElsewhere({ requests, streams, bodies, bodyBytes }: Counts): void {
+  takeElsewhere({ requests, streams, bodies, bodyBytes, isFull }: Counts): void {
+    this.#parts.streams.isLowered = this.#isFull || isFull;
     this.#parts.running.elsewhere = requests;
     this.#parts.streams.elsewhere = streams;
     this.#parts.bodies.elsewhere = { bodies, bytes: bodyBytes };

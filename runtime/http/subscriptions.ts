@@ -31,9 +31,6 @@ import { badParameter, flagOf, headerOf, queryOf, type QueryString } from "./req
 import { parseStatement } from "./statement-text.ts";
 import { openWebSocket, wantsWebSocket } from "./websockets.ts";
 
-/** A client with more than this buffered is behind: further changes wait at their source. */
-const maxOnWayBytes = 262_144;
-
 /** `POST /v1/subscriptions` */
 export async function subscribe(
   ctx: ApiContext,
@@ -43,7 +40,7 @@ export async function subscribe(
   const statement = await ctx.statements.one(exchangeOf(request, reply));
   const start = startOf(queryOf(request));
   await follow(ctx, request, reply, (caller, follower, left) =>
-    ctx.service.subscribe(caller, statement, start, new QuerySink(follower, start), left),
+    ctx.service.live.subscribe(caller, statement, start, new QuerySink(follower, start), left),
   );
 }
 
@@ -61,14 +58,19 @@ export async function subscribeByUrl(
     const sink = new QuerySink(follower, start);
     if (last !== null) {
       try {
-        return await ctx.service.resume(caller, last.id, { ...start, from: last.change }, sink);
+        return await ctx.service.live.resume(
+          caller,
+          last.id,
+          { ...start, from: last.change },
+          sink,
+        );
       } catch (error) {
         // If the subscription or its changes are gone, start over with a new subscription.
         const { code } = error as ServiceError;
         if (code !== "not_found" && code !== "bad_parameter") throw error;
       }
     }
-    return await ctx.service.subscribe(caller, statement, start, sink, left);
+    return await ctx.service.live.subscribe(caller, statement, start, sink, left);
   });
 }
 
@@ -83,7 +85,7 @@ export async function resume(
   const last = lastEventOf(request);
   const from = last?.id === id ? last.change : start.from;
   await follow(ctx, request, reply, (caller, follower) =>
-    ctx.service.resume(caller, id, { ...start, from }, new QuerySink(follower, start)),
+    ctx.service.live.resume(caller, id, { ...start, from }, new QuerySink(follower, start)),
   );
 }
 
@@ -98,7 +100,7 @@ export async function updates(
   const asked = { inserts: flagOf(query, "inserts"), ids: flagOf(query, "ids") };
   const from = lastEventOf(request)?.change ?? startOf(query).from;
   await follow(ctx, request, reply, async (caller, follower) => {
-    const found = await ctx.service.watch(caller, table, from, new TableSink(follower, asked));
+    const found = await ctx.service.live.watch(caller, table, from, new TableSink(follower, asked));
     return { ...found, hash: "" };
   });
 }
@@ -109,7 +111,7 @@ export async function listSubscriptions(
   request: FastifyRequest,
 ): Promise<object[]> {
   try {
-    return (await ctx.service.subscriptions(callerOf(request))).map(infoBody);
+    return (await ctx.service.live.list(callerOf(request))).map(infoBody);
   } catch (error) {
     const { code, message } = error as ServiceError;
     if (code !== "forbidden") throw error;
@@ -280,14 +282,14 @@ class QuerySink implements LiveSink {
     if (form === null) return;
     if (event.type === "ready") follower.last = event.change;
     if (event.type !== "changes" && event.type !== "applied") {
-      return follower.write(bytesOf(linesOf(event, id), form));
+      return follower.writeRows(sharedBytes(event, form, "", () => linesOf(event, id)));
     }
     if (event.type === "changes") {
       follower.last = event.changes.at(-1)?.change ?? follower.last;
       if (this.#versions) follower.gather();
     }
     const bytes = sharedBytes(event, form, "", () => linesOf(event, id));
-    return follower.write(bytes, maxOnWayBytes);
+    return follower.write(bytes);
   }
 
   end(why: ServiceError): void {
@@ -312,7 +314,7 @@ class TableSink implements UpdateSink {
     follower.last = updates.at(-1)?.change ?? follower.last;
     const { inserts, ids } = this.#asked;
     const lines = (): Line[] => updateLines(updates, this.#asked, id);
-    return follower.write(sharedBytes(updates, form, `${inserts} ${ids}`, lines), maxOnWayBytes);
+    return follower.write(sharedBytes(updates, form, `${inserts} ${ids}`, lines));
   }
 
   end(why: ServiceError): void {

@@ -2,48 +2,44 @@
  * Time-slices writes to thousands of clients. After a few milliseconds the rest wait for the next turn of the event
  * loop, so that other requests are served in between.
  */
+import { RoundRobin } from "../service/round-robin.ts";
+import type { Arrivals } from "./arrivals.ts";
+
 const turnMs = 4;
-/** The number of writes between checks of the clock. */
-const atOnce = 16;
+/** While clients wait and connections keep coming. */
+const shortTurnMs = 0.1;
 
 export class Turns {
-  readonly #waiting: (() => void)[] = [];
-  #next = 0;
-  #endMs = 0;
-  #count = 0;
-  #begun = false;
+  readonly #waiting = new RoundRobin<() => void>();
+  /** When this turn's time is over; null if nothing has been written in it. */
+  #endMs: number | null = null;
+  readonly #areArriving: () => boolean;
+
+  constructor(arrivals: Arrivals) {
+    this.#areArriving = arrivals.watch();
+  }
 
   /** Whether this turn has time left for another write. */
   take(): boolean {
-    if (!this.#begun) this.#begin();
-    return this.#waiting.length === 0 && this.#hasTime();
+    const endMs = this.#endMs ?? this.#begin(turnMs);
+    return this.#waiting.size === 0 && performance.now() < endMs;
   }
 
-  /** @param write is called in one of the next turns, in the order of the calls. */
-  wait(write: () => void): void {
-    this.#waiting.push(write);
+  /** @param write is called in one of the next turns. @param group takes turns with the other groups. */
+  wait(write: () => void, group: string): void {
+    this.#waiting.push(write, group);
   }
 
-  #begin(): void {
-    this.#begun = true;
-    this.#count = 0;
-    this.#endMs = performance.now() + turnMs;
+  #begin(ms: number): number {
     setImmediate(() => this.#end());
+    return (this.#endMs = performance.now() + ms);
   }
 
   #end(): void {
-    this.#begun = false;
-    if (this.#waiting.length === 0) return;
-    this.#begin();
-    while (this.#next < this.#waiting.length && this.#hasTime()) {
-      (this.#waiting[this.#next++] as () => void)();
-    }
-    if (this.#next < this.#waiting.length) return;
-    this.#waiting.length = 0;
-    this.#next = 0;
-  }
-
-  #hasTime(): boolean {
-    return ++this.#count % atOnce !== 0 || performance.now() < this.#endMs;
+    this.#endMs = null;
+    if (this.#waiting.size === 0) return;
+    const endMs = this.#begin(this.#areArriving() ? shortTurnMs : turnMs);
+    do this.#waiting.shift()?.();
+    while (this.#waiting.size > 0 && performance.now() < endMs);
   }
 }

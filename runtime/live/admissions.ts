@@ -1,13 +1,13 @@
 /** Takes a client from its request to an up-to-date subscription, new or shared. It is a listener from then on. */
 import type { LiveRequest, LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
+import { OnePerTurn } from "./one-per-turn.ts";
 import { plainError } from "../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { checkStart } from "./listeners.ts";
 import { notWanted } from "./live-query.ts";
 import type { LiveCommand } from "./messages.ts";
-import { OnePerTurn } from "./one-per-turn.ts";
 import type { Runs } from "./runs.ts";
 import type { Subscription } from "./subscription.ts";
 
@@ -38,7 +38,7 @@ export class Admissions {
     const { listener, asked } = command;
     this.#waiting.set(listener, null);
     const isNew = typeof asked !== "string" && !this.#parts.subscriptions.asking(asked);
-    if (isNew) this.#newcomers.add(() => void this.#answer(command));
+    if (isNew) this.#newcomers.add(() => void this.#answer(command), asked.reads?.join() ?? "");
     else void this.#answer(command);
   }
 

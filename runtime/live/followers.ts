@@ -67,6 +67,7 @@ export class Follower {
     this.#missed = false;
     this.#delivering = true;
     for (const event of events) {
+      if (event.type === "applied" && !this.start.versions) continue;
       const taken = this.#sink.take(event);
       if (taken !== undefined) await taken;
       if (this.#over) return;

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { LiveRequest } from "../service/live.ts";
 import { plainError } from "../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
-import { LiveMemory } from "./live-memory.ts";
+import { LiveMemory, type Stage } from "./live-memory.ts";
 import { LiveQuery } from "./live-query.ts";
 import type { LiveOptions } from "./messages.ts";
 import { ResultList } from "./result-list.ts";
@@ -63,14 +63,14 @@ export class Lifecycle {
     const n = this.#parts.subscriptions.nextNumber;
     const live = this.#add(request, { n, id: randomUUID(), heardMs: Date.now() });
     // It may wait long for its first run, beside thousands of others.
-    this.admit(live);
+    this.admit(live, "waiting");
     this.#reportCount();
     return live;
   }
 
   /** Makes room for a new subscription, or else removes it. @throws ServiceError */
-  admit(live: Subscription): void {
-    const why = this.memory.fit(live, true);
+  admit(live: Subscription, stage: Stage): void {
+    const why = this.memory.fit(live, stage);
     if (why === null) return;
     this.remove(live);
     throw why;
@@ -97,7 +97,7 @@ export class Lifecycle {
 
   /** Makes room for its rows, or else ends it. */
   fits(live: Subscription): boolean {
-    const why = this.memory.fit(live);
+    const why = this.memory.fit(live, "known");
     if (why !== null) this.end(live, why);
     return why === null;
   }

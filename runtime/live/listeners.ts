@@ -1,149 +1,237 @@
 /**
- * Subscribers as the live query process sees them: what each must still read before it has caught up and can receive
- * broadcasts. A subscriber reads page by page, at its own pace.
+ * Subscribers as the live query process sees them. Each reads page by page until it has caught up and can receive
+ * broadcasts. Those that come together read as a group, so that one page in memory and one message serve them all. A
+ * subscriber that is slower than its group drops out of it, and goes on at its own pace.
  */
-import type { LiveEvent, LiveRow, LiveStart } from "../service/live.ts";
+import type { LiveRoom } from "../config/memory.ts";
+import type { LiveStart } from "../service/live.ts";
 import { ServiceError } from "../service/node-service.ts";
+import { OnePerTurn } from "./one-per-turn.ts";
 import { plainError } from "../service/result.ts";
-import type { LiveLog } from "./live-log.ts";
-import type { LiveAnswer } from "./messages.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import { pageAt, type Position } from "./pages.ts";
+import { Snapshots } from "./snapshots.ts";
 import type { Subscription } from "./subscription.ts";
 
-/** The most rows or changes in a page. */
-const pageRows = 1000;
+/** In characters. Each group may have a page on its way, so pages shrink as the groups become more. */
+const pageLength = { most: 64 * 1024, least: 4096, ofAll: 4 * 1024 * 1024 };
+/** A newcomer waits for others: so long for each listener of its query that has not caught up. */
+const gatherMs = { each: 1, most: 250 };
+/** A group waits for its slower members. */
+const patienceMs = { least: 25, each: 0.2 };
 /**
- * A page also ends with the row that takes it past its length in characters. Each listener that has not caught up may
- * have one on its way, so pages shrink as the crowd grows.
+ * Pages leave garbage in each process that they pass, and it must not grow faster than the memory guard can have it
+ * collected. So in one second they may be this part of the memory that live queries have.
  */
-const pageLength = { most: 256 * 1024, least: 4096, ofAll: 2 * 1024 * 1024 };
+const perSecond = { part: 1 / 4, leastBytes: 8 * 1024 * 1024 };
+/** Time in which no pages were sent is made up for, up to this much. */
+const burstMs = 250;
+/** When snapshots take too much memory, one is given up that has not been read for this long. */
+const unreadMs = 1000;
+/** Or any, once newcomers have waited this long for room. */
+const roomWaitMs = 5000;
+
+interface Group {
+  readonly live: Subscription;
+  /** Null for newcomers, who get the rows as they are at their first page. */
+  readonly position: Position | null;
+  readonly sinceMs: number;
+  /** The members that have asked for the next page. */
+  readonly asking: Set<number>;
+  /** How many have not. */
+  missing: number;
+  timer: NodeJS.Timeout | null;
+  /** Whether its page is about to be made. */
+  isDue: boolean;
+}
 
 interface Listener {
   readonly live: Subscription;
-  readonly versions: boolean;
-  /** The initial rows that it must still read; null if none are left. */
-  rows: { readonly all: readonly LiveRow[]; at: number; readonly change: number } | null;
-  /** The listener has everything up to this change. */
-  after: number;
+  /** Null before a newcomer has asked for rows, and while it receives broadcasts. */
+  group: Group | null;
 }
 
-export class Listeners {
-  readonly #log: LiveLog;
-  readonly #send: (answer: LiveAnswer) => void;
-  readonly #all = new Map<number, Listener>();
-  /** Those that read page by page. */
-  readonly #paging = new Set<number>();
+type Parts = Pick<EngineParts, "background" | "log" | "send">;
 
-  constructor(log: LiveLog, send: (answer: LiveAnswer) => void) {
-    this.#log = log;
-    this.#send = send;
+export class Listeners {
+  readonly #parts: Parts;
+  readonly #snapshots: Snapshots;
+  readonly #all = new Map<number, Listener>();
+  /** The number of listeners that are in a group. */
+  #paging = 0;
+  readonly #newcomers = new Map<Subscription, Group>();
+  readonly #due = new OnePerTurn();
+  readonly #lengthOfMs: number;
+  /** The time at which the pages so far are within that rate. */
+  #paidMs = -Infinity;
+  #stopped = false;
+
+  constructor(parts: Parts, room: LiveRoom) {
+    this.#parts = parts;
+    this.#snapshots = new Snapshots(room.oneBytes / 2);
+    this.#lengthOfMs = Math.max(perSecond.leastBytes, room.allBytes * perSecond.part) / 1000;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#due.stop();
   }
 
   add(number: number, live: Subscription, { from, skipRows, versions }: LiveStart): void {
-    const { query, lastChange } = live;
-    const rows =
-      from !== null || skipRows ? null : { all: query.result.rows, at: -1, change: lastChange };
-    this.#all.set(number, { live, versions, rows, after: from ?? lastChange });
-    this.#paging.add(number);
+    this.#all.set(number, { live, group: null });
+    if (from !== null || skipRows)
+      this.#move(number, groupAt(live, { after: from ?? live.lastChange }));
     if (versions) live.wantVersions = true;
-  }
-
-  subscriptionOf(number: number): Subscription | null {
-    return this.#all.get(number)?.live ?? null;
   }
 
   /** Drops the listeners of a subscription that has ended. */
   forget(live: Subscription): void {
-    for (const number of live.listeners) {
-      this.#all.delete(number);
-      this.#paging.delete(number);
-    }
+    for (const number of live.listeners) this.#drop(number);
   }
 
   leave(number: number): void {
-    const listener = this.#all.get(number);
-    if (listener === undefined) return;
-    this.#all.delete(number);
-    this.#paging.delete(number);
-    const { live } = listener;
+    const live = this.#all.get(number)?.live;
+    if (live === undefined) return;
+    this.#drop(number);
     live.listeners.delete(number);
     if (live.listeners.size > 0) return;
+    const { log } = this.#parts;
     live.heardMs = Date.now();
-    this.#log.heard(live.n, live.heardMs);
-    this.#log.flush();
+    log.heard(live.n, live.heardMs);
+    log.flush();
   }
 
-  /** @param after set if the listener had caught up and has fallen behind again: its last change. */
+  #drop(number: number): void {
+    const position = this.#all.get(number)?.group?.position;
+    if (position != null && "snapshot" in position)
+      this.#snapshots.release(position.snapshot, number);
+    this.#move(number, null);
+    this.#all.delete(number);
+  }
+
+  #end(number: number, why: ServiceError): void {
+    this.#parts.send({ type: "ended", listener: number, error: plainError(why) });
+    this.leave(number);
+  }
+
+  /** Takes a listener out of its group, and puts it into another. */
+  #move(number: number, to: Group | null): void {
+    const listener = this.#all.get(number);
+    if (listener === undefined) return;
+    const from = listener.group;
+    listener.group = to;
+    const more = Number(to !== null) - Number(from !== null);
+    this.#paging += more;
+    listener.live.paging += more;
+    if (to !== null) to.missing++;
+    if (from !== null && !from.asking.delete(number)) from.missing--;
+  }
+
+  /** @param after the listener's last change, if it has one. */
   read(number: number, after: number | null): void {
     const listener = this.#all.get(number);
     if (listener === undefined) {
       // Its subscription ended before the main thread knew of this listener.
-      const gone = new ServiceError("not_found", "the subscription has ended", {
-        hint: "subscribe again",
-      });
-      this.#send({ type: "ended", listener: number, error: plainError(gone) });
+      this.#end(number, gone());
       return;
     }
-    if (after !== null) listener.after = after;
-    const { live, rows } = listener;
-    this.#paging.add(number);
-    const { most, least, ofAll } = pageLength;
-    const length = Math.min(most, Math.max(least, ofAll / this.#paging.size));
-    const events =
-      rows === null ? this.#changesFor(number, listener, length) : rowsFor(listener, rows, length);
-    if (events === null) return;
-    const joined = listener.rows === null && listener.after === live.lastChange;
-    if (joined) this.#paging.delete(number);
-    if (joined && listener.versions) events.push({ type: "applied", versions: live.versions });
-    const answer = { type: "page", listener: number, events } as const;
-    this.#send({ ...answer, joined: joined ? live.lastChange : null });
+    const { live } = listener;
+    const group =
+      listener.group ?? (after === null ? this.#newcomersOf(live) : groupAt(live, { after }));
+    if (listener.group === null) this.#move(number, group);
+    group.asking.add(number);
+    group.missing--;
+    if (group.position !== null) {
+      const { least, each } = patienceMs;
+      this.#serveIn(group, group.missing === 0 ? 0 : least + each * group.missing);
+    } else if (group.timer === null)
+      this.#serveIn(group, Math.min(gatherMs.most, gatherMs.each * (live.paging - 1)));
   }
 
-  /** Returns null, and ends the listener, if the changes that it needs have been purged. */
-  #changesFor(number: number, listener: Listener, mostLength: number): LiveEvent[] | null {
-    const { live, after } = listener;
-    if (after === live.lastChange) return [];
-    const first = this.#log.firstChange(live.n) ?? live.lastChange + 1;
-    if (first > after + 1) {
-      const why = `subscription ${live.id} already deleted older changes, min change id: ${first}`;
-      const gone = new ServiceError("not_found", why, {
-        hint: "read the rows again, without from=",
-      });
-      this.#send({ type: "ended", listener: number, error: plainError(gone) });
-      this.leave(number);
-      return null;
+  #newcomersOf(live: Subscription): Group {
+    const group = this.#newcomers.get(live) ?? groupAt(live, null);
+    this.#newcomers.set(live, group);
+    return group;
+  }
+
+  #serveIn(group: Group, ms: number): void {
+    if (group.isDue || this.#stopped) return;
+    if (ms > 0) {
+      group.timer ??= setTimeout(() => this.#serveIn(group, 0), ms);
+      return;
     }
-    const changes = this.#log.changes(live.n, after, pageRows, mostLength);
-    listener.after = changes.at(-1)?.change ?? after;
-    return [{ type: "changes", changes }];
+    if (group.timer !== null) clearTimeout(group.timer);
+    group.timer = null;
+    group.isDue = true;
+    const { live } = group;
+    // A listener that joined amid a run's changes would take half of them for a whole state.
+    const serve = (): void => this.#parts.background.after(live, () => this.#serve(group));
+    // A crowd is either many clients of one query, or many queries of the same tables.
+    this.#due.add(serve, live.paging > 1 ? live.id : (live.query.request.reads?.join() ?? ""));
+  }
+
+  #serve(group: Group): void {
+    const { live, asking } = group;
+    const { log, send } = this.#parts;
+    group.isDue = false;
+    if (group.position === null) {
+      if (asking.size > 0 && !this.#makeRoom(group)) {
+        this.#serveIn(group, patienceMs.least);
+        return;
+      }
+      this.#newcomers.delete(live);
+    }
+    const listeners = [...asking];
+    if (listeners.length === 0) return;
+    const position = group.position ?? { snapshot: this.#snapshots.take(live, listeners), at: 0 };
+    if ("snapshot" in position) position.snapshot.readMs = performance.now();
+    const { most, least, ofAll } = pageLength;
+    const length = Math.min(most, Math.max(least, (ofAll * listeners.length) / this.#paging));
+    const page = pageAt(log, live, position, length);
+    if (page instanceof ServiceError) {
+      for (const number of listeners) this.#end(number, page);
+      return;
+    }
+    this.#paidMs =
+      Math.max(this.#paidMs, performance.now() - burstMs) + page.length / this.#lengthOfMs;
+    this.#due.restUntil(this.#paidMs);
+    const events = [...page.events];
+    const isJoined = "after" in page.next && page.next.after === live.lastChange;
+    if (isJoined && live.wantVersions) events.push({ type: "applied", versions: live.versions });
+    const next = isJoined ? null : groupAt(live, page.next);
+    for (const number of listeners) {
+      this.#move(number, next);
+      if ("snapshot" in position && "after" in page.next)
+        this.#snapshots.release(position.snapshot, number);
+    }
+    send({ type: "page", listeners, events, joined: isJoined ? live.lastChange : null });
+  }
+
+  /** Ends slow listeners until there is room for the snapshot of these newcomers. @returns false if they must wait. */
+  #makeRoom({ live, sinceMs }: Group): boolean {
+    // It is sent at once, and not kept.
+    if (live.query.result.bytes <= pageLength.most) return true;
+    const nowMs = performance.now();
+    for (let old = this.#snapshots.surplus; old !== null; old = this.#snapshots.surplus) {
+      if (nowMs - old.readMs < unreadMs && nowMs - sinceMs < roomWaitMs) return false;
+      for (const number of old.listeners) this.#end(number, tooSlow());
+    }
+    return true;
   }
 }
 
-/** The next page of initial rows. The last page ends with `ready` and the change that the rows reflect. */
-function rowsFor(
-  listener: Listener,
-  rows: NonNullable<Listener["rows"]>,
-  mostLength: number,
-): LiveEvent[] {
-  const { columns, tookMs } = listener.live.query;
-  const events: LiveEvent[] = rows.at < 0 ? [{ type: "columns", columns }] : [];
-  let at = Math.max(0, rows.at);
-  const page: LiveRow[] = [];
-  for (
-    let length = 0;
-    at < rows.all.length && page.length < pageRows && length < mostLength;
-    at++
-  ) {
-    const row = rows.all[at] as LiveRow;
-    page.push(row);
-    length += row.cells.length;
-  }
-  rows.at = at;
-  if (page.length > 0) events.push({ type: "rows", rows: page });
-  if (at === rows.all.length) {
-    events.push({ type: "ready", seconds: tookMs / 1000, change: rows.change });
-    listener.rows = null;
-  }
-  return events;
+function groupAt(live: Subscription, position: Position | null): Group {
+  const sinceMs = performance.now();
+  return { live, position, sinceMs, asking: new Set(), missing: 0, timer: null, isDue: false };
+}
+
+function gone(): ServiceError {
+  return new ServiceError("not_found", "the subscription has ended", { hint: "subscribe again" });
+}
+
+function tooSlow(): ServiceError {
+  const why = "the client reads its first rows too slowly, and the node needs their memory";
+  return new ServiceError("slow_consumer", why, { hint: "subscribe again" });
 }
 
 /** @throws ServiceError if the start options do not fit the subscription. */

@@ -42,7 +42,7 @@ export class LiveEngine {
     const subscriptions = new Subscriptions();
     const publisher = new Publisher(log, send, pace.changesOfMessage);
     const background = new Background(pace.sliceMs, () => publisher.flush());
-    const listeners = new Listeners(log, send);
+    const listeners = new Listeners({ background, log, send }, room);
     const turns = new Turns({
       runner,
       subscriptions,
@@ -73,7 +73,7 @@ export class LiveEngine {
         this.#admissions.follow(command);
         break;
       case "read":
-        this.#read(command);
+        for (const [listener, after] of command.reads) listeners.read(listener, after);
         break;
       case "leave":
         this.#admissions.leave(command.listener);
@@ -115,15 +115,6 @@ export class LiveEngine {
     this.#runs.versions = versions;
   }
 
-  #read({ listener, after }: Extract<LiveCommand, { type: "read" }>): void {
-    const { background, listeners } = this.#parts;
-    const read = (): void => listeners.read(listener, after);
-    // A listener that joined amid a run's changes would take half of them for a whole state.
-    const live = listeners.subscriptionOf(listener);
-    if (live === null) read();
-    else background.after(live, read);
-  }
-
   #followsSchema(): boolean {
     for (const { query } of this.#parts.subscriptions) {
       if (query.request.reads?.includes("sqlite_schema") === true) return true;
@@ -133,7 +124,9 @@ export class LiveEngine {
 
   /** Call when the node is near its memory limit. */
   giveBack(): void {
-    if (!this.#closed) this.#lifecycle.memory.giveBack();
+    if (this.#closed) return;
+    this.#lifecycle.memory.giveBack();
+    this.#parts.runner.readers?.endIdle();
   }
 
   close(): void {
@@ -149,11 +142,12 @@ export class LiveEngine {
   }
 
   #stop(): void {
-    const { background, runner, turns } = this.#parts;
+    const { background, listeners, runner, turns } = this.#parts;
     this.#closed = true;
     clearInterval(this.#retention);
     turns.stop();
     background.stop();
+    listeners.stop();
     this.#runs.stop();
     this.#admissions.stop();
     runner.close();

@@ -10,6 +10,11 @@ import type { Subscriptions } from "./subscriptions.ts";
 
 /** This fraction of the share is too little to be worth ending anything for when the node is short of memory. */
 const harmlessPart = 1 / 16;
+/** `waiting` for its first run, `new` after it, `known` from then on. */
+export type Stage = "waiting" | "new" | "known";
+
+/** How much of the share may be taken. New subscriptions leave some, so that the others can grow. */
+const usablePart: Readonly<Record<Stage, number>> = { waiting: 0.95, new: 0.9, known: 1 };
 /** A new subscription displaces only one that is this many times larger. */
 const displaceTimes = 2;
 
@@ -33,18 +38,29 @@ export class LiveMemory {
    * Makes room for a subscription whose rows have changed.
    * @returns why it cannot be kept, in which case the caller must end it; null if it fits.
    */
-  fit(live: Subscription, isNew = false): ServiceError | null {
+  fit(live: Subscription, stage: Stage): ServiceError | null {
+    const isNew = stage !== "known";
     const { room, subscriptions, end } = this.#options;
     subscriptions.weigh(live);
     if (live.query.result.bytes > room.oneBytes) return resultTooLarge(room.oneBytes);
-    this.#dropUnused(subscriptions.bytes - room.allBytes, live);
+    const limit = room.allBytes * usablePart[stage];
+    this.#dropUnused(subscriptions.bytes - limit, live);
     const rank = isNew ? live.bytes * displaceTimes : live.bytes;
-    while (subscriptions.bytes > room.allBytes) {
+    while (subscriptions.bytes > limit) {
       const largest = this.#largest();
-      if (largest === null || largest.bytes <= rank) return noRoom();
+      if (largest === null || largest.bytes <= rank) return noRoom(isNew);
+      // A crowd of small ones gets half of the share this way, and no more.
+      if (isNew && this.#bytesUpTo(rank) > limit / 2) return noRoom(isNew);
       end(largest, noRoom());
     }
     return null;
+  }
+
+  /** The memory of all subscriptions that are no larger than this. */
+  #bytesUpTo(most: number): number {
+    let sum = 0;
+    for (const { bytes } of this.#options.subscriptions) if (bytes <= most) sum += bytes;
+    return sum;
   }
 
   /** The node is near its limit: drops all but a few of the subscriptions without clients. */
@@ -92,9 +108,9 @@ function isUnused({ listeners, opening, isAwaited }: Subscription): boolean {
   return listeners.size === 0 && opening === null && !isAwaited;
 }
 
-function noRoom(): ServiceError {
-  const why =
-    "live queries together take more memory than limits.memory leaves; this one is among the largest";
+function noRoom(isNew = false): ServiceError {
+  const which = isNew ? "there is no room for another" : "this one is among the largest";
+  const why = `live queries together take more memory than limits.memory leaves; ${which}`;
   return new ServiceError("overloaded", why, {
     hint: "follow fewer rows or columns, or raise limits.memory",
   });

@@ -15,13 +15,15 @@ import type {
   LiveSubscription,
   UpdateSink,
 } from "../service/live.ts";
-import { type NodeService, ServiceError, type TableChange } from "../service/node-service.ts";
+import { type NodeService, ServiceError } from "../service/node-service.ts";
+import { onAbortDuring } from "../service/on-abort.ts";
 import { errorOf } from "../service/result.ts";
 import { Blame, isStuck, type Ping } from "./blame.ts";
 import { Follower, type Followers, type RunResult } from "./followers.ts";
 import { removeLog } from "./live-log.ts";
-import type { LiveAnswer, LiveCommand, LiveOptions } from "./messages.ts";
+import type { LiveAnswer, LiveCommand, LiveOptions, PageWish } from "./messages.ts";
 import { TableUpdates } from "./table-updates.ts";
+import { WriteReports } from "./write-reports.ts";
 
 /** Where the engine runs: in a child process or on this thread. */
 export interface LiveHost {
@@ -54,7 +56,6 @@ const endsMs = 60_000;
 const closeMs = 2000;
 const loggedSqlLength = 200;
 
-type Versions = Readonly<Record<string, number>>;
 type Reply = Extract<LiveAnswer, { readonly call: number }>;
 
 interface Call {
@@ -74,15 +75,13 @@ export class LiveProcess implements LiveQueries {
   readonly #followers = new Map<number, Follower>();
   /** The followers that have caught up, by subscription. */
   readonly #joined: Followers = new Map();
+  readonly #reads: PageWish[] = [];
   readonly #updates: TableUpdates;
   /** The number of live queries, and of the changes that they have sent. */
   subscriptions = 0;
   changes = 0;
   #lastId = 0;
-  /** The versions last sent to the process. */
-  #versions: Readonly<Record<string, number>> = {};
-  #unwatch: (() => void) | null = null;
-  #tables: ReadonlySet<string> | null = new Set();
+  readonly #reports: WriteReports;
   #forgetSchema: (() => void) | null = null;
   readonly #blame = new Blame();
   /** Set from a kill for a stuck query that is now known, until the process has ended. */
@@ -100,6 +99,7 @@ export class LiveProcess implements LiveQueries {
   constructor(options: LiveProcessOptions) {
     this.#options = options;
     this.#updates = new TableUpdates(options.node, options.keepMs);
+    this.#reports = new WriteReports(options.node, (report) => this.#host?.send(report));
   }
 
   /** The number of followers. */
@@ -180,33 +180,29 @@ export class LiveProcess implements LiveQueries {
   ): Promise<LiveSubscription> {
     const listener = ++this.#lastId;
     const command = { type: "follow", call: listener, listener, asked, start } as const;
-    const { id, hash, subscription } = await this.#admit(command, signal);
+    const leave = (): void => this.#host?.send({ type: "leave", listener });
+    const reply = await onAbortDuring(this.#request(command), signal, leave);
+    const { id, hash, subscription } = reply as Extract<Reply, { type: "following" }>;
     const follower = new Follower(
       { number: listener, subscription, id, sink, start },
       {
-        read: (after) => this.#host?.send({ type: "read", listener, after }),
+        read: (after) => this.#read([listener, after]),
         over: () => this.#leave(follower),
       },
     );
     this.#followers.set(listener, follower);
     // Deferred, so that the caller can send its headers first.
-    setImmediate(() => this.#host?.send({ type: "read", listener, after: null }));
+    setImmediate(() => this.#read([listener, null]));
     return { id, hash, stop: () => follower.stop() };
   }
 
-  async #admit(
-    command: Extract<LiveCommand, { type: "follow" }>,
-    signal?: AbortSignal,
-  ): Promise<Extract<Reply, { type: "following" }>> {
-    const leave = (): void => this.#host?.send({ type: "leave", listener: command.listener });
-    const reply = this.#request(command);
-    if (signal?.aborted === true) leave();
-    signal?.addEventListener("abort", leave);
-    try {
-      return (await reply) as Extract<Reply, { type: "following" }>;
-    } finally {
-      signal?.removeEventListener("abort", leave);
-    }
+  /** The clients that were sent one page ask for the next in one message. */
+  #read(wish: PageWish): void {
+    if (this.#reads.push(wish) > 1) return;
+    process.nextTick(() => {
+      const reads = this.#reads.splice(0);
+      this.#host?.send({ type: "read", reads });
+    });
   }
 
   async find(id: string): Promise<LiveRequest | null> {
@@ -277,7 +273,7 @@ export class LiveProcess implements LiveQueries {
         this.#over(answer);
         break;
       case "tables":
-        this.#watch(answer.tables === null ? null : new Set(answer.tables));
+        this.#reports.watch(answer.tables === null ? null : new Set(answer.tables));
         break;
       case "count":
         this.subscriptions = answer.subscriptions;
@@ -291,16 +287,15 @@ export class LiveProcess implements LiveQueries {
     }
   }
 
-  #page({ listener, events, joined }: Extract<LiveAnswer, { type: "page" }>): void {
-    const follower = this.#followers.get(listener);
-    if (follower === undefined) return;
-    const { subscription } = follower;
-    if (joined !== null) {
-      let all = this.#joined.get(subscription);
-      if (all === undefined) this.#joined.set(subscription, (all = new Set()));
-      all.add(follower);
+  #page({ listeners, events, joined }: Extract<LiveAnswer, { type: "page" }>): void {
+    for (const listener of listeners) {
+      const follower = this.#followers.get(listener);
+      if (follower === undefined) continue;
+      const { subscription } = follower;
+      if (joined !== null)
+        this.#joined.set(subscription, (this.#joined.get(subscription) ?? new Set()).add(follower));
+      void follower.page(events, joined);
     }
-    void follower.page(events, joined);
   }
 
   #over({ id, sql, error }: Extract<LiveAnswer, { type: "over" }>): void {
@@ -308,52 +303,6 @@ export class LiveProcess implements LiveQueries {
     this.#options.log?.("warn", "a live query cannot continue and is ended", fields);
     const why = errorOf(error);
     for (const follower of this.#followers.values()) if (follower.id === id) follower.end(why);
-  }
-
-  /** Sets the tables to watch. The engine re-runs the queries that read a newly added table. */
-  #watch(tables: ReadonlySet<string> | null): void {
-    const before = this.#unwatch;
-    const known = this.#tables;
-    this.#tables = tables;
-    if (tables?.size === 0) {
-      this.#unwatch = null;
-      before?.();
-      return;
-    }
-    let began = false;
-    const changed = (
-      changes: readonly TableChange[] | null,
-      versions: Versions,
-      commit: number | null,
-    ): void => {
-      // Until the new watcher has started, the previous one reports changes to its tables.
-      if (changes !== null && !began) return;
-      const news = { versions: this.#changedVersions(versions), commit };
-      if (changes !== null) {
-        this.#host?.send({ type: "changed", changes, ...news });
-        return;
-      }
-      if (!began && before !== null && known !== null && tables !== null) {
-        const added = [...tables].filter((table) => !known.has(table));
-        const all = added.map((table) => ({ table, keys: null }));
-        this.#host?.send({ type: "changed", changes: all, ...news });
-      } else this.#host?.send({ type: "changed", changes: null, ...news });
-      if (!began) before?.();
-      began = true;
-    };
-    const stop = this.#options.node.onChange(changed, { tables });
-    this.#unwatch = () => {
-      stop();
-      if (!began) before?.();
-    };
-  }
-
-  #changedVersions(versions: Versions): Versions {
-    const known = this.#versions;
-    this.#versions = versions;
-    return Object.fromEntries(
-      Object.entries(versions).filter(([actor, version]) => known[actor] !== version),
-    );
   }
 
   // The process
@@ -386,10 +335,7 @@ export class LiveProcess implements LiveQueries {
   #release(): void {
     this.#hasAnswered = false;
     this.subscriptions = 0;
-    this.#unwatch?.();
-    this.#unwatch = null;
-    this.#tables = new Set();
-    this.#versions = {};
+    this.#reports.stop();
     this.#forgetSchema?.();
     this.#forgetSchema = null;
     if (this.#pinging !== null) clearInterval(this.#pinging);

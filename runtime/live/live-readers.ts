@@ -99,6 +99,11 @@ export class LiveReaders {
     for (const pool of this.#pools) pool.close();
   }
 
+  /** Frees memory. The quick pool stays: its queries would otherwise wait for a start. */
+  endIdle(): void {
+    for (const pool of [this.#trial, this.#medium, this.#long]) pool.endIdle();
+  }
+
   /** See `ReaderPool.endTooLarge`. */
   endTooLarge(pid: number): void {
     for (const pool of this.#pools) pool.endTooLarge(pid);

@@ -28,6 +28,9 @@ export interface LiveOptions {
 
 export type Versions = Readonly<Record<string, number>>;
 
+/** Asks for the next page of a listener that has not caught up. @param after its last change, if it has one. */
+export type PageWish = readonly [listener: number, after: number | null];
+
 export type LiveCommand =
   | { readonly type: "open"; readonly options: LiveOptions }
   /** Tables or views have changed. */
@@ -40,8 +43,7 @@ export type LiveCommand =
       readonly asked: LiveRequest | string;
       readonly start: LiveStart;
     }
-  /** Requests the next page for a listener that has not joined. @param after if set, the changes after this one. */
-  | { readonly type: "read"; readonly listener: number; readonly after: number | null }
+  | { readonly type: "read"; readonly reads: readonly PageWish[] }
   /** May also come before the answer to `follow`, which is then a failure. */
   | { readonly type: "leave"; readonly listener: number }
   | { readonly type: "find"; readonly call: number; readonly id: string }
@@ -71,10 +73,10 @@ export type LiveAnswer =
   | { readonly type: "found"; readonly call: number; readonly request: LiveRequest | null }
   | { readonly type: "listed"; readonly call: number; readonly list: readonly LiveInfo[] }
   | { readonly type: "done"; readonly call: number }
-  /** `joined`: the listener has everything up to that change, and receives broadcasts from now on. */
+  /** `joined`: the listeners have everything up to that change, and receive broadcasts from now on. */
   | {
       readonly type: "page";
-      readonly listener: number;
+      readonly listeners: readonly number[];
       readonly events: readonly LiveEvent[];
       readonly joined: number | null;
     }

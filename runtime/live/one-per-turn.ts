@@ -1,11 +1,22 @@
-/** Makes calls in order, one in each turn of the event loop, so that messages that come later need not wait for all. */
-export class OnePerTurn {
-  readonly #waiting = new Set<() => void>();
-  #next: NodeJS.Immediate | null = null;
+/**
+ * Makes calls one in each turn of the event loop, so that messages that come later need not wait for all. Groups take
+ * turns.
+ */
+import { RoundRobin } from "../service/round-robin.ts";
 
-  add(call: () => void): void {
-    this.#waiting.add(call);
-    if (this.#next === null) this.#turn();
+export class OnePerTurn {
+  readonly #waiting = new RoundRobin<() => void>();
+  #isScheduled = false;
+  #restsUntilMs = 0;
+
+  add(call: () => void, group: string): void {
+    this.#waiting.push(call, group);
+    if (!this.#isScheduled) this.#turn();
+  }
+
+  /** No call is made before this time, by `performance.now`. */
+  restUntil(ms: number): void {
+    this.#restsUntilMs = ms;
   }
 
   stop(): void {
@@ -13,10 +24,13 @@ export class OnePerTurn {
   }
 
   #turn(): void {
-    const [call] = this.#waiting;
-    this.#next = call === undefined ? null : setImmediate(() => this.#turn());
-    if (call === undefined) return;
-    this.#waiting.delete(call);
-    call();
+    this.#isScheduled = this.#waiting.size > 0;
+    if (!this.#isScheduled) return;
+    const restMs = this.#restsUntilMs - performance.now();
+    if (restMs > 0) setTimeout(() => this.#turn(), restMs);
+    else {
+      setImmediate(() => this.#turn());
+      this.#waiting.shift()?.();
+    }
   }
 }

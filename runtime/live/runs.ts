@@ -54,7 +54,7 @@ export class Runs {
     if (this.#stopped) return;
     turns.ran(live);
     await this.#inBackground(live, replacing);
-    this.#lifecycle.admit(live);
+    this.#lifecycle.admit(live, "new");
     const { request, columns } = query;
     log.begin({ n, id, request, columns, heardMs: live.heardMs });
     await this.#inBackground(live, publisher.keepRows(live));

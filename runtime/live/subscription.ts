@@ -13,6 +13,8 @@ export interface Subscription {
   readonly text: string;
   readonly query: LiveQuery;
   readonly listeners: Set<number>;
+  /** How many of them have not caught up. */
+  paging: number;
   readonly cost: CostMeter;
   lastChange: number;
   /** Its estimated memory, as last measured. */
@@ -54,6 +56,7 @@ export function subscriptionOf(
     text,
     query,
     listeners: new Set(),
+    paging: 0,
     cost: new CostMeter(),
     lastChange: 0,
     bytes: 0,

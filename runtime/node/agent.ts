@@ -234,7 +234,7 @@ function guardMemory(config: NodeConfig, node: LocalNode, api: ApiFront, log: Lo
   const guard = new MemoryGuard({
     limitBytes: config.memoryBytes,
     look: measureMemory,
-    short: (isShort) => api.short(isShort),
+    short: (shortage) => api.short(shortage),
     isWriting: () => node.isWriting(),
     endTransaction: () => node.endTransaction(),
     endProcess: (pid) => {

@@ -4,6 +4,7 @@
  * the limit it refuses new requests. Nearer still, it kills the largest process that can be killed without losing data.
  * Clients that were waiting for that process get an error with the reason.
  */
+import type { Shortage } from "../config/memory.ts";
 import type { NodeMemory, PartMemory } from "../process/memory-use.ts";
 
 /** An action starts when the headroom falls below `bytes` or below the fraction `part` of the limit. */
@@ -16,11 +17,12 @@ const mib = 1024 * 1024;
 const tight: Margin = { bytes: 72 * mib, part: 0.3 };
 /** New requests are refused until the headroom is `enough` again. */
 const short: Margin = { bytes: 40 * mib, part: 0.15 };
+/** With less than this, crowds of new live streams are refused, so that they do not get requests refused. */
 const enough: Margin = { bytes: 52 * mib, part: 0.2 };
 /** A process or a transaction is killed. */
 const over: Margin = { bytes: 30 * mib, part: 0.11 };
 /** A smaller process has little memory to release. */
-const worthAsking = 40 * mib;
+const worthAsking = 32 * mib;
 /** A smaller process is not the cause of the shortage. The writer has a larger baseline. */
 const worthEnding = 16 * mib;
 const writerWorthEnding = 80 * mib;
@@ -35,6 +37,8 @@ const calmBytes = mib;
 /** Least time between requests to release memory, which stall clients. Shorter while new requests are refused. */
 const askEveryMs = 15_000;
 const askEveryShortMs = 1500;
+/** Shorter still when memory has grown by this much: under load most of that is garbage. */
+const grown = { bytes: 24 * mib, everyMs: 250 };
 
 export interface MemoryGuardOptions {
   readonly limitBytes: number;
@@ -42,8 +46,8 @@ export interface MemoryGuardOptions {
   readonly look: () => NodeMemory | null;
   /** Whether a client's write is running or queued. */
   readonly isWriting: () => boolean;
-  /** Starts or stops refusing new requests. */
-  readonly short: (isShort: boolean) => void;
+  /** Called when something starts or stops being refused. */
+  readonly short: (shortage: Shortage) => void;
   /** Aborts the writer's current client transaction. @returns false if none is running */
   readonly endTransaction: () => boolean;
   readonly endProcess: (pid: number) => void;
@@ -55,11 +59,13 @@ export interface MemoryGuardOptions {
 export class MemoryGuard {
   readonly #options: MemoryGuardOptions;
   #timer: NodeJS.Timeout | null = null;
-  #isShort = false;
+  #shortage: Shortage = "none";
   #isIdle = false;
   #hadRequest = false;
   #askedMs = -Infinity;
   #bytes = 0;
+  /** The least that was measured since memory was last asked back. */
+  #leastBytes = Infinity;
   #ends = 0;
 
   constructor(options: MemoryGuardOptions) {
@@ -100,14 +106,18 @@ export class MemoryGuard {
     this.#bytes = bytes;
     // A killed process is gone in a moment, so its memory must not cause requests to be refused.
     if (this.#isPast(over)) this.#bytes -= this.#killLargest(memory);
-    const isShort = this.#isPast(this.#isShort ? enough : short);
-    if (isShort !== this.#isShort) {
-      this.#isShort = isShort;
-      this.#options.short(isShort);
+    const isShort = this.#isPast(this.#shortage === "requests" ? enough : short);
+    const shortage = isShort ? "requests" : this.#isPast(enough) ? "streams" : "none";
+    if (shortage !== this.#shortage) {
+      this.#shortage = shortage;
+      this.#options.short(shortage);
     }
-    const everyMs = isShort ? askEveryShortMs : askEveryMs;
+    this.#leastBytes = Math.min(this.#leastBytes, bytes);
+    const hasGrown = bytes - this.#leastBytes > grown.bytes;
+    const everyMs = hasGrown ? grown.everyMs : isShort ? askEveryShortMs : askEveryMs;
     if (this.#isPast(tight) && nowMs - this.#askedMs >= everyMs) {
       this.#askedMs = nowMs;
+      this.#leastBytes = bytes;
       for (const { pid, ownBytes } of parts) {
         if (ownBytes >= worthAsking) this.#options.giveBack(pid);
       }

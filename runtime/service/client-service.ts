@@ -3,29 +3,19 @@
  * front end parses a request, calls this service and writes the answer.
  */
 import { rm } from "node:fs/promises";
-import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { whyNotListen } from "../config/listen-guard.ts";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
-import { quoteName } from "../store/sql/quoting.ts";
-import { ownPrefix, type SchemaSource } from "../store/sql/schema-source.ts";
+import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { SchemaChangeOptions, SchemaUndoOptions } from "./node-service.ts";
 import { reportOf, type SchemaReport } from "./schema-service.ts";
 import { type CanaryRequest, orderCanary } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
-import { holdStream } from "./held-stream.ts";
-import type {
-  LiveInfo,
-  LiveRequest,
-  LiveSink,
-  LiveStart,
-  LiveSubscription,
-  UpdateSink,
-} from "./live.ts";
+import { LiveService } from "./live-service.ts";
 import {
   type NodeService,
   type PeersWanted,
@@ -126,6 +116,7 @@ export class ClientService {
   /** Requests that touch the database. */
   readonly running: ConcurrencyLimit;
   readonly permissions: Permissions;
+  readonly live: LiveService;
   readonly #inspections: Inspections;
   readonly #binder = new ParameterBinder();
   readonly #held = new HeldRights();
@@ -139,6 +130,8 @@ export class ClientService {
     this.running = new ConcurrencyLimit(config.maxConcurrent, "requests");
     this.#inspections = new Inspections(() => node.schema().statements);
     this.permissions = new Permissions(this.tokens, this.#inspections, denied);
+    const { permissions } = this;
+    this.live = new LiveService({ node, permissions, binder: this.#binder, held: this.#held });
     this.#forgetSchema = node.onSchema(() => {
       this.#inspections.forget();
       void this.#held.review();
@@ -264,7 +257,7 @@ export class ClientService {
   async query(caller: Caller, request: ReadRequest): Promise<ReadAnswer> {
     const { timeoutMs, version } = request;
     const statement = this.#binder.bind(request.statement);
-    const check = (): boolean | Promise<boolean> => this.#permitRead(caller, statement);
+    const check = (): Permitted | Promise<Permitted> => this.permissions.read(caller, statement);
     let held: HeldRight | null = null;
     this.running.enter();
     const close = (): void => {
@@ -280,8 +273,8 @@ export class ClientService {
       // A short query finishes without yielding, so the queries of one batch do not count against the limit together.
       const knownVersion = this.node.schema().version;
       const permitted = check();
-      const isPrompt = typeof permitted === "boolean" ? permitted : await permitted;
-      const whole = isPrompt ? this.node.queryNow(statement, knownVersion) : null;
+      const { prompt } = permitted instanceof Promise ? await permitted : permitted;
+      const whole = prompt ? this.node.queryNow(statement, knownVersion) : null;
       if (whole !== null) {
         close();
         return { type: "whole", columns: whole.columns, rows: whole.rows };
@@ -300,95 +293,6 @@ export class ClientService {
     }
   }
 
-  /**
-   * Subscribes to a live query. The sink is also ended if the caller loses permission.
-   * @param signal see `LiveQueries.subscribe`
-   * @throws ServiceError
-   */
-  async subscribe(
-    caller: Caller,
-    asked: Statement,
-    start: LiveStart,
-    sink: LiveSink,
-    signal?: AbortSignal,
-  ): Promise<LiveSubscription> {
-    const statement = this.#binder.bind(asked);
-    const check = this.#readCheck(caller, statement);
-    // Only the check counts as a request. A crowd that waits for first runs must not get writes refused.
-    const permit = async (): Promise<Pick<LiveRequest, "prompt" | "reads">> => {
-      this.running.enter();
-      try {
-        const prompt = await check();
-        const { inspection } = await this.permissions.statement(caller, statement);
-        return { prompt, reads: readsOf(inspection) };
-      } finally {
-        this.running.leave();
-      }
-    };
-    return await holdStream(this.#held, check, sink, (lost) =>
-      withCurrentSchema(this.node, permit, (permitted, schemaVersion) => {
-        const request = { statement, ...permitted, schemaVersion, ordered: start.ordered };
-        return this.node.live.subscribe(
-          request,
-          start,
-          sink,
-          signal === undefined ? lost : AbortSignal.any([lost, signal]),
-        );
-      }),
-    );
-  }
-
-  /** Joins an existing subscription by its id. @throws ServiceError */
-  async resume(
-    caller: Caller,
-    id: string,
-    start: LiveStart,
-    sink: LiveSink,
-  ): Promise<LiveSubscription> {
-    this.permissions.access(caller, "token");
-    const request = await this.node.live.find(id);
-    if (request === null) {
-      throw new ServiceError("not_found", `could not find subscription with id ${id}`);
-    }
-    const check = this.#readCheck(caller, request.statement);
-    return await holdStream(this.#held, check, sink, async () => {
-      await check();
-      return await this.node.live.resume(id, start, sink);
-    });
-  }
-
-  /** Reports which rows of a table are written. @param from see `LiveQueries.watch` @throws ServiceError */
-  async watch(
-    caller: Caller,
-    table: string,
-    from: number | null,
-    sink: UpdateSink,
-  ): Promise<LiveSubscription> {
-    const statement = { sql: `SELECT 1 FROM ${quoteName(table)}`, parameters: [] };
-    const check = async (): Promise<string> => {
-      const { inspection } = await this.permissions.statement(caller, statement);
-      const reads = inspection.type === "statement" ? inspection.reads : [];
-      if (reads.length === 1 && reads[0] === foldCase(table)) return reads[0];
-      throw noTable(table);
-    };
-    return await holdStream(this.#held, check, sink, async () => {
-      const name = await check().catch((error: unknown) => {
-        throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
-      });
-      return await this.node.live.watch(name, from, sink);
-    });
-  }
-
-  /** Lists the live queries. @throws ServiceError */
-  async subscriptions(caller: Caller): Promise<readonly LiveInfo[]> {
-    this.permissions.access(caller, "admin");
-    return await this.node.live.list();
-  }
-
-  #readCheck(caller: Caller, statement: Statement): () => boolean | Promise<boolean> {
-    return () => this.#permitRead(caller, statement);
-  }
-
   async #waitForVersion(
     { actorId, version, waitMs }: NonNullable<ReadRequest["version"]>,
     held: HeldRight,
@@ -402,23 +306,6 @@ export class ClientService {
     );
   }
 
-  /** @returns whether the statement is quick enough to prepare on a thread that serves other requests */
-  #permitRead(caller: Caller, statement: Statement): boolean | Promise<boolean> {
-    return afterwards(this.permissions.statement(caller, statement), ({ inspection, prompt }) => {
-      if (!inspection.readonly) {
-        throw new ServiceError("not_readonly", "statement is not readonly", {
-          hint: "what writes goes to /v1/transactions",
-        });
-      }
-      if (inspection.type === "statement" && inspection.savepoint) {
-        throw new ServiceError("refused", "a query has no savepoints", {
-          hint: "they belong into /v1/transactions",
-        });
-      }
-      return prompt;
-    });
-  }
-
   /**
    * The first value of each query. Together they count as one request, with one permission check.
    * @throws ServiceError
@@ -428,7 +315,7 @@ export class ClientService {
     statements: readonly Statement[],
   ): Promise<WholeResult["rows"][number]> {
     const check = async (): Promise<void> => {
-      for (const statement of statements) await this.#permitRead(caller, statement);
+      for (const statement of statements) await this.permissions.read(caller, statement);
     };
     this.running.enter();
     const held = this.#held.hold(check);
@@ -527,16 +414,6 @@ export class ClientService {
     this.permissions.access(caller, "admin");
     return await this.node.reload();
   }
-}
-
-/** The tables that a statement reads; null if unknown. */
-function readsOf(inspection: Permitted["inspection"]): readonly string[] | null {
-  if (inspection.type === "statement") return inspection.reads;
-  return inspection.own ? [ownPrefix] : null;
-}
-
-function noTable(table: string): ServiceError {
-  return new ServiceError("sql", `table not found in schema: ${table}`);
 }
 
 /** A transaction runs no pragmas, not even read-only ones. */

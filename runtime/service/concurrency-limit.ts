@@ -6,6 +6,8 @@ import { ServiceError } from "./node-service.ts";
 
 /** `isNear` is true from an eighth of the limit upward. */
 const nearPart = 8;
+/** The limit while memory is short. So few take too little to matter. */
+const loweredMax = 100;
 
 export class ConcurrencyLimit {
   readonly #max: number;
@@ -13,6 +15,8 @@ export class ConcurrencyLimit {
   #inside = 0;
   /** Requests running in the node's other processes. */
   elsewhere = 0;
+  /** Set while the node is short of memory. */
+  isLowered = false;
   /** Called whenever a request enters or leaves. */
   changed: () => void = () => {};
 
@@ -39,6 +43,12 @@ export class ConcurrencyLimit {
     if (this.isFull) {
       throw new ServiceError("overloaded", `${this.#max} ${this.#what} are under way already`, {
         hint: "try again in a moment",
+      });
+    }
+    if (this.isLowered && this.#inside + this.elsewhere >= loweredMax) {
+      const why = `the node is close to its memory limit (limits.memory), and takes no more ${this.#what}`;
+      throw new ServiceError("overloaded", why, {
+        hint: "try again later, or raise limits.memory",
       });
     }
     this.#inside++;

@@ -29,6 +29,9 @@ export interface Permitted {
   readonly prompt: boolean;
 }
 
+/** Statements of streams may come by the thousand, so they take turns with the same token's requests. */
+type Purpose = "request" | "stream";
+
 /** Inspect the client's original text so that SQLite's errors quote it, unless it is longer than this: that is slow. */
 const maxQuotedLength = 4096;
 
@@ -57,12 +60,35 @@ export class Permissions {
    * Inspects a statement and checks that the caller may run it. Synchronous if the statement is already known.
    * @throws ServiceError
    */
-  statement(caller: Caller, { sql, original }: Statement): Permitted | Promise<Permitted> {
+  statement(
+    caller: Caller,
+    { sql, original }: Statement,
+    purpose: Purpose = "request",
+  ): Permitted | Promise<Permitted> {
     const { name } = this.principalOf(caller);
+    const who = purpose === "request" ? name : `${purpose} of ${name}`;
     const text = original !== undefined && original.length <= maxQuotedLength ? original : sql;
-    return afterwards(this.#inspections.inspect(text, name), (found) =>
+    return afterwards(this.#inspections.inspect(text, who), (found) =>
       this.#permitted(caller, text, found),
     );
+  }
+
+  /** As `statement`, for one that must only read. @throws ServiceError */
+  read(caller: Caller, statement: Statement, purpose?: Purpose): Permitted | Promise<Permitted> {
+    return afterwards(this.statement(caller, statement, purpose), (permitted) => {
+      const { inspection } = permitted;
+      if (!inspection.readonly) {
+        throw new ServiceError("not_readonly", "statement is not readonly", {
+          hint: "what writes goes to /v1/transactions",
+        });
+      }
+      if (inspection.type === "statement" && inspection.savepoint) {
+        throw new ServiceError("refused", "a query has no savepoints", {
+          hint: "they belong into /v1/transactions",
+        });
+      }
+      return permitted;
+    });
   }
 
   #permitted(caller: Caller, text: string, { inspection, prompt }: Inspected): Permitted {

@@ -3,6 +3,7 @@
  * passed to all of them.
  */
 import type { Socket } from "node:net";
+import type { Shortage } from "../config/memory.ts";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
 import { type ApiOptions, type ApiServer, startApi } from "../http/server.ts";
 import type { SpanOptions } from "../observe/spans.ts";
@@ -70,9 +71,9 @@ export class ApiFront {
     this.workers?.reloadTls();
   }
 
-  /** Starts or stops refusing request bodies for lack of memory. */
-  short(isShort: boolean): void {
-    this.#api.short(isShort);
+  /** Sets what is refused for lack of memory. */
+  short(shortage: Shortage): void {
+    this.#api.short(shortage);
   }
 
   /** Sets the workers' log level. */

@@ -90,6 +90,11 @@ export class ApiWorker {
     return this.counts.connections + this.#given;
   }
 
+  /** How many of them are still on their way. */
+  get handing(): number {
+    return this.#handing.size;
+  }
+
   /** How long a poll has been unanswered, in ms. */
   silentMs(nowMs: number): number {
     return this.#askedMs === null ? 0 : nowMs - this.#askedMs;

@@ -49,6 +49,13 @@ export function mostWorkers(workers: ApiConfig["workers"], cores: number): numbe
   return cores <= 2 ? 0 : Math.min(cores - 1, mostByItself);
 }
 
+/**
+ * Node.js hands over one connection at a time, and waits for the worker each time. A crowd would keep later clients
+ * waiting for seconds, so past this many the main process serves them itself for a moment.
+ */
+const mostHanding = 16;
+const noHandingMs = 100;
+
 const lookMs = 1000;
 /** Every this many polls, fetch a worker's metrics too, in case it dies without reporting them. */
 const looksToCount = 10;
@@ -77,6 +84,7 @@ export class ApiWorkers {
   /** Starts that failed in a row, and when the next may be tried. */
   #failed = 0;
   #againMs = 0;
+  #handsAgainMs = 0;
   #isShareScheduled = false;
   /** The workers that are up, with the counts last sent to each. */
   readonly #lastSent = new Map<
@@ -127,8 +135,14 @@ export class ApiWorkers {
       if (best === null || worker.connections < best.connections) best = worker;
     }
     if (best === null) return false;
-    if (all >= mostConnections(this.#options.worker.config.maxStreams)) socket.destroy();
-    else best.give(socket);
+    if (all >= mostConnections(this.#options.worker.config.maxStreams)) {
+      socket.destroy();
+      return true;
+    }
+    const nowMs = performance.now();
+    if (best.handing >= mostHanding) this.#handsAgainMs = nowMs + noHandingMs;
+    if (nowMs < this.#handsAgainMs) return false;
+    best.give(socket);
     return true;
   }
 

@@ -7,7 +7,7 @@ import { type ApiServer, startApi } from "../http/server.ts";
 import { type NodeLog, startLog } from "../observe/logger.ts";
 import { NodeMetrics } from "../observe/metrics.ts";
 import { noSpans, type Spans, startSpans } from "../observe/spans.ts";
-import { freeWhenIdle } from "../process/idle-gc.ts";
+import { freeWhenIdle, giveBackSignal } from "../process/idle-gc.ts";
 import { ParentPipe } from "../process/parent-pipe.ts";
 import { ThreadUse } from "../process/thread-use.ts";
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
@@ -72,6 +72,7 @@ async function open(options: WorkerOptions): Promise<void> {
   send({ type: "up" });
   tuneOnceStarted(childHeapGrowsPercent);
   freeWhenIdle();
+  process.on(giveBackSignal, () => node.readers.endIdle());
 }
 
 function take(message: ToWorker, all: Parts): void {

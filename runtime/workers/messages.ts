@@ -140,8 +140,8 @@ export type ToMain =
     }
   /** The subscriber has unsubscribed. */
   | { readonly type: "stop"; readonly sink: SinkNumber }
-  /** The subscriber has fallen behind (`behind`) or caught up (`level`). */
-  | { readonly type: "behind" | "level"; readonly sink: SinkNumber }
+  /** For each subscriber, whether it has fallen behind or caught up. */
+  | { readonly type: "pace"; readonly behind: ReadonlyMap<SinkNumber, boolean> }
   /** Acknowledges that all events of this frame were delivered. */
   | { readonly type: "told"; readonly frame: number }
   | { readonly type: "counts"; readonly counts: Counts }

@@ -99,9 +99,8 @@ export class NodeEndpoint {
         this.#traces.get(message.sink)?.();
         this.#traces.delete(message.sink);
         return true;
-      case "behind":
-      case "level":
-        this.#live.pace(message.sink, message.type === "behind");
+      case "pace":
+        for (const [sink, isBehind] of message.behind) this.#live.pace(sink, isBehind);
         return true;
       case "told":
         this.#live.taken(message.frame);

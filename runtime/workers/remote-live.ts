@@ -10,6 +10,7 @@ import type {
   RowUpdate,
   UpdateSink,
 } from "../service/live.ts";
+import { onAbortDuring } from "../service/on-abort.ts";
 import { errorOf } from "../service/result.ts";
 import type { Calls } from "./calls.ts";
 import type { Found, SinkNumber, Told, ToMain, ToWorker } from "./messages.ts";
@@ -62,6 +63,8 @@ export class RemoteLive implements LiveQueries {
   readonly #calls: Calls;
   readonly #send: (message: ToMain) => void;
   readonly #listeners = new Map<SinkNumber, Listener>();
+  /** The changes of pace that have not been reported yet. */
+  #behind = new Map<SinkNumber, boolean>();
   readonly #nextSink: () => SinkNumber;
 
   constructor(calls: Calls, send: (message: ToMain) => void, nextSink: () => SinkNumber) {
@@ -118,26 +121,30 @@ export class RemoteLive implements LiveQueries {
     const listener = new Listener(
       take,
       (why) => sink.end(why),
-      (isBehind) => {
-        if (!this.#listeners.has(number)) return;
-        this.#send({ type: isBehind ? "behind" : "level", sink: number });
-      },
+      (isBehind) => this.#notePace(number, isBehind),
     );
     this.#listeners.set(number, listener);
     const stop = (): void => {
       if (this.#listeners.delete(number)) this.#send({ type: "stop", sink: number });
     };
     try {
-      const found = ask(number);
-      if (signal?.aborted === true) stop();
-      signal?.addEventListener("abort", stop);
-      return { ...(await found), stop };
+      return { ...(await onAbortDuring(ask(number), signal, stop)), stop };
     } catch (error) {
       this.#listeners.delete(number);
       throw error;
-    } finally {
-      signal?.removeEventListener("abort", stop);
     }
+  }
+
+  /** Thousands may fall behind with one event, so they are reported in one message. */
+  #notePace(number: SinkNumber, isBehind: boolean): void {
+    if (this.#behind.size === 0) setImmediate(() => this.#reportPace());
+    this.#behind.set(number, isBehind);
+  }
+
+  #reportPace(): void {
+    if (this.#behind.size === 0) return;
+    this.#send({ type: "pace", behind: this.#behind });
+    this.#behind = new Map();
   }
 
   /** Deferred to a later turn of the event loop, so that a new subscriber opens its stream first. */
@@ -152,6 +159,7 @@ export class RemoteLive implements LiveQueries {
       for (const [told, sinks] of message.told) {
         for (const sink of sinks) this.#listeners.get(sink)?.tell(told);
       }
+      this.#reportPace();
       this.#send({ type: "told", frame: message.frame });
     });
   }

@@ -1,5 +1,6 @@
 /** Writing to thousands at once leaves room for others between. */
 import { expect, test } from "vitest";
+import { Arrivals } from "../../../../runtime/http/arrivals.ts";
 import { Turns } from "../../../../runtime/http/turns.ts";
 
 function workFor(ms: number): void {
@@ -8,7 +9,7 @@ function workFor(ms: number): void {
 }
 
 test("what takes long is done in many turns, in order, and nothing is lost", async () => {
-  const turns = new Turns();
+  const turns = new Turns(new Arrivals());
   const done: string[] = [];
   let others = 0;
   const other = (): void => {
@@ -23,7 +24,7 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
         done.push(`${round}${i}`);
       };
       if (turns.take()) write();
-      else turns.wait(write);
+      else turns.wait(write, "one");
     }
   }
   expect(done.length).toBeLessThan(300);
@@ -35,6 +36,16 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
 });
 
 test("a few are written to at once", () => {
-  const turns = new Turns();
+  const turns = new Turns(new Arrivals());
   expect(Array.from({ length: 10 }, () => turns.take())).toEqual(Array(10).fill(true));
+});
+
+test("LQ09: a write to one client does not wait for a crowd of another group", async () => {
+  const turns = new Turns(new Arrivals());
+  const done: string[] = [];
+  turns.take();
+  for (let i = 0; i < 500; i++) turns.wait(() => done.push("crowd"), "crowd");
+  turns.wait(() => done.push("one"), "one");
+  await expect.poll(() => done.length).toBe(501);
+  expect(done.indexOf("one")).toBe(1);
 });

@@ -55,7 +55,7 @@ async function followed(sql = "SELECT id, amount FROM account", wantsVersions = 
     wasTooLarge: false,
   };
   const engine = new LiveEngine(options, 0, (answer) => {
-    if (answer.type === "page" && answer.listener === 1) {
+    if (answer.type === "page" && answer.listeners.includes(1)) {
       for (const event of answer.events) {
         if (event.type === "rows") for (const { cells } of event.rows) note(cells);
       }
@@ -90,7 +90,7 @@ async function followed(sql = "SELECT id, amount FROM account", wantsVersions = 
   await follow(1, sql);
   while (sums.length === 0) {
     const page = next("page");
-    engine.take({ type: "read", listener: 1, after: null });
+    engine.take({ type: "read", reads: [[1, null]] });
     await page;
   }
   const showTimes = (factor: number): void => {

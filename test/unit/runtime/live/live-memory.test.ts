@@ -12,7 +12,7 @@ import { SmallNode } from "../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../live/subscriber.ts";
 
 const kib = 1024;
-const room: LiveRoom = { allBytes: 1024 * kib, oneBytes: 400 * kib };
+const room: LiveRoom = { allBytes: 1100 * kib, oneBytes: 400 * kib };
 const start = { from: null, skipRows: false, ordered: false, versions: false };
 const pid = 7;
 const soon = { interval: 2, timeout: 10_000 };
@@ -133,6 +133,28 @@ test("LQ05: subscriptions without clients make room, oldest first; a full node r
   kept.push((await world.follow(page(5, 20))).id);
   await expect(world.follow(page(6, 19))).rejects.toMatchObject({ code: "overloaded" });
   expect(await world.ids()).toEqual(kept);
+});
+
+test("LQ05: a crowd of small subscriptions is refused before it ends a larger one, which can still grow", async () => {
+  const world = new World();
+  world.fill(30);
+  const big = await world.follow("SELECT * FROM t");
+  const small = (i: number) => world.follow(`SELECT * FROM k WHERE id = ${i}`, "k");
+  const crowd = await Promise.allSettled(Array.from({ length: 60 }, (_, i) => small(i)));
+  const refused = crowd.filter((one) => one.status === "rejected");
+  expect(refused.length).toBeGreaterThan(20);
+  for (const { reason } of refused) expect(reason).toMatchObject({ code: "overloaded" });
+  world.fill(33);
+  await expect.poll(() => big.client.ended ?? big.client.rows.length, soon).toBe(33);
+});
+
+test("LQ05: large subscriptions do not keep small ones from half of the share", async () => {
+  const world = new World();
+  world.fill(40);
+  const big = [];
+  for (const from of [0, 1, 2]) big.push(await world.follow(page(from, 29)));
+  for (let i = 0; i < 20; i++) await world.follow(`SELECT * FROM k WHERE id = ${i}`, "k");
+  expect(big.filter(({ client }) => client.ended === null)).toHaveLength(1);
 });
 
 test("LQ05: near the node's limit, all but a few subscriptions without clients are dropped", async () => {

@@ -165,25 +165,3 @@ test("LQ07: queries that block the process in their first run go to readers, how
   }
   expect(kills).toBe(8);
 });
-
-test("LQ08: the pages for a crowd of new clients are smaller", async () => {
-  const { node, live } = started();
-  const rows = "WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1000)";
-  node.store.commitSql(Date.now(), [`INSERT INTO t ${rows} SELECT x FROM c`]);
-  const wide = {
-    ...request,
-    statement: { sql: "SELECT printf('%500d', id) FROM t", parameters: [] },
-  };
-  const pages: number[] = [];
-  const stalled = {
-    take: (event: LiveEvent): void | Promise<void> => {
-      if (event.type !== "rows") return;
-      pages.push(event.rows.length * 500);
-      return new Promise(() => {});
-    },
-    end: () => {},
-  };
-  await Promise.all(Array.from({ length: 300 }, () => live.subscribe(wide, start, stalled)));
-  await expect.poll(() => pages.length).toBe(300);
-  expect(pages.reduce((sum, bytes) => sum + bytes)).toBeLessThan(12e6);
-});

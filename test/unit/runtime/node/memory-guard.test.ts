@@ -22,6 +22,7 @@ class GuardedNode {
     [1, { part: "", bytes: 60 * mib }],
     [2, { part: "writer", bytes: 24 * mib }],
   ]);
+  shortage = "none";
   isShort = false;
   writes = false;
   readonly ended: string[] = [];
@@ -31,8 +32,9 @@ class GuardedNode {
     this.guard = new MemoryGuard({
       limitBytes,
       look: () => this.memory(),
-      short: (isShort) => {
-        this.isShort = isShort;
+      short: (shortage) => {
+        this.shortage = shortage;
+        this.isShort = shortage === "requests";
       },
       isWriting: () => this.writes,
       endTransaction: () => {
@@ -163,4 +165,14 @@ test("workers that do not fit into the limit are refused with the size needed", 
     });
   expect(load("511MB")).toThrow(/at least 512 MB/);
   expect(load("512MB")).not.toThrow();
+});
+
+test("LQ09: crowds of new streams are refused before requests are", () => {
+  const node = new GuardedNode(1000 * mib);
+  const shortages = [790, 810, 860, 810, 790].map((megabytes, i) => {
+    node.own.set(1, { part: "", bytes: (megabytes - 24) * mib - program });
+    node.guard.look(i * 1000);
+    return node.shortage;
+  });
+  expect(shortages).toEqual(["none", "streams", "requests", "requests", "none"]);
 });

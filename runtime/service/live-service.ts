@@ -1,0 +1,113 @@
+/**
+ * Clients' requests for live queries and updates of tables. Thousands may come at once, so they count as streams and not
+ * as running requests. A sink is also ended if its caller loses permission.
+ */
+import { foldCase } from "../../core/crdt/parse-schema.ts";
+import { quoteName } from "../store/sql/quoting.ts";
+import { ownPrefix } from "../store/sql/schema-source.ts";
+import { type HeldRights, withCurrentSchema } from "./held-rights.ts";
+import { holdStream } from "./held-stream.ts";
+import type { LiveInfo, LiveSink, LiveStart, LiveSubscription, UpdateSink } from "./live.ts";
+import { type NodeService, ServiceError, type Statement } from "./node-service.ts";
+import type { ParameterBinder } from "./parameter-binder.ts";
+import type { Caller, Permissions, Permitted } from "./permissions.ts";
+
+export interface LiveServiceParts {
+  readonly node: NodeService;
+  readonly permissions: Permissions;
+  readonly binder: ParameterBinder;
+  readonly held: HeldRights;
+}
+
+export class LiveService {
+  readonly #parts: LiveServiceParts;
+
+  constructor(parts: LiveServiceParts) {
+    this.#parts = parts;
+  }
+
+  /** @param left see `signal` of `LiveQueries.subscribe` @throws ServiceError */
+  async subscribe(
+    caller: Caller,
+    asked: Statement,
+    start: LiveStart,
+    sink: LiveSink,
+    left?: AbortSignal,
+  ): Promise<LiveSubscription> {
+    const { node, binder, held } = this.#parts;
+    const statement = binder.bind(asked);
+    const check = this.#readCheck(caller, statement);
+    return await holdStream(held, check, sink, (lost) =>
+      withCurrentSchema(node, check, ({ inspection, prompt }, schemaVersion) => {
+        const reads = readsOf(inspection);
+        const request = { statement, prompt, reads, schemaVersion, ordered: start.ordered };
+        const signal = left === undefined ? lost : AbortSignal.any([lost, left]);
+        return node.live.subscribe(request, start, sink, signal);
+      }),
+    );
+  }
+
+  /** Joins an existing subscription by its id. @throws ServiceError */
+  async resume(
+    caller: Caller,
+    id: string,
+    start: LiveStart,
+    sink: LiveSink,
+  ): Promise<LiveSubscription> {
+    const { node, permissions, held } = this.#parts;
+    permissions.access(caller, "token");
+    const request = await node.live.find(id);
+    if (request === null) {
+      throw new ServiceError("not_found", `could not find subscription with id ${id}`);
+    }
+    const check = this.#readCheck(caller, request.statement);
+    return await holdStream(held, check, sink, async () => {
+      await check();
+      return await node.live.resume(id, start, sink);
+    });
+  }
+
+  /** Reports which rows of a table are written. @param from see `LiveQueries.watch` @throws ServiceError */
+  async watch(
+    caller: Caller,
+    table: string,
+    from: number | null,
+    sink: UpdateSink,
+  ): Promise<LiveSubscription> {
+    const { node, permissions, held } = this.#parts;
+    const statement = { sql: `SELECT 1 FROM ${quoteName(table)}`, parameters: [] };
+    const check = async (): Promise<string> => {
+      const { inspection } = await permissions.statement(caller, statement, "stream");
+      const reads = inspection.type === "statement" ? inspection.reads : [];
+      if (reads.length === 1 && reads[0] === foldCase(table)) return reads[0];
+      throw noTable(table);
+    };
+    return await holdStream(held, check, sink, async () => {
+      const name = await check().catch((error: unknown) => {
+        throw error instanceof ServiceError && error.code === "sql" ? noTable(table) : error;
+      });
+      return await node.live.watch(name, from, sink);
+    });
+  }
+
+  /** @throws ServiceError */
+  async list(caller: Caller): Promise<readonly LiveInfo[]> {
+    this.#parts.permissions.access(caller, "admin");
+    return await this.#parts.node.live.list();
+  }
+
+  /** Made apart from the request, so that the stream keeps nothing else of it in memory. */
+  #readCheck(caller: Caller, statement: Statement): () => Permitted | Promise<Permitted> {
+    return () => this.#parts.permissions.read(caller, statement, "stream");
+  }
+}
+
+/** The tables that a statement reads; null if unknown. */
+function readsOf(inspection: Permitted["inspection"]): readonly string[] | null {
+  if (inspection.type === "statement") return inspection.reads;
+  return inspection.own ? [ownPrefix] : null;
+}
+
+function noTable(table: string): ServiceError {
+  return new ServiceError("sql", `table not found in schema: ${table}`);
+}

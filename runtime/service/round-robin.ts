@@ -1,0 +1,42 @@
+/** A queue whose groups take turns, so that an item never waits for a crowd of another group. */
+
+interface Group<T> {
+  /** The oldest last. */
+  front: T[];
+  /** Those that came after `front` was filled, the oldest first. */
+  back: T[];
+}
+
+export class RoundRobin<T> {
+  /** The group that has waited longest comes first. */
+  readonly #groups = new Map<string, Group<T>>();
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  push(item: T, name: string): void {
+    const group = this.#groups.get(name);
+    if (group === undefined) this.#groups.set(name, { front: [item], back: [] });
+    else group.back.push(item);
+    this.#size++;
+  }
+
+  shift(): T | undefined {
+    for (const [name, group] of this.#groups) {
+      const item = group.front.pop();
+      if (group.front.length === 0) [group.front, group.back] = [group.back.reverse(), []];
+      if (group.front.length === 0) this.#groups.delete(name);
+      else if (this.#groups.size > 1 && this.#groups.delete(name)) this.#groups.set(name, group);
+      this.#size--;
+      return item;
+    }
+    return undefined;
+  }
+
+  clear(): void {
+    this.#groups.clear();
+    this.#size = 0;
+  }
+}
