@@ -10,11 +10,12 @@ import { formatBytes, formatTable } from "../cli/format.ts";
 import { freshIds } from "./cluster-driver.ts";
 import { OwnCluster } from "./cluster-own.ts";
 import { LoadConnection, quantile, steadily } from "./http-load.ts";
+import { crowds, crowdSchema, measureCrowd, probeNames } from "./live-crowds.ts";
 import { LiveStream, measureDelays } from "./live-load.ts";
 import { costly, measureNeighbours, neighbourSchema } from "./live-neighbours.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 
-const parts = ["delay", "keyed", "fan", "costly"] as const;
+const parts = ["delay", "keyed", "fan", "costly", "crowd"] as const;
 type Part = (typeof parts)[number];
 
 const usage = `usage: npm run bench live -- [PART…] [--against URL,URL,URL] [--seconds N] [--synchronous full] [--dir DIR]
@@ -23,6 +24,10 @@ const usage = `usage: npm run bench live -- [PART…] [--against URL,URL,URL] [-
   keyed           1,000 subscriptions by key over 100,000 rows, 1,000 changes a second: CPU of the node
   fan             10,000 clients on one subscription: memory of the node
   costly          one write makes live queries costly: how long the clients of cheap ones wait
+  crowd           thousands of subscribers arrive, stop reading or leave: how long other clients wait
+  --only TEXT     only the crowds whose names contain this
+  --workers N     API workers of the node that crowds come to (default auto)
+  --memory SIZE   its limits.memory (default auto)
   --against URLS  three nodes of another system with this API, to run delay on as well
   --seconds N     how long each load lasts (default 10)
   --synchronous X normal (default) or full, which waits for the disk at each commit
@@ -43,6 +48,9 @@ export async function run(args: readonly string[]): Promise<void> {
     allowPositionals: true,
     options: {
       against: { type: "string", default: "" },
+      only: { type: "string", default: "" },
+      workers: { type: "string", default: "auto" },
+      memory: { type: "string", default: "auto" },
       seconds: { type: "string", default: "10" },
       synchronous: { type: "string", default: "normal" },
       dir: { type: "string", default: join(tmpdir(), "patina-bench") },
@@ -63,6 +71,10 @@ export async function run(args: readonly string[]): Promise<void> {
     process.stderr.write(`${part}…\n`);
     if (part === "costly") {
       rows.push(...(await besideCostly(values.dir, values.synchronous, seconds)));
+      continue;
+    }
+    if (part === "crowd") {
+      rows.push(...(await besideCrowds(values, seconds)));
       continue;
     }
     const count = part === "delay" ? 3 : 1;
@@ -210,6 +222,31 @@ async function besideCostly(dir: string, synchronous: string, seconds: number): 
         ([median, longest]) => `${median.toFixed(1)} / ${longest.toFixed(0)}`,
       );
       rows.push([`  beside ${what}`, `${texts.join("; ")} ms`, "", ""]);
+    } finally {
+      await cluster.dispose();
+    }
+  }
+  return rows;
+}
+
+async function besideCrowds(
+  options: Readonly<Record<"dir" | "synchronous" | "only" | "workers" | "memory", string>>,
+  seconds: number,
+): Promise<Row[]> {
+  const { dir, synchronous, only, workers, memory } = options;
+  const rows: Row[] = [[`longest wait: ${probeNames.join("; ")}`, "", "", ""]];
+  for (const [what, crowd] of Object.entries(crowds)) {
+    if (!what.includes(only)) continue;
+    const cluster = await OwnCluster.make(dir, 1, true, "auto", synchronous, crowdSchema);
+    cluster.argsOf = () => ["--set", `api.workers=${workers}`, "--set", `limits.memory=${memory}`];
+    try {
+      const found = await measureCrowd(await cluster.start(0), crowd, seconds);
+      const waits = found.longestMs.map((ms) => (ms === Infinity ? "failed" : ms.toFixed(0)));
+      const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
+      rows.push(
+        [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
+        ["    their answers; most memory", `${answered}; ${formatBytes(found.mostBytes)}`, "", ""],
+      );
     } finally {
       await cluster.dispose();
     }
