@@ -15,20 +15,21 @@ function table(i: number, more = ""): string {
 
 test("BK30: hundreds of tables with three constraints each, of which a reload makes anew what has changed", () => {
   const tables = Array.from({ length: count }, (_, i) => table(i));
-  let began = process.threadCpuUsage();
   const a = open("a", [tables.join("\n")]);
-  const opening = process.threadCpuUsage(began).user;
+  // SQLite counts each statement that changes the schema.
+  const changes = (): number => a.engine.db.pragma("schema_version", { simple: true }) as number;
+  const opening = changes();
   const b = open("b", tables);
   sql(a, "INSERT INTO t0 (k, a) VALUES ('x', 1)");
   sql(b, "INSERT INTO t0 (k, a) VALUES ('y', 1)", `INSERT INTO ${last} (k) VALUES ('z')`);
 
-  began = process.threadCpuUsage();
   const next = [
     ...tables.with(100, table(100, ", c TEXT")),
     "CREATE TABLE one_more (k INTEGER PRIMARY KEY)",
   ];
   for (const store of [a, b]) store.migrate(t0, next);
-  expect(process.threadCpuUsage(began).user / 2).toBeLessThan(opening / 2);
+  expect(changes() - opening).toBeLessThan(opening / 10);
+  expect(changes()).toBeGreaterThan(opening);
 
   // What is written is told to others, from tables that are as they were as from those that are not.
   sql(
