@@ -111,7 +111,9 @@ export class Follower implements Ending {
       this.#ctx.turns.wait(() => this.#writeWaiting(), group);
     }
     this.#waitingBytes += bytes.length;
-    if (this.#waitingBytes + out.writableLength <= most) return;
+    // Waiting for a turn is not the client's fault, and a crowd's changes are shared in memory.
+    const mostWaiting = most === 0 ? 0 : bufferedBytes.most;
+    if (this.#waitingBytes <= mostWaiting && out.writableLength <= most) return;
     return (this.#written ??= Promise.withResolvers()).promise.then(() => flushed(out));
   }
 

@@ -35,6 +35,8 @@ interface Group {
   readonly live: Subscription;
   /** Null for newcomers, who get the rows as they are at their first page. */
   readonly position: Position | null;
+  /** Among the open groups, if it is one. */
+  readonly key?: string;
   readonly sinceMs: number;
   /** The members that have asked for the next page. */
   readonly asking: Set<number>;
@@ -47,7 +49,9 @@ interface Group {
 
 interface Listener {
   readonly live: Subscription;
-  /** Null before a newcomer has asked for rows, and while it receives broadcasts. */
+  /** The change after which it wanted to begin; null if it wants the rows. */
+  readonly from: number | null;
+  /** Null before it has asked for a page, and while it receives broadcasts. */
   group: Group | null;
 }
 
@@ -59,7 +63,8 @@ export class Listeners {
   readonly #all = new Map<number, Listener>();
   /** The number of listeners that are in a group. */
   #paging = 0;
-  readonly #newcomers = new Map<Subscription, Group>();
+  /** The groups that wait for their first page, and that others may still join. */
+  readonly #open = new Map<string, Group>();
   readonly #due = new OnePerTurn();
   readonly #lengthOfMs: number;
   /** The time at which the pages so far are within that rate. */
@@ -78,9 +83,7 @@ export class Listeners {
   }
 
   add(number: number, live: Subscription, { from, skipRows, versions }: LiveStart): void {
-    this.#all.set(number, { live, group: null });
-    if (from !== null || skipRows)
-      this.#move(number, groupAt(live, { after: from ?? live.lastChange }));
+    this.#all.set(number, { live, from: from ?? (skipRows ? live.lastChange : null), group: null });
     if (versions) live.wantVersions = true;
   }
 
@@ -136,8 +139,7 @@ export class Listeners {
       return;
     }
     const { live } = listener;
-    const group =
-      listener.group ?? (after === null ? this.#newcomersOf(live) : groupAt(live, { after }));
+    const group = listener.group ?? this.#openGroup(live, after ?? listener.from);
     if (listener.group === null) this.#move(number, group);
     group.asking.add(number);
     group.missing--;
@@ -148,9 +150,14 @@ export class Listeners {
       this.#serveIn(group, Math.min(gatherMs.most, gatherMs.each * (live.paging - 1)));
   }
 
-  #newcomersOf(live: Subscription): Group {
-    const group = this.#newcomers.get(live) ?? groupAt(live, null);
-    this.#newcomers.set(live, group);
+  /** @param after null for the rows. */
+  #openGroup(live: Subscription, after: number | null): Group {
+    const key = `${live.n} ${after}`;
+    const group = this.#open.get(key) ?? {
+      ...groupAt(live, after === null ? null : { after }),
+      key,
+    };
+    this.#open.set(key, group);
     return group;
   }
 
@@ -174,13 +181,11 @@ export class Listeners {
     const { live, asking } = group;
     const { log, send } = this.#parts;
     group.isDue = false;
-    if (group.position === null) {
-      if (asking.size > 0 && !this.#makeRoom(group)) {
-        this.#serveIn(group, patienceMs.least);
-        return;
-      }
-      this.#newcomers.delete(live);
+    if (group.position === null && asking.size > 0 && !this.#makeRoom(group)) {
+      this.#serveIn(group, patienceMs.least);
+      return;
     }
+    if (group.key !== undefined) this.#open.delete(group.key);
     const listeners = [...asking];
     if (listeners.length === 0) return;
     const position = group.position ?? { snapshot: this.#snapshots.take(live, listeners), at: 0 };

@@ -36,6 +36,7 @@ function started(oneBytes = 64 * mib) {
   );
   /** Every page that was delivered, once however many clients got it. */
   const pages = new Set<Extract<LiveEvent, { type: "rows" }>>();
+  const changes = new Set<LiveEvent>();
   const follow = async (pace: Subscriber["pace"] = () => {}, more = "") => {
     const sql = `SELECT printf('%500d', id), n FROM t ${more} ORDER BY id`;
     const statement = { sql, parameters: [] };
@@ -44,6 +45,7 @@ function started(oneBytes = 64 * mib) {
     const take = client.take.bind(client);
     client.take = (event) => {
       if (event.type === "rows") pages.add(event);
+      if (event.type === "changes") changes.add(event);
       return take(event);
     };
     client.pace = () => (client.rows.length > 0 ? pace() : undefined);
@@ -51,7 +53,7 @@ function started(oneBytes = 64 * mib) {
     return Object.assign(client, { stop: () => following.stop() });
   };
   const sentBytes = (): number => [...pages].reduce((sum, { rows }) => sum + 500 * rows.length, 0);
-  return { write, follow, sentBytes };
+  return { write, follow, sentBytes, changes };
 }
 
 test("LQ09: clients that come together share their pages", async () => {
@@ -66,6 +68,22 @@ test("LQ09: clients that do not read keep nobody waiting who came with them", as
   const { follow } = started();
   const [reading] = await Promise.all([follow(), follow(never), follow(), follow(never)]);
   await expect.poll(() => reading.rows.length, soon).toBe(1000);
+});
+
+test("LQ09: clients that fall behind together share the changes that they have missed", async () => {
+  const { write, follow, changes } = started();
+  const crowd = await Promise.all(Array.from({ length: 200 }, () => follow()));
+  const reading = await follow();
+  await expect.poll(() => [...crowd, reading].every(({ change }) => change === 0), soon).toBe(true);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  for (const client of crowd) client.pace = () => promise;
+  for (const n of [1, 2, 3]) {
+    write(`UPDATE t SET n = ${n} WHERE id = 1`);
+    await expect.poll(() => reading.change, soon).toBe(n);
+  }
+  resolve();
+  await expect.poll(() => crowd.every(({ change }) => change === 3), soon).toBe(true);
+  expect(changes.size).toBeLessThan(10);
 });
 
 test("LQ09: the pages for a crowd of different queries are smaller", async () => {
