@@ -15,14 +15,15 @@ const comparedBytes = 1024;
 const mostInside = 8;
 /** One that has no answer after this long waits for a reader, and leaves its place to the next. */
 const insideMs = 25;
+/** One with a long statement takes a further place, and as much more time, for each so many bytes. */
+const bytesOfPlace = 32 * 1024;
 /** While connections keep coming, one is let in only this often. */
 const whileArrivingMs = 10;
 
 export class Newcomers {
   readonly #mostWaiting: number;
   readonly #waiting = new RoundRobin<() => void>();
-  /** When each came in, the earliest first. */
-  readonly #inside = new Map<object, number>();
+  readonly #inside = new Map<object, { readonly places: number; readonly untilMs: number }>();
   /** The connections whose first request has waited already. */
   readonly #waited = new WeakSet<Socket>();
   #isTurnScheduled = false;
@@ -66,7 +67,12 @@ export class Newcomers {
       });
       const serve = (): void => {
         if (isOver) return;
-        this.#inside.set(response, performance.now());
+        const length = Math.min(
+          Number(request.headers["content-length"] ?? 0),
+          mostInside * bytesOfPlace,
+        );
+        const places = 1 + Math.floor(length / bytesOfPlace);
+        this.#inside.set(response, { places, untilMs: performance.now() + places * insideMs });
         handler(request, response);
       };
       if (this.#waited.delete(request.socket)) serve();
@@ -94,10 +100,13 @@ export class Newcomers {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
     const nowMs = performance.now();
-    for (const [response, sinceMs] of this.#inside)
-      if (nowMs - sinceMs >= insideMs) this.#inside.delete(response);
+    let taken = 0;
+    for (const [response, { places, untilMs }] of this.#inside) {
+      if (nowMs < untilMs) taken += places;
+      else this.#inside.delete(response);
+    }
     if (this.#waiting.size === 0) return;
-    if (this.#inside.size >= mostInside) {
+    if (taken >= mostInside) {
       this.#timer = setTimeout(() => this.#scheduleTurn(), insideMs / mostInside);
       return;
     }

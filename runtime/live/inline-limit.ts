@@ -38,6 +38,8 @@ const patternBits = new Map([
 ]);
 /** Those functions may compare each byte of a value with each of the constants. Past this length they are slow. */
 const mostPatternBytes = 100;
+/** A result may have this many more columns than the query reads. */
+const mostRepeats = 16;
 /** What may precede the call of `visitFunction` in a loop: none of these skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
@@ -50,7 +52,7 @@ export function mostRowsInline(
   program: readonly Instruction[],
   parameters: Parameters,
 ): number | null {
-  if (searchesSlowly(program, parameters) || count(program, /^VOpen/) > 0) return null;
+  if (mayBeSlow(program, parameters) || count(program, /^VOpen/) > 0) return null;
   const roundBytes = bytesOfRound(program, parameters);
   if (roundBytes > mostRoundBytes) return null;
   if (lengthOf(program) !== "long" && roundBytes < program.length * bytesOfInstruction)
@@ -72,7 +74,7 @@ export function mostRowsInline(
 
 /** Whether a re-run for one key is short or stops itself: each of its loops over a table counts the rows it visits. */
 export function countsVisits(program: readonly Instruction[], parameters: Parameters): boolean {
-  if (searchesSlowly(program, parameters)) return false;
+  if (mayBeSlow(program, parameters)) return false;
   if (bytesOfRound(program, parameters) > mostRoundBytes) return false;
   const opened = cursorsOf(program, /^OpenRead$/);
   // An index of a table without rowids finds its row by `NotFound`, and always does.
@@ -108,6 +110,19 @@ function loopsOf(program: readonly Instruction[]): Loop[] {
 
 function cursorsOf(program: readonly Instruction[], opcodes: RegExp): ReadonlySet<number> {
   return new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
+}
+
+/** Whether long values, which a write may bring at any time, would take far longer than reading them. */
+function mayBeSlow(program: readonly Instruction[], parameters: Parameters): boolean {
+  return searchesSlowly(program, parameters) || repeatsColumns(program);
+}
+
+/** Only a whole result row can be measured, and one that repeats a value is many times larger than a table's. */
+function repeatsColumns(program: readonly Instruction[]): boolean {
+  const tables = cursorsOf(program, /^(?:OpenRead|ReopenIdx)$/);
+  const loads = program.filter(({ opcode, p1 }) => opcode === "Column" && tables.has(p1));
+  const most = new Set(loads.map(({ p1, p2 }) => `${p1} ${p2}`)).size + mostRepeats;
+  return program.some(({ opcode, p2 }) => opcode === "ResultRow" && p2 > most);
 }
 
 /** Whether a function may compare two long values at every position. */

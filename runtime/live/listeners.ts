@@ -9,6 +9,7 @@ import { ServiceError } from "../service/node-service.ts";
 import { OnePerTurn } from "./one-per-turn.ts";
 import { plainError } from "../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
+import type { PageRate } from "./page-rate.ts";
 import { pageAt, type Position } from "./pages.ts";
 import { Snapshots } from "./snapshots.ts";
 import type { Subscription } from "./subscription.ts";
@@ -19,13 +20,6 @@ const pageLength = { most: 64 * 1024, least: 4096, ofAll: 4 * 1024 * 1024 };
 const gatherMs = { each: 1, most: 250 };
 /** A group waits for its slower members. */
 const patienceMs = { least: 25, each: 0.2 };
-/**
- * Pages leave garbage in each process that they pass, and it must not grow faster than the memory guard can have it
- * collected. So in one second they may be this part of the memory that live queries have.
- */
-const perSecond = { part: 1 / 4, leastBytes: 8 * 1024 * 1024 };
-/** Time in which no pages were sent is made up for, up to this much. */
-const burstMs = 250;
 /** When snapshots take too much memory, one is given up that has not been read for this long. */
 const unreadMs = 1000;
 /** Or any, once newcomers have waited this long for room. */
@@ -65,16 +59,14 @@ export class Listeners {
   #paging = 0;
   /** The groups that wait for their first page, and that others may still join. */
   readonly #open = new Map<string, Group>();
-  readonly #due = new OnePerTurn();
-  readonly #lengthOfMs: number;
-  /** The time at which the pages so far are within that rate. */
-  #paidMs = -Infinity;
+  readonly #rate: PageRate;
+  readonly #due = new OnePerTurn(() => this.#rate.restMs);
   #stopped = false;
 
-  constructor(parts: Parts, room: LiveRoom) {
+  constructor(parts: Parts, room: LiveRoom, rate: PageRate) {
     this.#parts = parts;
     this.#snapshots = new Snapshots(room.oneBytes / 2);
-    this.#lengthOfMs = Math.max(perSecond.leastBytes, room.allBytes * perSecond.part) / 1000;
+    this.#rate = rate;
   }
 
   stop(): void {
@@ -197,9 +189,7 @@ export class Listeners {
       for (const number of listeners) this.#end(number, page);
       return;
     }
-    this.#paidMs =
-      Math.max(this.#paidMs, performance.now() - burstMs) + page.length / this.#lengthOfMs;
-    this.#due.restUntil(this.#paidMs);
+    this.#rate.sent(page.length);
     const events = [...page.events];
     const isJoined = "after" in page.next && page.next.after === live.lastChange;
     if (isJoined && live.wantVersions) events.push({ type: "applied", versions: live.versions });
@@ -242,7 +232,7 @@ function tooSlow(): ServiceError {
 /** @throws ServiceError if the start options do not fit the subscription. */
 export function checkStart(live: Subscription, { from, ordered }: LiveStart): void {
   if (ordered !== live.query.request.ordered) {
-    const why = `subscription ${live.id} tells ${ordered ? "no places" : "the place of each change"}`;
+    const why = `subscription ${live.id} was made ${ordered ? "without" : "with"} positions=true`;
     throw new ServiceError("bad_parameter", why, {
       hint: ordered ? "subscribe anew with positions=true" : "ask for it with positions=true",
     });

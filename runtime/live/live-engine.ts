@@ -11,6 +11,7 @@ import { Listeners } from "./listeners.ts";
 import { LiveLog } from "./live-log.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions } from "./messages.ts";
 import { usualPace } from "./pace.ts";
+import { PageRate } from "./page-rate.ts";
 import { Publisher } from "./publisher.ts";
 import { QueryRunner } from "./query-runner.ts";
 import { dropOld } from "./retention.ts";
@@ -29,12 +30,16 @@ export class LiveEngine {
   readonly #retention: NodeJS.Timeout;
   #closed = false;
 
-  /** @param readers the most reader processes to use; with 0, every query runs here, however long it takes. */
+  /**
+   * @param readers the most reader processes to use; with 0, every query runs here, however long it takes.
+   * @param unsentBytes of the messages that the main thread has not taken yet.
+   */
   constructor(
     options: LiveOptions,
     readers: number,
     send: (answer: LiveAnswer) => void,
     pace = usualPace,
+    unsentBytes = (): number => 0,
   ) {
     const { path, logPath, room } = options;
     const runner = new QueryRunner(path, readers, room.oneBytes, pace);
@@ -42,7 +47,11 @@ export class LiveEngine {
     const subscriptions = new Subscriptions();
     const publisher = new Publisher(log, send, pace.changesOfMessage);
     const background = new Background(pace.sliceMs, () => publisher.flush());
-    const listeners = new Listeners({ background, log, send }, room);
+    const listeners = new Listeners(
+      { background, log, send },
+      room,
+      new PageRate(room, unsentBytes),
+    );
     const turns = new Turns({
       runner,
       subscriptions,
@@ -125,8 +134,9 @@ export class LiveEngine {
   /** Call when the node is near its memory limit. */
   giveBack(): void {
     if (this.#closed) return;
-    this.#lifecycle.memory.giveBack();
-    this.#parts.runner.readers?.endIdle();
+    const { memory, readers } = this.#parts.runner;
+    if (this.#lifecycle.memory.giveBack()) memory.refuseNew();
+    readers?.endIdle();
   }
 
   close(): void {

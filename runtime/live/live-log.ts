@@ -15,7 +15,7 @@ import { readBootId } from "../store/engine/renewal.ts";
 import { finish, partsOf, type Steps } from "./steps.ts";
 
 /** The version of the tables below. A file with another version is recreated. */
-const layout = 2;
+const layout = 3;
 /** Rows or changes that one step writes or deletes. */
 const rowsOfStep = 250;
 /** At least this many changes are kept, however old they are. */
@@ -24,7 +24,8 @@ const busyMs = 5000;
 
 /**
  * Large writes take several transactions. So a subscription's pages are those of its `at_change`, and a null there
- * marks one that is still being stored or already being deleted.
+ * marks one that is still being stored or already being deleted. Tables with long values keep their rowids: without
+ * them, SQLite would read whole values to compare keys.
  */
 const tables = `
 CREATE TABLE life (boot TEXT NOT NULL, clean INTEGER NOT NULL);
@@ -35,8 +36,8 @@ CREATE TABLE subscription (
 CREATE TABLE page (n INTEGER, at_change INTEGER, page INTEGER, rows TEXT NOT NULL, UNIQUE (n, at_change, page));
 CREATE TABLE change (
   n INTEGER, change INTEGER, at_ms REAL NOT NULL, type TEXT NOT NULL, row INTEGER NOT NULL,
-  cells TEXT NOT NULL, place INTEGER, PRIMARY KEY (n, change)
-) WITHOUT ROWID;
+  cells TEXT NOT NULL, place INTEGER, UNIQUE (n, change)
+);
 `;
 
 /** A subscription as the log has it. */

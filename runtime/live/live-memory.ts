@@ -63,12 +63,16 @@ export class LiveMemory {
     return sum;
   }
 
-  /** The node is near its limit: drops all but a few of the subscriptions without clients. */
-  giveBack(): void {
+  /**
+   * The node is near its limit: drops all but a few of the subscriptions without clients.
+   * @returns whether the others take so much that no large ones should be added.
+   */
+  giveBack(): boolean {
     const { room, subscriptions } = this.#options;
     let unused = 0;
     for (const live of subscriptions) if (isUnused(live)) unused += live.bytes;
     this.#dropUnused(unused - room.allBytes * harmlessPart, null);
+    return subscriptions.bytes > room.allBytes / 3;
   }
 
   /** The previous process was killed for its memory. Ends the largest subscriptions, or this one would be too. */

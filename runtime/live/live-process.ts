@@ -20,6 +20,7 @@ import { onAbortDuring } from "../service/on-abort.ts";
 import { errorOf } from "../service/result.ts";
 import { Blame, isStuck, type Ping } from "./blame.ts";
 import { Follower, type Followers, type RunResult } from "./followers.ts";
+import { FormerLives } from "./former-lives.ts";
 import { removeLog } from "./live-log.ts";
 import type { LiveAnswer, LiveCommand, LiveOptions, PageWish } from "./messages.ts";
 import { TableUpdates } from "./table-updates.ts";
@@ -83,6 +84,7 @@ export class LiveProcess implements LiveQueries {
   #lastId = 0;
   readonly #reports: WriteReports;
   #forgetSchema: (() => void) | null = null;
+  readonly #formerLives = new FormerLives();
   readonly #blame = new Blame();
   /** Set from a kill for a stuck query that is now known, until the process has ended. */
   #hasCulprit = false;
@@ -94,6 +96,8 @@ export class LiveProcess implements LiveQueries {
   #ping: Ping | null = null;
   /** Whether the process has answered yet. Until then it is starting, and is not pinged. */
   #hasAnswered = false;
+  /** Whether it has sent anything since the last check. */
+  #hasSpoken = false;
   #closed = false;
 
   constructor(options: LiveProcessOptions) {
@@ -183,11 +187,20 @@ export class LiveProcess implements LiveQueries {
     const leave = (): void => this.#host?.send({ type: "leave", listener });
     const reply = await onAbortDuring(this.#request(command), signal, leave);
     const { id, hash, subscription } = reply as Extract<Reply, { type: "following" }>;
+    const isByQuery = typeof asked !== "string" && start.from !== null;
+    const whyNot = isByQuery ? this.#formerLives.whyNot(hash, id, start.from) : null;
+    if (whyNot !== null) {
+      leave();
+      throw whyNot;
+    }
     const follower = new Follower(
       { number: listener, subscription, id, sink, start },
       {
         read: (after) => this.#read([listener, after]),
-        over: () => this.#leave(follower),
+        over: () => {
+          this.#formerLives.left(hash, id, follower.last ?? 0);
+          this.#leave(follower);
+        },
       },
     );
     this.#followers.set(listener, follower);
@@ -314,6 +327,7 @@ export class LiveProcess implements LiveQueries {
       (answer) => {
         if (this.#host !== host) return;
         this.#hasAnswered = true;
+        this.#hasSpoken = true;
         this.#onMessage(answer);
       },
       () => this.#onExit(host),
@@ -428,6 +442,8 @@ export class LiveProcess implements LiveQueries {
     const host = this.#host;
     if (host === null || !this.#hasAnswered) return;
     const workedMs = host.workedMs();
+    const hasSpoken = this.#hasSpoken;
+    this.#hasSpoken = false;
     if (this.#ping === null) {
       this.#ping = { sinceMs: performance.now(), workedMs };
       void this.#request({ type: "ping", call: ++this.#lastId }).then(
@@ -436,6 +452,8 @@ export class LiveProcess implements LiveQueries {
       );
       return;
     }
+    // The answer may be queued behind these.
+    if (hasSpoken) this.#ping = { sinceMs: performance.now(), workedMs };
     if (!isStuck(this.#ping, workedMs)) return;
     this.#hasCulprit = this.#blame.stuck();
     const { id: subscription = "", sql = "" } = this.#blame.last ?? {};

@@ -36,6 +36,8 @@ const againMs = 60_000;
 const quickMs = 5;
 /** The same for a re-run by key. Its limits are meant to keep it far below this. */
 const blockingMs = 200;
+/** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
+const mostInstructions = 2000;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
@@ -74,6 +76,8 @@ export class LiveQuery implements QueryDependencies {
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
   #callsFunctions = true;
+  /** The length of its bytecode, if this process prepares it. */
+  instructions = 0;
   /** See `bytesOfRound`. */
   #roundBytes = 0;
   /** The schema version that these were worked out for. */
@@ -114,7 +118,9 @@ export class LiveQuery implements QueryDependencies {
       const untold = reads?.find((name) => schema.isUntold(name));
       if (untold !== undefined) throw cannotFollow(untold);
       this.sources = schema.sources(reads);
-      this.#analyze(prompt ? program : null, schema);
+      const isShort = program.length <= mostInstructions || this.#runner.readers === null;
+      if (!isShort) this.request = { ...this.request, prompt: false };
+      this.#analyze(prompt && isShort ? program : null, schema);
       const replacing = this.mayRunInline() ? this.runNow() : null;
       if (replacing !== null) return replacing;
     } finally {
@@ -137,6 +143,7 @@ export class LiveQuery implements QueryDependencies {
   #boundWork(program: readonly Instruction[] | null): void {
     this.#boundUnder = this.#runner.schemaVersion;
     const { parameters } = this.request.statement;
+    this.instructions = program?.length ?? 0;
     this.#plan = planOf(program, this.request.reads, this.#isRecursive);
     this.#callsFunctions = program === null || callsFunctions(program);
     this.#mostRowsInline =
@@ -342,7 +349,7 @@ export class LiveQuery implements QueryDependencies {
 
   /**
    * Runs in a reader process.
-   * @param untilMs when it stops waiting for one.
+   * @param untilMs when it stops waiting for one; only a first run does.
    * @returns null if the schema has changed meanwhile.
    * @throws ServiceError
    */
@@ -354,7 +361,7 @@ export class LiveQuery implements QueryDependencies {
     this.#written = new Map();
     this.#keyedRun = null;
     this.place = "queued";
-    const run = (this.#readRows = memory.begin());
+    const run = (this.#readRows = memory.begin(untilMs < Infinity));
     const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },

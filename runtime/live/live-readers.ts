@@ -25,10 +25,11 @@ const mediumMs = 3000;
 const mediumPriority = 10;
 /** The runs that are handed to each quick reader at a time. The others wait where shapes can take turns. */
 const quickDepth = 4;
+const mostTries = 3;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
-/** The size limit of one subscription's result. */
-const maxBytes = 128 * 1024 * 1024;
+/** The shared process handles a row in one piece, and everybody waits meanwhile. */
+const maxRowBytes = 8 * 1024 * 1024;
 
 const suspected = new ServiceError("internal", "the run must go on trial");
 
@@ -239,7 +240,15 @@ async function readFrom<T>(
   if (readers.size === 0) await started(readers);
   reading.reads?.(true);
   try {
-    return await readRows(readers, reading, signal);
+    for (let tries = 1; ; tries++) {
+      try {
+        return await readRows(readers, reading, signal);
+      } catch (error) {
+        // Its reader was killed, perhaps for another query, and the rows have changed since.
+        const isLost = error instanceof ServiceError && error.code === "store_failed";
+        if (!isLost || tries === mostTries) throw error;
+      }
+    }
   } finally {
     reading.reads?.(false);
   }
@@ -251,23 +260,14 @@ async function readRows<T>(
   signal?: AbortSignal,
 ): Promise<ReadRows<T>> {
   const take = begin();
-  const request = { ...statement, timeoutMs, ...(signal === undefined ? {} : { signal }) };
+  const request = {
+    ...statement,
+    timeoutMs,
+    maxRowBytes,
+    ...(signal === undefined ? {} : { signal }),
+  };
   const { columns, batches, workedMs } = await readers.query(request);
   const rows: T[] = [];
-  let bytes = 0;
-  for await (const batch of batches) {
-    for (const row of batch) {
-      rows.push(take(row));
-      bytes += 8 * row.length;
-      for (const value of row) if (typeof value === "string") bytes += value.length;
-    }
-    if (bytes > maxBytes) throw tooLarge();
-  }
+  for await (const batch of batches) for (const row of batch) rows.push(take(row));
   return { columns, rows, tookMs: workedMs?.() ?? 0 };
-}
-
-function tooLarge(): ServiceError {
-  return new ServiceError("refused", `the query gives more than ${maxBytes / 2 ** 20} MiB`, {
-    hint: "subscribe to fewer rows or columns",
-  });
 }

@@ -4,6 +4,7 @@ import { ParentPipe } from "../process/parent-pipe.ts";
 import { childHeapGrowsPercent, tuneOnceStarted } from "../process/v8-options.ts";
 import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "./messages.ts";
+import { usualPace } from "./pace.ts";
 
 // The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
@@ -12,7 +13,8 @@ const maxReaders = 2;
 let engine: LiveEngine | null = null;
 
 const pipe: ParentPipe<LiveCommand> = new ParentPipe((command) => {
-  if (command.type === "open") engine = new LiveEngine(command.options, maxReaders, send);
+  if (command.type === "open")
+    engine = new LiveEngine(command.options, maxReaders, send, usualPace, () => pipe.waiting);
   else engine?.take(command);
 });
 

@@ -7,16 +7,16 @@ import { RoundRobin } from "../service/round-robin.ts";
 export class OnePerTurn {
   readonly #waiting = new RoundRobin<() => void>();
   #isScheduled = false;
-  #restsUntilMs = 0;
+  readonly #restMs: () => number;
+
+  /** @param restMs how long the next call must wait. */
+  constructor(restMs = (): number => 0) {
+    this.#restMs = restMs;
+  }
 
   add(call: () => void, group: string): void {
     this.#waiting.push(call, group);
     if (!this.#isScheduled) this.#turn();
-  }
-
-  /** No call is made before this time, by `performance.now`. */
-  restUntil(ms: number): void {
-    this.#restsUntilMs = ms;
   }
 
   stop(): void {
@@ -26,7 +26,7 @@ export class OnePerTurn {
   #turn(): void {
     this.#isScheduled = this.#waiting.size > 0;
     if (!this.#isScheduled) return;
-    const restMs = this.#restsUntilMs - performance.now();
+    const restMs = this.#restMs();
     if (restMs > 0) setTimeout(() => this.#turn(), restMs);
     else {
       setImmediate(() => this.#turn());

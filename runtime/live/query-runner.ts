@@ -175,9 +175,10 @@ export class QueryRunner {
     let left = this.readers === null ? Infinity : this.pace.rowsOfRun;
     try {
       for (const row of statement.iterate(...boundWith(parameters, named))) {
-        if (--left < 0 || this.#bytesLeft < 0) throw tooMuch;
+        if (--left < 0) throw tooMuch;
         const values = (row as unknown[]).map(fromSqlExact);
         for (const value of values) this.#bytesLeft -= sizeOf(value);
+        if (this.#bytesLeft < 0) throw tooMuch;
         take(values);
       }
     } catch (error) {

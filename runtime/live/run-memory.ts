@@ -3,20 +3,28 @@ import { ServiceError } from "../service/node-service.ts";
 
 /** A run that has read no more than this fraction of the limit never gives way to others. */
 const smallPart = 1 / 32;
+/** What a first run may read while the node is short of memory, and for how long that lasts. */
+const scarce = { bytes: 1024 * 1024, ms: 15_000 };
 
 export class RunMemory {
   readonly limit: number;
   readonly #runs = new Set<Run>();
   #bytes = 0;
+  #scarceUntilMs = -Infinity;
 
   /** @param limit the largest result of one subscription, in bytes. */
   constructor(limit: number) {
     this.limit = limit;
   }
 
-  /** The caller must `end` the run. */
-  begin(): Run {
-    const run = { bytes: 0 };
+  /** Stops the first runs of large new subscriptions for a while. */
+  refuseNew(): void {
+    this.#scarceUntilMs = performance.now() + scarce.ms;
+  }
+
+  /** The caller must `end` the run. @param isFirst whether it is that of a new subscription. */
+  begin(isFirst = false): Run {
+    const run = { bytes: 0, isFirst };
     this.#runs.add(run);
     return run;
   }
@@ -26,6 +34,8 @@ export class RunMemory {
     if (!this.#runs.has(run)) throw new ServiceError("not_found", "the subscription has ended");
     run.bytes += bytes;
     this.#bytes += bytes;
+    if (run.isFirst && run.bytes > scarce.bytes && performance.now() < this.#scarceUntilMs)
+      throw tooScarce();
     if (this.#bytes <= this.limit) return;
     if (run.bytes > this.limit) throw resultTooLarge(this.limit);
     if (run.bytes <= this.limit * smallPart) return;
@@ -40,6 +50,7 @@ export class RunMemory {
 
 export interface Run {
   bytes: number;
+  readonly isFirst: boolean;
 }
 
 export function resultTooLarge(limit: number): ServiceError {
@@ -57,4 +68,10 @@ function tooManyRuns(): ServiceError {
   return new ServiceError("overloaded", "other large live queries are being run", {
     hint: "try again in a moment",
   });
+}
+
+function tooScarce(): ServiceError {
+  const why =
+    "the node is close to its memory limit (limits.memory), and takes no more large live queries";
+  return new ServiceError("overloaded", why, { hint: "try again later, or raise limits.memory" });
 }

@@ -5,6 +5,10 @@ import { type Subscription, subscriptionOf, textOf } from "./subscription.ts";
 
 /** The memory of a subscription without rows: mostly its prepared statements. */
 const emptyBytes = 20 * 1024;
+/** The same for each instruction of a long query. */
+const instructionBytes = 400;
+/** Its text and parameters are kept in several forms. */
+const textCopies = 4;
 
 export class Subscriptions implements Iterable<Subscription> {
   readonly #byNumber = new Map<number, Subscription>();
@@ -30,7 +34,9 @@ export class Subscriptions implements Iterable<Subscription> {
 
   /** Call when its rows have changed. */
   weigh(live: Subscription): void {
-    const bytes = emptyBytes + live.text.length + live.query.result.bytes;
+    const { text, query } = live;
+    const prepared = Math.max(emptyBytes, instructionBytes * query.instructions);
+    const bytes = prepared + textCopies * text.length + query.result.bytes;
     this.#bytes += bytes - live.bytes;
     live.bytes = bytes;
   }

@@ -29,6 +29,8 @@ interface Table {
   readonly followers: Set<Follower>;
   readonly unwatch: () => void;
   updates: RowUpdate[];
+  /** The pages that followers who are behind still hold, by their first update. */
+  readonly pages: WeakMap<RowUpdate, WeakRef<readonly RowUpdate[]>>;
   /** The number of the last update so far. */
   last: number;
   /** Runs while there are no followers; the table is forgotten when it fires. */
@@ -104,6 +106,7 @@ export class TableUpdates {
         unwatchSchema();
       },
       updates: [],
+      pages: new WeakMap(),
       // Starting from the clock keeps numbers above all those of earlier runs.
       last: Date.now() * 1000,
       timer: null,
@@ -156,8 +159,16 @@ export class TableUpdates {
         follower.sink.end(tooSlow());
         return;
       }
-      this.#deliver(table, follower, table.updates.slice(at, at + mostAtOnce));
+      this.#deliver(table, follower, this.#pageAt(table, at));
     }
+  }
+
+  /** Followers that are equally far behind get the same object, which is then encoded once. */
+  #pageAt({ updates, pages }: Table, at: number): readonly RowUpdate[] {
+    const first = updates[at] as RowUpdate;
+    const page = pages.get(first)?.deref() ?? updates.slice(at, at + mostAtOnce);
+    pages.set(first, new WeakRef(page));
+    return page;
   }
 
   #forgetLater(table: Table): void {
@@ -192,5 +203,7 @@ function reshaped(name: string): ServiceError {
 }
 
 function noTable(name: string): ServiceError {
-  return new ServiceError("sql", `table not found in schema: ${name}`);
+  return new ServiceError("sql", `table not found in schema: ${name}`, {
+    hint: "views, virtual tables and the node's own tables have no updates",
+  });
 }

@@ -15,23 +15,30 @@ interface Margin {
 const mib = 1024 * 1024;
 /** Processes are asked to release caches and garbage. */
 const tight: Margin = { bytes: 72 * mib, part: 0.3 };
-/** New requests are refused until the headroom is `enough` again. */
+/** Crowds of new live streams are refused, so that they do not get requests refused. */
+const crowded: Margin = { bytes: 72 * mib, part: 0.2 };
+/** New requests are refused until the headroom is `enough` again, or has not been short for `settledMs`. */
 const short: Margin = { bytes: 40 * mib, part: 0.15 };
-/** With less than this, crowds of new live streams are refused, so that they do not get requests refused. */
 const enough: Margin = { bytes: 52 * mib, part: 0.2 };
+const settledMs = 1000;
 /** A process or a transaction is killed. */
 const over: Margin = { bytes: 30 * mib, part: 0.11 };
+/** The process of live queries is killed even if it is small. All subscribers notice that. */
+const critical: Margin = { bytes: 10 * mib, part: 0.04 };
 /** A smaller process has little memory to release. */
 const worthAsking = 32 * mib;
-/** A smaller process is not the cause of the shortage. The writer has a larger baseline. */
+/** A smaller process is not the cause of the shortage. The writer and live queries have larger baselines. */
 const worthEnding = 16 * mib;
 const writerWorthEnding = 80 * mib;
+const liveWorthEnding = 48 * mib;
 /** Assumed fastest growth of a process. The next poll comes before such growth could reach the limit. */
 const bytesPerMs = mib;
 const soonestMs = 20;
 const latestMs = 10_000;
 /** These processes may be serving clients at any time. API workers get requests without this process knowing. */
 const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers"]);
+/** These can end their idle readers, however small they are themselves. */
+const ownsReaders: ReadonlySet<string> = new Set(["live", "workers"]);
 /** An idle node's memory changes by less than this between polls. */
 const calmBytes = mib;
 /** Least time between requests to release memory, which stall clients. Shorter while new requests are refused. */
@@ -39,6 +46,7 @@ const askEveryMs = 15_000;
 const askEveryShortMs = 1500;
 /** Shorter still when memory has grown by this much: under load most of that is garbage. */
 const grown = { bytes: 24 * mib, everyMs: 250 };
+const logEveryMs = 60_000;
 
 export interface MemoryGuardOptions {
   readonly limitBytes: number;
@@ -60,6 +68,9 @@ export class MemoryGuard {
   readonly #options: MemoryGuardOptions;
   #timer: NodeJS.Timeout | null = null;
   #shortage: Shortage = "none";
+  /** When the headroom was last short, and when the log last said so. */
+  #shortMs = -Infinity;
+  #loggedMs = -Infinity;
   #isIdle = false;
   #hadRequest = false;
   #askedMs = -Infinity;
@@ -106,20 +117,15 @@ export class MemoryGuard {
     this.#bytes = bytes;
     // A killed process is gone in a moment, so its memory must not cause requests to be refused.
     if (this.#isPast(over)) this.#bytes -= this.#killLargest(memory);
-    const isShort = this.#isPast(this.#shortage === "requests" ? enough : short);
-    const shortage = isShort ? "requests" : this.#isPast(enough) ? "streams" : "none";
-    if (shortage !== this.#shortage) {
-      this.#shortage = shortage;
-      this.#options.short(shortage);
-    }
+    const isShort = this.#judge(nowMs) === "requests";
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     const hasGrown = bytes - this.#leastBytes > grown.bytes;
     const everyMs = hasGrown ? grown.everyMs : isShort ? askEveryShortMs : askEveryMs;
     if (this.#isPast(tight) && nowMs - this.#askedMs >= everyMs) {
       this.#askedMs = nowMs;
       this.#leastBytes = bytes;
-      for (const { pid, ownBytes } of parts) {
-        if (ownBytes >= worthAsking) this.#options.giveBack(pid);
+      for (const { pid, part, ownBytes } of parts) {
+        if (ownBytes >= worthAsking || ownsReaders.has(part)) this.#options.giveBack(pid);
       }
     }
     // A request that arrived long ago may only start to use memory now.
@@ -127,6 +133,23 @@ export class MemoryGuard {
     const calm = !this.#hadRequest && !isShort && !busy && Math.abs(bytes - before) < calmBytes;
     this.#hadRequest = false;
     return calm ? latestMs : this.#pollDelayMs();
+  }
+
+  /** Starts or stops refusing. */
+  #judge(nowMs: number): Shortage {
+    const { limitBytes, log } = this.#options;
+    if (this.#isPast(short)) this.#shortMs = nowMs;
+    const isSettling = this.#isPast(enough) && nowMs - this.#shortMs < settledMs;
+    const shortage = isSettling ? "requests" : this.#isPast(crowded) ? "streams" : "none";
+    if (shortage === this.#shortage) return shortage;
+    this.#shortage = shortage;
+    this.#options.short(shortage);
+    if (shortage === "requests" && nowMs - this.#loggedMs > logEveryMs) {
+      this.#loggedMs = nowMs;
+      const fields = { all: inMegabytes(this.#bytes), limit: inMegabytes(limitBytes) };
+      log("the node is close to limits.memory and refuses requests; raise the limit", fields);
+    }
+    return shortage;
   }
 
   #schedulePoll(ms: number): void {
@@ -150,7 +173,7 @@ export class MemoryGuard {
   #killLargest({ bytes, parts }: NodeMemory): number {
     const { limitBytes, endTransaction, endProcess, log } = this.#options;
     const largest = parts
-      .filter(({ part, ownBytes }) => ownBytes >= minBytesToKill(part))
+      .filter(({ part, ownBytes }) => ownBytes >= minBytesToKill(part, this.#isPast(critical)))
       .sort((a, b) => b.ownBytes - a.ownBytes);
     for (const one of largest) {
       if (one.part === "writer") {
@@ -170,8 +193,9 @@ export class MemoryGuard {
 }
 
 /** Only restartable processes whose work is redone or refused can be killed. Infinity for all others. */
-function minBytesToKill(part: PartMemory["part"]): number {
+function minBytesToKill(part: PartMemory["part"], isCritical: boolean): number {
   if (part === "writer") return writerWorthEnding;
+  if (part === "live" && !isCritical) return liveWorthEnding;
   return part === "readers" || part === "live" ? worthEnding : Infinity;
 }
 

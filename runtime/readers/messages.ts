@@ -20,6 +20,8 @@ export type ReaderCommand =
       readonly after: SentRows | null;
       /** The query runs only under this schema version. */
       readonly schemaVersion?: number | undefined;
+      /** See `QueryRequest`. */
+      readonly maxRowBytes?: number | undefined;
     }
   /** Requests the next batch, once the previous rows have been consumed. */
   | { readonly type: "more"; readonly id: number }

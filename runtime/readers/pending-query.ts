@@ -48,8 +48,17 @@ export class PendingQuery {
 
   /** @param id of this run. */
   command(id: number): ReaderCommand {
-    const { sql, original, parameters, schemaVersion } = this.request;
-    return { type: "query", id, sql, original, parameters, after: this.#sent, schemaVersion };
+    const { sql, original, parameters, schemaVersion, maxRowBytes } = this.request;
+    return {
+      type: "query",
+      id,
+      sql,
+      original,
+      parameters,
+      after: this.#sent,
+      schemaVersion,
+      maxRowBytes,
+    };
   }
 
   answered(answer: Extract<ReaderAnswer, { type: "rows" | "error" }>): void {

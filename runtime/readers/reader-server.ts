@@ -9,7 +9,8 @@ import { backupDatabase } from "../store/engine/backup.ts";
 import { StoreOpenError } from "../store/engine/open-database.ts";
 import { fromSqlExact } from "../store/file/sql-value.ts";
 import { type SentRows, withSent, nothingSent } from "./sent-rows.ts";
-import type { PlainError } from "../service/result.ts";
+import { ServiceError } from "../service/node-service.ts";
+import { type PlainError, plainError } from "../service/result.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
 import {
   batchBytes,
@@ -29,6 +30,7 @@ const cacheKiB = 4096;
 interface OpenQuery {
   readonly connection: ReadConnection;
   readonly rows: Iterator<unknown[]>;
+  readonly maxRowBytes: number;
   told: SentRows;
   /** An error that cut the rows short. It is reported after the rows found before it. */
   failure: unknown;
@@ -128,7 +130,15 @@ export class ReaderServer {
   }
 
   #query(command: Extract<ReaderCommand, { type: "query" }>): void {
-    const { id, sql, original = sql, parameters, after, schemaVersion } = command;
+    const {
+      id,
+      sql,
+      original = sql,
+      parameters,
+      after,
+      schemaVersion,
+      maxRowBytes = Infinity,
+    } = command;
     refuseWrites(sql);
     const connection = this.#idle.pop() ?? this.#connect();
     try {
@@ -149,7 +159,7 @@ export class ReaderServer {
           .map(({ name }) => name);
       }
       const rows = statement.raw().safeIntegers().iterate(bound(parameters)) as Iterator<unknown[]>;
-      const open = { connection, rows, failure: null, told: nothingSent(columns) };
+      const open = { connection, rows, maxRowBytes, failure: null, told: nothingSent(columns) };
       this.#open.set(id, open);
       if (after !== null) skipSentRows(open, after);
       this.#more(id, columns);
@@ -213,8 +223,10 @@ function fill(rows: Row[], open: OpenQuery): boolean {
       const next = open.rows.next();
       if (next.done === true) return true;
       const row = next.value.map(fromSqlExact);
-      rows.push(row);
+      const before = bytes;
       for (const value of row) bytes += sizeOf(value);
+      if (bytes - before > open.maxRowBytes) throw rowTooLong(open.maxRowBytes);
+      rows.push(row);
     }
   } catch (error) {
     if (rows.length === 0) throw error;
@@ -223,9 +235,17 @@ function fill(rows: Row[], open: OpenQuery): boolean {
   return false;
 }
 
+function rowTooLong(limit: number): ServiceError {
+  return new ServiceError("refused", `a row of the result is over ${limit / 2 ** 20} MB`, {
+    hint: "leave long values out, and ask for them by /v1/queries",
+  });
+}
+
 function queryFailure(error: unknown): PlainError {
+  if (error instanceof ServiceError && error.code === "refused") return plainError(error);
   if (error === changed) {
-    const message = "the process that read these rows ended, and the rows are others by now";
+    const message =
+      "the process that was reading these rows has ended, and they have changed since";
     return { code: "store_failed", message, sqlite: null, hint: "ask again" };
   }
   if (error === otherSchema) {

@@ -11,6 +11,7 @@ import type { LiveInfo, LiveSink, LiveStart, LiveSubscription, UpdateSink } from
 import { type NodeService, ServiceError, type Statement } from "./node-service.ts";
 import type { ParameterBinder } from "./parameter-binder.ts";
 import type { Caller, Permissions, Permitted } from "./permissions.ts";
+import { sizeOfStatements } from "./query-rules.ts";
 
 export interface LiveServiceParts {
   readonly node: NodeService;
@@ -18,6 +19,9 @@ export interface LiveServiceParts {
   readonly binder: ParameterBinder;
   readonly held: HeldRights;
 }
+
+/** The process that all subscriptions share keeps a statement, and handles it in one piece. */
+const maxStatementBytes = 1024 * 1024;
 
 export class LiveService {
   readonly #parts: LiveServiceParts;
@@ -35,6 +39,7 @@ export class LiveService {
     left?: AbortSignal,
   ): Promise<LiveSubscription> {
     const { node, binder, held } = this.#parts;
+    if (sizeOfStatements([asked]) > maxStatementBytes) throw tooLong();
     const statement = binder.bind(asked);
     const check = this.#readCheck(caller, statement);
     return await holdStream(held, check, sink, (lost) =>
@@ -106,6 +111,12 @@ export class LiveService {
 function readsOf(inspection: Permitted["inspection"]): readonly string[] | null {
   if (inspection.type === "statement") return inspection.reads;
   return inspection.own ? [ownPrefix] : null;
+}
+
+function tooLong(): ServiceError {
+  return new ServiceError("refused", "a live query and its parameters may have 1 MB together", {
+    hint: "write long values into a table, and join it",
+  });
 }
 
 function noTable(table: string): ServiceError {

@@ -166,6 +166,8 @@ export interface QueryRequest extends Statement {
   /** Cancels the statement, even before its first row, when the client stops waiting. */
   readonly signal?: AbortSignal;
   readonly schemaVersion?: SchemaInfo["version"];
+  /** A row whose values are longer ends the query with `refused`, before it leaves its reader. */
+  readonly maxRowBytes?: number;
 }
 
 /** Rows come in batches. The next batch is read only when the last was consumed, so a slow client blocks nothing. */

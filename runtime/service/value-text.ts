@@ -12,8 +12,24 @@ export function valueText(value: Value): string {
       return value.toString();
     default:
       if (value === null) return "null";
-      return value instanceof Uint8Array ? `[${value.join(",")}]` : realText(value.real);
+      return value instanceof Uint8Array ? blobText(value) : realText(value.real);
   }
+}
+
+const [comma, zero] = [0x2c, 0x30];
+
+/** `join` takes ten times as long, in which nobody else is served. */
+function blobText(blob: Uint8Array): string {
+  const text = Buffer.allocUnsafe(4 * blob.length);
+  let at = 0;
+  for (let i = 0; i < blob.length; i++) {
+    const byte = blob[i] as number;
+    if (i > 0) text[at++] = comma;
+    if (byte >= 100) text[at++] = zero + Math.trunc(byte / 100);
+    if (byte >= 10) text[at++] = zero + (Math.trunc(byte / 10) % 10);
+    text[at++] = zero + (byte % 10);
+  }
+  return `[${text.toString("latin1", 0, at)}]`;
 }
 
 /** A double as a JSON number that reads as REAL. JSON has no infinity: it is written as null. */

@@ -91,6 +91,12 @@ describe("a crowd of new subscribers", () => {
     expect(served.node.live.listeners).toBe(1);
   });
 
+  test("LQ09: is told that a statement may have no more than 1 MB", async () => {
+    const long = ["SELECT k FROM kv WHERE v = ?", ["a".repeat(2 ** 20)]];
+    const { status, text } = await overHttp1(await start(), posted("/v1/subscriptions", long));
+    expect([status, text]).toEqual([400, expect.stringContaining("may have 1 MB together")]);
+  });
+
   test.each([0, 1])(
     "LQ09: is refused when memory is short, and writes are not, with %i workers",
     async (workers) => {

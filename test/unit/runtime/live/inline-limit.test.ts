@@ -46,6 +46,7 @@ test.each([
   `SELECT ${"json_array('' || ".repeat(11)}x${")".repeat(11)} FROM a`,
   "SELECT printf('%' || '99999999d', x) FROM a",
   "SELECT printf(x, 1) FROM a",
+  `SELECT ${Array(18).fill("x").join()} FROM a`,
   "SELECT replace(x, 'a', x) FROM a",
   "SELECT json_pretty(x, y) FROM a",
   "SELECT instr(x, y) FROM a",

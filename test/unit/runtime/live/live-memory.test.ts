@@ -168,6 +168,14 @@ test("LQ05: near the node's limit, all but a few subscriptions without clients a
   expect(await world.ids()).toEqual([followed.id, small.id]);
 });
 
+test("LQ05: near the node's limit, only the first runs of large results are stopped", () => {
+  const memory = new RunMemory(100 * kib * kib);
+  memory.refuseNew();
+  memory.add(memory.begin(), 2 * kib * kib);
+  memory.add(memory.begin(true), 100 * kib);
+  expect(() => memory.add(memory.begin(true), 2 * kib * kib)).toThrow("no more large live queries");
+});
+
 test("LQ05: after a kill for memory, the largest and those without clients are not restored", async () => {
   const world = new World();
   world.fill(30);

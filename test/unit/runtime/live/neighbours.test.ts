@@ -347,6 +347,50 @@ describe("live queries", () => {
     },
   );
 
+  test.each(["up", "up, up", Array(40).fill("up").join()])(
+    "LQ07: end alone when a row becomes too long for the shared process: case %#",
+    async (columns) => {
+      const { write, follow } = started();
+      write("INSERT INTO named VALUES ('a', 1, 1)");
+      const wide = await follow(`SELECT ${columns} FROM named`);
+      const other = await follow("SELECT big FROM named");
+      const bytes = 9e6 / columns.split(",").length;
+      write(`UPDATE named SET big = 2, up = 'a' || hex(zeroblob(${bytes / 2}))`);
+      await expect.poll(() => wide.ended?.message).toBe("a row of the result is over 8 MB");
+      expect([wide.change, cellsOf(other)]).toEqual([0, ["[2]"]]);
+    },
+  );
+
+  test("LQ07: with a very long list are left to a reader", async () => {
+    const { live, write, follow } = started();
+    const list = Array.from({ length: 1000 }, (_, i) => i).join();
+    const client = await follow(`SELECT n FROM probe WHERE id IN (${list})`);
+    write("INSERT INTO probe VALUES (7, 8)");
+    await expect.poll(() => cellsOf(client)).toEqual(["[8]"]);
+    expect(await live.list()).toMatchObject([{ runs: "reader" }]);
+  });
+
+  test("LQ07: go on when their reader is killed amid rows that have changed since", async () => {
+    const { write, follow } = started();
+    write(`INSERT INTO big ${upTo(5000)} SELECT x, 1, x FROM c`);
+    const client = await follow("SELECT v FROM big, json_each('[1]')");
+    const { promise: killed, resolve } = Promise.withResolvers<void>();
+    const sends = vi.spyOn(PooledReader.prototype, "more").mockImplementation(function (
+      this: PooledReader,
+      query,
+    ) {
+      sends.mockRestore();
+      write("UPDATE big SET v = -2 WHERE id = 1");
+      this.more(query);
+      this.kill();
+      resolve();
+    });
+    onTestFinished(() => sends.mockRestore());
+    write("UPDATE big SET v = -1 WHERE id = 1");
+    await killed;
+    await expect.poll(() => client.ended ?? cellsOf(client).includes("[-2]")).toBe(true);
+  });
+
   test("LQ01: drop a row that left while a reader was finding it", async () => {
     const { write, follow } = started();
     const client = await follow("SELECT id FROM big WHERE knob = 1");

@@ -2,10 +2,12 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../runtime/live/in-thread.ts";
 import { Follower } from "../../../../runtime/live/followers.ts";
+import { removeLog } from "../../../../runtime/live/live-log.ts";
 import { type LiveHost, LiveProcess } from "../../../../runtime/live/live-process.ts";
 import type { LiveOptions } from "../../../../runtime/live/messages.ts";
 import type { LiveEvent } from "../../../../runtime/service/live.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";
+import { Subscriber } from "../../../live/subscriber.ts";
 
 const start = { from: null, skipRows: false, ordered: false, versions: false };
 
@@ -164,4 +166,32 @@ test("LQ07: queries that block the process in their first run go to readers, how
     (await following).stop();
   }
   expect(kills).toBe(8);
+});
+
+test("LQ03: a `from` of an earlier subscription to the same query is refused", async () => {
+  const { node, live, hosts } = started();
+  const follow = async (from: number | null = null) => {
+    const client = new Subscriber(false);
+    const following = await live.subscribe(request, { ...start, from }, client);
+    return { client, ...following, stop: () => following.stop() };
+  };
+  let id = 0;
+  const writeUpTo = async ({ client }: { client: Subscriber }, change: number) => {
+    await expect.poll(() => client.change, { interval: 2 }).toBe(0);
+    for (let i = 0; i < change; i++)
+      node.store.commitSql(Date.now(), [`INSERT INTO t VALUES (${++id})`]);
+    await expect.poll(() => client.change, { interval: 2 }).toBe(change);
+  };
+  const former = await follow();
+  await writeUpTo(former, 2);
+  former.stop();
+  removeLog(`${node.path}-other`);
+  hosts[0]?.kill();
+  const present = await follow();
+  expect(present.id).not.toBe(former.id);
+  await writeUpTo(present, 4);
+  await expect(follow(2)).rejects.toMatchObject({ code: "bad_parameter" });
+  const { client } = await follow(3);
+  await expect.poll(() => client.change).toBe(4);
+  expect(await live.list()).toMatchObject([{ listeners: 2 }]);
 });

@@ -169,10 +169,21 @@ test("workers that do not fit into the limit are refused with the size needed", 
 
 test("LQ09: crowds of new streams are refused before requests are", () => {
   const node = new GuardedNode(1000 * mib);
-  const shortages = [790, 810, 860, 810, 790].map((megabytes, i) => {
+  const shortages = [790, 810, 860, 810, 810, 790].map((megabytes, i) => {
     node.own.set(1, { part: "", bytes: (megabytes - 24) * mib - program });
-    node.guard.look(i * 1000);
+    node.guard.look(i * 600);
     return node.shortage;
   });
-  expect(shortages).toEqual(["none", "streams", "requests", "requests", "none"]);
+  expect(shortages).toEqual(["none", "streams", "requests", "requests", "streams", "none"]);
+});
+
+test("LQ05: a small process of live queries is killed only at the very limit", () => {
+  const node = new GuardedNode(256 * mib);
+  node.own.set(3, { part: "live", bytes: 30 * mib });
+  const ended = [230, 250].map((megabytes, i) => {
+    node.own.set(1, { part: "", bytes: (megabytes - 54) * mib - program });
+    node.guard.look(i * 600);
+    return [...node.ended];
+  });
+  expect(ended).toEqual([[], ["live"]]);
 });
