@@ -17,10 +17,15 @@ export class Background {
   readonly #paused: () => void;
   /** By owner, in the order of their next slices. */
   readonly #jobs = new Map<object, Job>();
-  #next: NodeJS.Immediate | null = null;
+  readonly #isBackedUp: () => boolean;
+  #isScheduled = false;
 
-  /** @param paused called after each slice but a job's first, which runs within `start`. */
-  constructor(sliceMs: number, paused: () => void) {
+  /**
+   * @param paused called after each slice but a job's first, which runs within `start`.
+   * @param isBackedUp no further slice runs while this holds.
+   */
+  constructor(sliceMs: number, paused: () => void, isBackedUp: () => boolean) {
+    this.#isBackedUp = isBackedUp;
     this.#sliceMs = sliceMs;
     this.#paused = paused;
   }
@@ -55,7 +60,6 @@ export class Background {
   }
 
   stop(): void {
-    if (this.#next !== null) clearImmediate(this.#next);
     this.#jobs.clear();
   }
 
@@ -75,14 +79,21 @@ export class Background {
   }
 
   #schedule(): void {
-    if (this.#next !== null || this.#jobs.size === 0) return;
-    this.#next = setImmediate(() => {
-      this.#next = null;
-      const [first] = this.#jobs;
-      if (first === undefined) return;
-      this.#runSlice(...first);
-      this.#paused();
-      this.#schedule();
-    });
+    if (this.#isScheduled || this.#jobs.size === 0) return;
+    this.#isScheduled = true;
+    setImmediate(() => this.#next());
+  }
+
+  #next(): void {
+    const [first] = this.#jobs;
+    if (first !== undefined && this.#isBackedUp()) {
+      setTimeout(() => this.#next(), 1);
+      return;
+    }
+    this.#isScheduled = false;
+    if (first === undefined) return;
+    this.#runSlice(...first);
+    this.#paused();
+    this.#schedule();
   }
 }

@@ -32,25 +32,26 @@ export class LiveEngine {
 
   /**
    * @param readers the most reader processes to use; with 0, every query runs here, however long it takes.
-   * @param unsentBytes of the messages that the main thread has not taken yet.
+   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: later changes of any query would
+   * wait behind all that it made.
    */
   constructor(
     options: LiveOptions,
     readers: number,
     send: (answer: LiveAnswer) => void,
     pace = usualPace,
-    unsentBytes = (): number => 0,
+    isBackedUp = (): boolean => false,
   ) {
     const { path, logPath, room } = options;
     const runner = new QueryRunner(path, readers, room.oneBytes, pace);
     const log = new LiveLog(logPath);
     const subscriptions = new Subscriptions();
     const publisher = new Publisher(log, send, pace.changesOfMessage);
-    const background = new Background(pace.sliceMs, () => publisher.flush());
+    const background = new Background(pace.sliceMs, () => publisher.flush(), isBackedUp);
     const listeners = new Listeners(
       { background, log, send },
       room,
-      new PageRate(room, unsentBytes),
+      new PageRate(room, isBackedUp),
     );
     const turns = new Turns({
       runner,
@@ -58,6 +59,7 @@ export class LiveEngine {
       schemaChanged: () => this.#runs.schemaChanged(),
       run: (live) => this.#runs.again(live),
       ended: () => publisher.flush(),
+      isBackedUp,
     });
     const parts = { send, runner, log, subscriptions, listeners, turns, publisher, background };
     this.#parts = parts;

@@ -420,8 +420,7 @@ export class LiveProcess implements LiveQueries {
   async #rejoin(follower: Follower): Promise<void> {
     const { number: listener, id, last: from } = follower;
     if (from === null) {
-      const message = "the process that keeps live queries has ended";
-      follower.end(new ServiceError("store_failed", message, { hint: "subscribe again" }));
+      follower.end(lost());
       return;
     }
     const start = { ...follower.start, from, skipRows: false };
@@ -433,7 +432,7 @@ export class LiveProcess implements LiveQueries {
       // The follower left meanwhile, before the new process knew of it.
       else this.#host?.send({ type: "leave", listener });
     } catch (error) {
-      follower.end(error as ServiceError);
+      follower.end((error as ServiceError).code === "not_found" ? lost() : (error as ServiceError));
     }
   }
 
@@ -461,4 +460,11 @@ export class LiveProcess implements LiveQueries {
     this.#options.log?.("warn", what, { subscription, sql });
     host.kill();
   }
+}
+
+function lost(): ServiceError {
+  const why = "the process that keeps live queries was restarted, and this stream cannot go on";
+  return new ServiceError("store_failed", why, {
+    hint: "subscribe again; the node's log says more",
+  });
 }

@@ -67,6 +67,8 @@ export class LiveQuery implements QueryDependencies {
   /** The CPU time of the last full run; null before the first. */
   #fullRunMs: number | null = null;
   #isQuick = true;
+  /** Whether its last run found more than an inline run may. */
+  #isLarge = false;
   /** Where its last run was, or its current one is. */
   place: LiveInfo["runs"] = "shared";
   /** Since when a reader has been on its current run; null if none is. */
@@ -264,6 +266,7 @@ export class LiveQuery implements QueryDependencies {
       if (error !== tooMuch) throw error;
       this.#written = null;
       this.#isQuick = false;
+      this.#isLarge = true;
       return null;
     } finally {
       this.tookMs = workedMs();
@@ -366,7 +369,9 @@ export class LiveQuery implements QueryDependencies {
     const reading = readers.read({
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
       timeoutMs,
+      maxRowBytes: memory.rowLimit,
       lastMs: this.#fullRunMs,
+      isLarge: this.#isLarge,
       plan: this.#plan,
       givesUp: () => this.#givesUp(untilMs),
       isRepeated: !this.#areKeysSafe,
@@ -388,8 +393,9 @@ export class LiveQuery implements QueryDependencies {
       .catch((error: unknown) => {
         memory.end(run);
         const isLate = error instanceof ServiceError && error.code === "timeout";
-        if (!isLate || !this.#isRecursive) throw error;
-        throw runaway("timeout", `ran for more than ${Math.round(timeoutMs / 1000)} s`);
+        if (!isLate) throw error;
+        const why = `ran for more than ${Math.round(timeoutMs / 1000)} s`;
+        throw this.#isRecursive ? runaway("timeout", why) : tooSlow(why);
       });
     if (schemas !== this.#schemas) {
       memory.end(run);
@@ -397,7 +403,8 @@ export class LiveQuery implements QueryDependencies {
     }
     this.#ranInFull(tookMs);
     const { rowsOfRun, bytesOfRun } = this.#runner.pace;
-    if (rows.length > rowsOfRun || run.bytes > bytesOfRun) this.#isQuick = false;
+    this.#isLarge = rows.length > rowsOfRun || run.bytes > bytesOfRun;
+    if (this.#isLarge) this.#isQuick = false;
     // The added sort and key columns are not for the client.
     this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
     return this.#replaceRead(rows, run);
@@ -429,6 +436,12 @@ export class LiveQuery implements QueryDependencies {
 
 function unchanged(): Replacing {
   return mapped([], (change) => change);
+}
+
+function tooSlow(why: string): ServiceError {
+  return new ServiceError("timeout", `the live query ${why}`, {
+    hint: "add an index, or follow fewer rows",
+  });
 }
 
 function noReader(): ServiceError {

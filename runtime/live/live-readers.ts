@@ -28,8 +28,6 @@ const quickDepth = 4;
 const mostTries = 3;
 /** A busy machine may take so long to start a process. */
 const startMs = 60_000;
-/** The shared process handles a row in one piece, and everybody waits meanwhile. */
-const maxRowBytes = 8 * 1024 * 1024;
 
 const suspected = new ServiceError("internal", "the run must go on trial");
 
@@ -42,8 +40,11 @@ export interface ReadRows<T> {
 export interface Reading<T> {
   readonly statement: Statement;
   readonly timeoutMs: number | null;
+  readonly maxRowBytes: number;
   /** The CPU time of its last run; null before the first. */
   readonly lastMs: number | null;
+  /** Whether it will probably return many rows, or long ones. */
+  readonly isLarge: boolean;
   readonly plan: QueryPlan;
   /** See `Claim`. A run that has begun is not stopped: its client may be about to come back. */
   readonly givesUp: () => ServiceError | null;
@@ -61,6 +62,8 @@ export class LiveReaders {
   readonly #medium: ReaderPool;
   readonly #long: ReaderPool;
   readonly #quickSlots: RunSlots;
+  /** Large results go through the quick pool one at a time. A crowd of them would hold all its readers for seconds. */
+  readonly #largeSlot = new RunSlots(1);
   readonly #trialSlot = new RunSlots(1);
   readonly #mediumSlot = new RunSlots(1);
   readonly #longSlots: RunSlots;
@@ -112,7 +115,13 @@ export class LiveReaders {
 
   /** Call now and then. */
   dropGivenUp(): void {
-    for (const slots of [this.#quickSlots, this.#trialSlot, this.#mediumSlot, this.#longSlots])
+    for (const slots of [
+      this.#quickSlots,
+      this.#largeSlot,
+      this.#trialSlot,
+      this.#mediumSlot,
+      this.#longSlots,
+    ])
       slots.dropGivenUp();
   }
 
@@ -133,11 +142,9 @@ export class LiveReaders {
     try {
       const read = () => readFrom(this.#quick, reading, run.signal);
       const givesUp = () => (run.signal.aborted ? suspected : reading.givesUp());
-      return await this.#quickSlots.run(read, {
-        group: reading.plan.shape,
-        rank: () => 0,
-        givesUp,
-      });
+      const claim = { group: reading.plan.shape, rank: () => 0, givesUp };
+      const inSlot = () => this.#quickSlots.run(read, claim);
+      return await (reading.isLarge ? this.#largeSlot.run(inSlot, claim) : inSlot());
     } catch (error) {
       isTooLong = error instanceof StepTooLongError;
       if (!isTooLong && !run.signal.aborted) throw error;
@@ -155,6 +162,7 @@ export class LiveReaders {
     const isSuspect = this.#suspects.turnedSlow(slow, performance.now());
     for (const [run, plan] of this.#quickRuns) if (isSuspect(plan)) run.abort();
     this.#quickSlots.dropGivenUp();
+    this.#largeSlot.dropGivenUp();
   }
 
   /** @returns null if it took too long. */
@@ -256,7 +264,7 @@ async function readFrom<T>(
 
 async function readRows<T>(
   readers: ReaderPool,
-  { statement, timeoutMs, begin }: Reading<T>,
+  { statement, timeoutMs, maxRowBytes, begin }: Reading<T>,
   signal?: AbortSignal,
 ): Promise<ReadRows<T>> {
   const take = begin();

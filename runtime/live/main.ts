@@ -10,11 +10,18 @@ import { usualPace } from "./pace.ts";
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const maxReaders = 2;
+const mostUnsentBytes = 64 * 1024;
 let engine: LiveEngine | null = null;
 
 const pipe: ParentPipe<LiveCommand> = new ParentPipe((command) => {
   if (command.type === "open")
-    engine = new LiveEngine(command.options, maxReaders, send, usualPace, () => pipe.waiting);
+    engine = new LiveEngine(
+      command.options,
+      maxReaders,
+      send,
+      usualPace,
+      () => pipe.waiting > mostUnsentBytes,
+    );
   else engine?.take(command);
 });
 

@@ -1,4 +1,4 @@
-/** Limits how fast pages of first rows and past changes are sent. Changes that happen now are never held back. */
+/** Limits how fast pages of first rows and past changes are sent. */
 import type { LiveRoom } from "../config/memory.ts";
 
 /**
@@ -8,26 +8,21 @@ import type { LiveRoom } from "../config/memory.ts";
 const perSecond = { part: 1 / 4, leastBytes: 8 * 1024 * 1024 };
 /** Time in which no pages were sent is made up for, up to this much. */
 const burstMs = 250;
-/** Changes would wait behind what the main thread has not taken yet. */
-const mostUnsentBytes = 64 * 1024;
 
 export class PageRate {
   readonly #bytesOfMs: number;
-  readonly #unsentBytes: () => number;
+  readonly #isBackedUp: () => boolean;
   /** The time at which the pages so far are within the rate. */
   #paidMs = -Infinity;
 
-  constructor({ allBytes }: LiveRoom, unsentBytes: () => number) {
+  constructor({ allBytes }: LiveRoom, isBackedUp: () => boolean) {
     this.#bytesOfMs = Math.max(perSecond.leastBytes, allBytes * perSecond.part) / 1000;
-    this.#unsentBytes = unsentBytes;
+    this.#isBackedUp = isBackedUp;
   }
 
   /** How long the next page must wait before it asks again; 0 if it may go. */
   get restMs(): number {
-    return Math.max(
-      this.#paidMs - performance.now(),
-      Number(this.#unsentBytes() > mostUnsentBytes),
-    );
+    return Math.max(this.#paidMs - performance.now(), this.#isBackedUp() ? 1 : 0);
   }
 
   sent(bytes: number): void {

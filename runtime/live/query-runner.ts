@@ -4,7 +4,7 @@
  */
 import { ReadConnection } from "../readers/read-connection.ts";
 import { type Parameters, ServiceError, type Statement } from "../service/node-service.ts";
-import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
+import { bound, refuseWrites, textSizeOf } from "../service/query-rules.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
 import { errorOf } from "../service/result.ts";
 import { rowText } from "../service/value-text.ts";
@@ -177,7 +177,7 @@ export class QueryRunner {
       for (const row of statement.iterate(...boundWith(parameters, named))) {
         if (--left < 0) throw tooMuch;
         const values = (row as unknown[]).map(fromSqlExact);
-        for (const value of values) this.#bytesLeft -= sizeOf(value);
+        for (const value of values) this.#bytesLeft -= textSizeOf(value);
         if (this.#bytesLeft < 0) throw tooMuch;
         take(values);
       }
@@ -201,6 +201,8 @@ export class QueryRunner {
         plan: unknownPlan,
         givesUp,
         isRepeated: false,
+        isLarge: false,
+        maxRowBytes: Infinity,
         begin:
           () =>
           ([, opcode, p1, p2, p3, p4]) =>

@@ -5,6 +5,8 @@ import { ServiceError } from "../service/node-service.ts";
 const smallPart = 1 / 32;
 /** What a first run may read while the node is short of memory, and for how long that lasts. */
 const scarce = { bytes: 1024 * 1024, ms: 15_000 };
+/** A row is handled in one piece, while everybody waits, and is in memory several times over meanwhile. */
+const rowBytes = { part: 1 / 10, least: 2 * 1024 * 1024, most: 16 * 1024 * 1024 };
 
 export class RunMemory {
   readonly limit: number;
@@ -15,6 +17,11 @@ export class RunMemory {
   /** @param limit the largest result of one subscription, in bytes. */
   constructor(limit: number) {
     this.limit = limit;
+  }
+
+  /** The limit on one row as JSON. */
+  get rowLimit(): number {
+    return Math.min(rowBytes.most, Math.max(rowBytes.least, this.limit * rowBytes.part));
   }
 
   /** Stops the first runs of large new subscriptions for a while. */

@@ -29,6 +29,8 @@ export interface TurnsOptions {
   readonly run: (live: Subscription) => void;
   /** Called at the end of each turn. */
   readonly ended: () => void;
+  /** No turn begins while this holds. */
+  readonly isBackedUp: () => boolean;
 }
 
 export class Turns {
@@ -164,7 +166,9 @@ export class Turns {
     this.#turning = true;
     setImmediate(() => {
       this.#turning = false;
-      if (!this.#stopped) this.#turn();
+      if (this.#stopped) return;
+      if (this.#options.isBackedUp()) this.#scheduleAt(performance.now());
+      else this.#turn();
     });
   }
 

@@ -19,7 +19,14 @@ import {
   type ReaderCommand,
   type Row,
 } from "./messages.ts";
-import { bound, isExplaining, notReadonly, refuseWrites, sizeOf } from "../service/query-rules.ts";
+import {
+  bound,
+  isExplaining,
+  notReadonly,
+  refuseWrites,
+  sizeOf,
+  textSizeOf,
+} from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
 
 /** Connections kept for the next query; more are closed. */
@@ -223,9 +230,8 @@ function fill(rows: Row[], open: OpenQuery): boolean {
       const next = open.rows.next();
       if (next.done === true) return true;
       const row = next.value.map(fromSqlExact);
-      const before = bytes;
+      if (open.maxRowBytes < Infinity) refuseLonger(row, open.maxRowBytes);
       for (const value of row) bytes += sizeOf(value);
-      if (bytes - before > open.maxRowBytes) throw rowTooLong(open.maxRowBytes);
       rows.push(row);
     }
   } catch (error) {
@@ -235,8 +241,10 @@ function fill(rows: Row[], open: OpenQuery): boolean {
   return false;
 }
 
-function rowTooLong(limit: number): ServiceError {
-  return new ServiceError("refused", `a row of the result is over ${limit / 2 ** 20} MB`, {
+function refuseLonger(row: Row, limit: number): void {
+  if (row.reduce<number>((sum, value) => sum + textSizeOf(value), 0) <= limit) return;
+  const why = `a row of the result is over ${Math.floor(limit / 2 ** 20)} MB as JSON`;
+  throw new ServiceError("refused", why, {
     hint: "leave long values out, and ask for them by /v1/queries",
   });
 }

@@ -21,7 +21,7 @@ export interface LiveServiceParts {
 }
 
 /** The process that all subscriptions share keeps a statement, and handles it in one piece. */
-const maxStatementBytes = 1024 * 1024;
+const maxStatementLength = 1_000_000;
 
 export class LiveService {
   readonly #parts: LiveServiceParts;
@@ -39,7 +39,7 @@ export class LiveService {
     left?: AbortSignal,
   ): Promise<LiveSubscription> {
     const { node, binder, held } = this.#parts;
-    if (sizeOfStatements([asked]) > maxStatementBytes) throw tooLong();
+    if (sizeOfStatements([asked]) > maxStatementLength) throw tooLong();
     const statement = binder.bind(asked);
     const check = this.#readCheck(caller, statement);
     return await holdStream(held, check, sink, (lost) =>
@@ -114,9 +114,13 @@ function readsOf(inspection: Permitted["inspection"]): readonly string[] | null 
 }
 
 function tooLong(): ServiceError {
-  return new ServiceError("refused", "a live query and its parameters may have 1 MB together", {
-    hint: "write long values into a table, and join it",
-  });
+  return new ServiceError(
+    "refused",
+    "a live query and its parameters may have a million characters together",
+    {
+      hint: "write long values into a table, and join it",
+    },
+  );
 }
 
 function noTable(table: string): ServiceError {

@@ -166,7 +166,7 @@ export interface QueryRequest extends Statement {
   /** Cancels the statement, even before its first row, when the client stops waiting. */
   readonly signal?: AbortSignal;
   readonly schemaVersion?: SchemaInfo["version"];
-  /** A row whose values are longer ends the query with `refused`, before it leaves its reader. */
+  /** A row that is longer as JSON ends the query with `refused`, before it leaves its reader. */
   readonly maxRowBytes?: number;
 }
 

@@ -31,6 +31,11 @@ export function sizeOf(value: Value): number {
   return value instanceof Uint8Array ? value.length + 8 : 8;
 }
 
+/** The same as JSON, where a blob is a list of numbers. */
+export function textSizeOf(value: Value): number {
+  return sizeOf(value) * (value instanceof Uint8Array ? 4 : 1);
+}
+
 /** The approximate size of statements in transit, in bytes. */
 export function sizeOfStatements(statements: readonly Statement[]): number {
   let bytes = 0;

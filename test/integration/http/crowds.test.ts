@@ -91,10 +91,10 @@ describe("a crowd of new subscribers", () => {
     expect(served.node.live.listeners).toBe(1);
   });
 
-  test("LQ09: is told that a statement may have no more than 1 MB", async () => {
+  test("LQ09: is told that a statement may have no more than a million characters", async () => {
     const long = ["SELECT k FROM kv WHERE v = ?", ["a".repeat(2 ** 20)]];
     const { status, text } = await overHttp1(await start(), posted("/v1/subscriptions", long));
-    expect([status, text]).toEqual([400, expect.stringContaining("may have 1 MB together")]);
+    expect([status, text]).toEqual([400, expect.stringContaining("a million characters")]);
   });
 
   test.each([0, 1])(

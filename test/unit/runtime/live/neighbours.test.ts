@@ -3,6 +3,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../runtime/live/in-thread.ts";
 import { LiveProcess } from "../../../../runtime/live/live-process.ts";
 import { LiveQuery } from "../../../../runtime/live/live-query.ts";
+import { LiveReaders } from "../../../../runtime/live/live-readers.ts";
 import { type Pace, usualPace } from "../../../../runtime/live/pace.ts";
 import { PooledReader } from "../../../../runtime/readers/pooled-reader.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
@@ -181,6 +182,31 @@ describe("live queries", () => {
     },
   );
 
+  test("LQ08: whose results have grown large take the quick readers one at a time", async () => {
+    const { write, follow } = started();
+    const crowd = await Promise.all(
+      Array.from({ length: 6 }, (_none, i) => follow(`SELECT v + ${i} FROM big`)),
+    );
+    const reading = new Set<string>();
+    let most = 0;
+    const read = Reflect.get(LiveReaders.prototype, "read");
+    const reads = vi.spyOn(LiveReaders.prototype, "read").mockImplementation(function (
+      this: LiveReaders,
+      run,
+    ) {
+      const note = (isReading: boolean): void => {
+        if (isReading) most = Math.max(most, reading.add(run.statement.sql).size);
+        else reading.delete(run.statement.sql);
+      };
+      return read.call(this, { ...run, reads: note });
+    });
+    onTestFinished(() => reads.mockRestore());
+    write(`INSERT INTO big ${upTo(2100)} SELECT x, x, x FROM c`);
+    await expect.poll(() => crowd.every(({ change }) => change === 2100)).toBe(true);
+    // A run that a busy machine has slowed goes on in another pool.
+    expect(most).toBeLessThan(4);
+  });
+
   test("LQ08: give up their first run when their clients leave, or when it has waited too long", async () => {
     const { live, write, follow } = started();
     write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
@@ -354,9 +380,11 @@ describe("live queries", () => {
       write("INSERT INTO named VALUES ('a', 1, 1)");
       const wide = await follow(`SELECT ${columns} FROM named`);
       const other = await follow("SELECT big FROM named");
-      const bytes = 9e6 / columns.split(",").length;
-      write(`UPDATE named SET big = 2, up = 'a' || hex(zeroblob(${bytes / 2}))`);
-      await expect.poll(() => wide.ended?.message).toBe("a row of the result is over 8 MB");
+      const bytes = 5e6 / columns.split(",").length;
+      write(`UPDATE named SET big = 2, up = zeroblob(${bytes})`);
+      await expect
+        .poll(() => wide.ended?.message)
+        .toBe("a row of the result is over 16 MB as JSON");
       expect([wide.change, cellsOf(other)]).toEqual([0, ["[2]"]]);
     },
   );

@@ -5,7 +5,7 @@ const mib = 2 ** 20;
 const room = { allBytes: 400 * mib, oneBytes: 100 * mib };
 
 test("LQ09: pages rest once they are past their rate", () => {
-  const rate = new PageRate(room, () => 0);
+  const rate = new PageRate(room, () => false);
   rate.sent(10 * mib);
   expect(rate.restMs).toBe(0);
   rate.sent(10_000 * mib);
@@ -13,5 +13,5 @@ test("LQ09: pages rest once they are past their rate", () => {
 });
 
 test("LQ09: pages rest while the main thread is behind", () => {
-  expect(new PageRate(room, () => mib).restMs).toBeGreaterThan(0);
+  expect(new PageRate(room, () => true).restMs).toBeGreaterThan(0);
 });
