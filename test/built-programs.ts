@@ -6,7 +6,7 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { Plugin } from "vitest/config";
@@ -58,8 +58,9 @@ export function builtPrograms(): Plugin {
       if (!isBuilt || !namesPrograms(code, id)) return null;
       const dist = await (building ??= build());
       return code.replace(scriptUrl, (written, path: string) => {
-        const script = relative(root, resolve(dirname(id), path));
-        const built = join(dist, script.replace(/\.ts$/, ".js"));
+        const [room = "", part = ""] = relative(root, resolve(dirname(id), path)).split("/");
+        // The bundle keeps every program two folders deep.
+        const built = join(dist, room, part, `${basename(path, ".ts")}.js`);
         return existsSync(built) ? `new URL("${pathToFileURL(built).href}")` : written;
       });
     },

@@ -1,6 +1,6 @@
 /** One cluster of memberships: quiet for a while, and then one member crashes; or one in trouble, and nobody does. */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
-import { rounded } from "../bench/statistics.ts";
+import { rounded } from "../framework/statistics.ts";
 import { deaf, lossy } from "../../sim/swim-lab/figures.ts";
 import { lanLatencyMs, SwimLab } from "../../sim/swim-lab/lab.ts";
 

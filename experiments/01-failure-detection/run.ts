@@ -1,5 +1,5 @@
 /** How soon a crash is noticed, how soon all know, and what watching costs. */
-import { experiment, type Claim, type Size, withSeeds } from "../bench/experiment.ts";
+import { experiment, type Claim, type Size, withSeeds } from "../framework/experiment.ts";
 import { type Cell, limitMs, measure, type Row, type Setup } from "./measure.ts";
 import { plot } from "./plot.ts";
 import {

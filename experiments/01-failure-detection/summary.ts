@@ -1,5 +1,5 @@
 /** What the rows add up to: one line a set-up and size. */
-import { type Estimate, estimate, groupBy, mean } from "../bench/statistics.ts";
+import { type Estimate, estimate, groupBy, mean } from "../framework/statistics.ts";
 import type { Cell, CrashRow, Row, Setup, Trouble, TroubleRow } from "./measure.ts";
 
 export interface Line {

@@ -1,7 +1,7 @@
 /** The tables of the page. */
 import { paper } from "../02-false-positives/published.ts";
-import { markdownTable } from "../bench/page.ts";
-import type { Estimate } from "../bench/statistics.ts";
+import { markdownTable } from "../framework/page.ts";
+import type { Estimate } from "../framework/statistics.ts";
 import { lifeguardFirstDetectionSec, paperNodes } from "./published.ts";
 import { lineFor, type Summary, troubleFor } from "./summary.ts";
 

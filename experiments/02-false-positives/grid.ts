@@ -1,7 +1,7 @@
 /** What is run: which parts are on, at which points of the Lifeguard paper's grid, how often. */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { type Anomaly, type Io, lifeguardGrid } from "../../sim/swim-lab/lifeguard.ts";
-import { seedOf, type Size } from "../bench/experiment.ts";
+import { seedOf, type Size } from "../framework/experiment.ts";
 
 export type Cell = Readonly<{
   io: Io;

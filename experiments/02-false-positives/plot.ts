@@ -1,8 +1,8 @@
 import type { Io } from "../../sim/swim-lab/lifeguard.ts";
-import { readable } from "../bench/axes.ts";
-import { drawFigure } from "../bench/draw.ts";
-import type { Panel, Point, Series } from "../bench/figure.ts";
-import { colours } from "../bench/palette.ts";
+import { readable } from "../framework/axes.ts";
+import { drawFigure } from "../framework/draw.ts";
+import type { Panel, Point, Series } from "../framework/figure.ts";
+import { colours } from "../framework/palette.ts";
 import type { Summary } from "./summary.ts";
 
 const looks = [

@@ -1,8 +1,8 @@
 /** Slow members, and how many healthy ones are declared dead because of them. */
 import type { SwimConfig } from "../../core/swim/config.ts";
 import { falsePositives, type Io } from "../../sim/swim-lab/lifeguard.ts";
-import { readable } from "../bench/axes.ts";
-import { type Claim, experiment, type Size } from "../bench/experiment.ts";
+import { readable } from "../framework/axes.ts";
+import { type Claim, experiment, type Size } from "../framework/experiment.ts";
 import { type Cell, cells, configs } from "./grid.ts";
 import { plot } from "./plot.ts";
 import { paper } from "./published.ts";

@@ -1,7 +1,7 @@
 /** The tables of the page. */
 import type { Io } from "../../sim/swim-lab/lifeguard.ts";
-import { markdownTable } from "../bench/page.ts";
-import type { Estimate } from "../bench/statistics.ts";
+import { markdownTable } from "../framework/page.ts";
+import type { Estimate } from "../framework/statistics.ts";
 import { paper } from "./published.ts";
 import { count, left, lineOf, percent, type Summary } from "./summary.ts";
 

@@ -1,7 +1,7 @@
 /** One cluster, one way of spreading: how far, how fast, at how many copies. */
 import { createRng } from "../../sim/rng.ts";
-import { Fleet, reachedMs, type Write } from "../bench/fleet.ts";
-import { mean, quantile, rounded } from "../bench/statistics.ts";
+import { Fleet, reachedMs, type Write } from "../framework/fleet.ts";
+import { mean, quantile, rounded } from "../framework/statistics.ts";
 import { eagerGossip, spreadRumor } from "./epidemic.ts";
 
 /**

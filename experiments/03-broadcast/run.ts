@@ -1,7 +1,7 @@
 /** Three ways of broadcasting: reach, time, copies, and what loss and crashes do to them. */
-import { type Claim, experiment, type Size, withSeeds } from "../bench/experiment.ts";
-import { markdownTable } from "../bench/page.ts";
-import { type Estimate, estimate, groupBy } from "../bench/statistics.ts";
+import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, type Row, theory, type Way } from "./measure.ts";
 import { plot } from "./plot.ts";
 

@@ -2,8 +2,8 @@
 import { createLatencyModel } from "../../sim/network/latency.ts";
 import { regionIndex, regionNames } from "../../sim/network/regions.ts";
 import { createRng } from "../../sim/rng.ts";
-import { Fleet, reachedMs } from "../bench/fleet.ts";
-import { quantile, rounded } from "../bench/statistics.ts";
+import { Fleet, reachedMs } from "../framework/fleet.ts";
+import { quantile, rounded } from "../framework/statistics.ts";
 import type { Line } from "./run.ts";
 
 export type Cell = Readonly<{

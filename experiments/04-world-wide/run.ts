@@ -1,7 +1,7 @@
 /** How long a commit takes to be everywhere on a planet. */
-import { type Claim, experiment, type Size, withSeeds } from "../bench/experiment.ts";
-import { markdownTable } from "../bench/page.ts";
-import { type Estimate, estimate, groupBy } from "../bench/statistics.ts";
+import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, nameOf, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
 

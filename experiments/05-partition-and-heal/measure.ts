@@ -1,8 +1,8 @@
 /** Two halves of a cluster are cut apart, both are written to, and the cut heals. */
 import { createRng } from "../../sim/rng.ts";
 import { halves } from "../../sim/swim-lab/figures.ts";
-import { Fleet } from "../bench/fleet.ts";
-import { rounded } from "../bench/statistics.ts";
+import { Fleet } from "../framework/fleet.ts";
+import { rounded } from "../framework/statistics.ts";
 
 /**
  * `rows`: whole replicas, every write a row of its own. `hot`: every write to one of a hundred

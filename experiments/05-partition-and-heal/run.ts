@@ -1,7 +1,7 @@
 /** How soon, and with how many bytes, two halves of a cluster become one again. */
-import { type Claim, experiment, type Size, withSeeds } from "../bench/experiment.ts";
-import { markdownTable } from "../bench/page.ts";
-import { type Estimate, estimate, groupBy } from "../bench/statistics.ts";
+import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
 

@@ -1,6 +1,6 @@
-import { drawFigure } from "../bench/draw.ts";
-import type { Panel, Series } from "../bench/figure.ts";
-import { colours } from "../bench/palette.ts";
+import { drawFigure } from "../framework/draw.ts";
+import type { Panel, Series } from "../framework/figure.ts";
+import { colours } from "../framework/palette.ts";
 import type { Line, Method, Summary } from "./run.ts";
 
 const looks: Readonly<Record<Method, Pick<Series, "name" | "colour" | "shape">>> = {

@@ -1,7 +1,7 @@
-import { drawFigure } from "../bench/draw.ts";
-import type { Panel, Point, Series } from "../bench/figure.ts";
-import { colours } from "../bench/palette.ts";
-import type { Estimate } from "../bench/statistics.ts";
+import { drawFigure } from "../framework/draw.ts";
+import type { Panel, Point, Series } from "../framework/figure.ts";
+import { colours } from "../framework/palette.ts";
+import type { Estimate } from "../framework/statistics.ts";
 import { delays, type Line, linesOf, skews, type Summary } from "./lines.ts";
 
 export function plot(summary: Summary): string {

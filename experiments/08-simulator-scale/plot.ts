@@ -1,7 +1,7 @@
-import { drawFigure } from "../bench/draw.ts";
-import type { Panel, Series } from "../bench/figure.ts";
-import { colours } from "../bench/palette.ts";
-import type { Estimate } from "../bench/statistics.ts";
+import { drawFigure } from "../framework/draw.ts";
+import type { Panel, Series } from "../framework/figure.ts";
+import { colours } from "../framework/palette.ts";
+import type { Estimate } from "../framework/statistics.ts";
 import type { Line, Summary } from "./run.ts";
 
 export function plot({ lines }: Summary): string {

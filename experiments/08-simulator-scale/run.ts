@@ -2,10 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { simEngineOptions, simYoungMiB } from "../../runtime/cli/sim/sim-engine.ts";
-import { type Claim, experiment, type Size, withSeeds } from "../bench/experiment.ts";
-import { markdownTable } from "../bench/page.ts";
-import { readable } from "../bench/axes.ts";
-import { type Estimate, estimate, groupBy } from "../bench/statistics.ts";
+import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import { readable } from "../framework/axes.ts";
+import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { plot } from "./plot.ts";
 
 export type Kind = "membership" | "control" | "split-heal" | "random-nemesis";

@@ -1,6 +1,6 @@
-import { drawFigure } from "../bench/draw.ts";
-import type { Axis, Panel, Series } from "../bench/figure.ts";
-import { colours } from "../bench/palette.ts";
+import { drawFigure } from "../framework/draw.ts";
+import type { Axis, Panel, Series } from "../framework/figure.ts";
+import { colours } from "../framework/palette.ts";
 import type { Line, Summary, What, World } from "./run.ts";
 
 const looks: Readonly<Record<World, Pick<Series, "name" | "colour" | "dashed">>> = {

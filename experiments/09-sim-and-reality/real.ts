@@ -5,7 +5,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { UdpNetwork } from "../bench/udp-network.ts";
+import { UdpNetwork } from "../framework/udp-network.ts";
 import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
 
 const schema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);\n";

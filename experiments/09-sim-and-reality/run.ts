@@ -1,8 +1,8 @@
 /** The same scenario in the simulator and with real processes: the distributions laid over each other. */
 import { NodeStartError } from "../../runtime/cluster/node-process.ts";
-import { type Claim, experiment, type Size } from "../bench/experiment.ts";
-import { markdownTable } from "../bench/page.ts";
-import { type Estimate, estimate, rounded } from "../bench/statistics.ts";
+import { type Claim, experiment, type Size } from "../framework/experiment.ts";
+import { markdownTable } from "../framework/page.ts";
+import { type Estimate, estimate, rounded } from "../framework/statistics.ts";
 import { plot } from "./plot.ts";
 import { realCrashes, realCuts, realSpread } from "./real.ts";
 import { simulatedCrashes, simulatedCuts, simulatedSpread } from "./simulated.ts";

@@ -2,7 +2,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { createRng } from "../../sim/rng.ts";
 import { SwimLab } from "../../sim/swim-lab/lab.ts";
-import { Fleet } from "../bench/fleet.ts";
+import { Fleet } from "../framework/fleet.ts";
 import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
 
 /** Loopback: a tenth of a millisecond or so, with the work of two processes. */

@@ -110,7 +110,7 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(mostOpen, open)) };
 }
 
-/** The memory that live queries may keep, in bytes as `live/row-bytes.ts` estimates them. */
+/** The memory that live queries may keep, in bytes as `live/process/results/row-bytes.ts` estimates them. */
 export interface LiveRoom {
   readonly allBytes: number;
   /** Smaller, because a full run holds several copies of a result: old rows, new rows, and their differences. */

@@ -11,11 +11,11 @@ import type { ApiConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { NodeMetrics } from "../observe/metrics.ts";
 import type { Spans } from "../observe/spans.ts";
-import type { BodyReader } from "./body-reader.ts";
-import type { Lingering } from "./early-answer.ts";
-import type { Newcomers } from "./newcomers.ts";
-import type { StatementReader } from "./statement-reader.ts";
-import type { Turns } from "./turns.ts";
+import type { BodyReader } from "./body/body-reader.ts";
+import type { Lingering } from "./server/early-answer.ts";
+import type { Newcomers } from "./streams/stream-admission.ts";
+import type { StatementReader } from "./body/statement-reader.ts";
+import type { Turns } from "./streams/write-slicer.ts";
 
 export interface ApiContext {
   readonly service: ClientService;

@@ -1,6 +1,6 @@
 /** Error responses: a status, a stable code, a message and an optional hint. */
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
-import { JsonShapeError, JsonSyntaxError } from "./json-text.ts";
+import { JsonShapeError, JsonSyntaxError } from "./body/json-text.ts";
 
 /** Every code that an error object can carry, with the status that goes with it. `docs/http.md` lists them for users. */
 export const errorStatus = {

@@ -1,4 +1,4 @@
-/** One request and its response, the same for Fastify and for the fast path (`fast-path.ts`). */
+/** One request and its response, the same for Fastify and for the fast path (`server/fast-path.ts`). */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Principal } from "../rights/authenticator.ts";

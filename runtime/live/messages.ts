@@ -6,7 +6,7 @@ import type { LiveRoom } from "../config/memory.ts";
 import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";
 import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
-import type { Begun } from "./blame.ts";
+import type { Begun } from "./host/stuck-query.ts";
 
 export interface LiveOptions {
   /** Of the database. */

@@ -24,7 +24,7 @@ export class NetThread {
     report: (report: NetReport) => void,
     crashed: (error: Error) => void,
   ) {
-    this.#worker = new Worker(new URL("../replication/net-worker.ts", import.meta.url), {
+    this.#worker = new Worker(new URL("../replication/thread/net-worker.ts", import.meta.url), {
       workerData: options,
       resourceLimits: { maxYoungGenerationSizeMb: 3 },
     });

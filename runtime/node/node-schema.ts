@@ -3,11 +3,11 @@
  * each running peer.
  */
 import { address } from "../../core/base/ids.ts";
-import type { LiveProcess } from "../live/live-process.ts";
+import type { LiveProcess } from "../live/host/live-process.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { KnownSchema } from "../readers/known-schema.ts";
 import type { ClusterRequest, MigrateReply, NetReport } from "../replication/net-messages.ts";
-import { SchemaWatch } from "../replication/schema-watch.ts";
+import { SchemaWatch } from "../replication/main-thread/schema-watch.ts";
 import { sharedStatements } from "../replication/unique-differences.ts";
 import type { LiveInfo } from "../service/live.ts";
 import { type SchemaPlan, ServiceError } from "../service/node-service.ts";

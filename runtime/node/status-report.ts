@@ -2,7 +2,7 @@
 import type { NetStatus } from "../replication/net-messages.ts";
 import type { NodeStatus } from "../service/node-service.ts";
 import type { TransportStats } from "../transport/transport.ts";
-import { maxWaiting } from "../writer/transaction-queue.ts";
+import { maxWaiting } from "../writer/client/transaction-queue.ts";
 
 interface ReaderCounts {
   readonly size: number;

@@ -2,7 +2,7 @@
  * Runs queries that are certain to be short (`bounded-query.ts`) directly on the main thread, without starting or
  * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
- * Queries of one batch (`http/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
+ * Queries of one batch (`http/routes/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
  * before any socket is read again, so a query always sees everything that was committed before it arrived.
  */
 import type { SchemaInfo, Statement as Query, WholeResult } from "../service/node-service.ts";

@@ -8,7 +8,7 @@ import type { SocketKey } from "../process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { LiveQuery } from "../../core/wire/host-messages.ts";
-import type { LiveAnswers } from "./live-questions.ts";
+import type { LiveAnswers } from "./thread/peers/live-questions.ts";
 import type { StoredSchema, StoreInfo } from "../writer/messages.ts";
 import type {
   CanaryOrder,

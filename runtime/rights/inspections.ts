@@ -6,7 +6,7 @@
 import { Child } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import { RoundRobin } from "../process/round-robin.ts";
-import { EasyStatements } from "./easy-statement.ts";
+import { EasyStatements } from "./prepare-cost.ts";
 import type { Inspected, InspectorAnswer, InspectorCommand } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { SqlInspector } from "./sql-inspector.ts";

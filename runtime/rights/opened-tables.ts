@@ -7,7 +7,7 @@ import type { DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import { eachPart } from "../store/sql/sql-text.ts";
-import type { Definition } from "./easy-statement.ts";
+import type { Definition } from "./prepare-cost.ts";
 import type { ProgramLine } from "./text-variables.ts";
 
 const mayName = /\bwith\b/i;

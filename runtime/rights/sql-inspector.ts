@@ -10,7 +10,7 @@ import { upperCase } from "../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import BetterSqlite from "better-sqlite3";
 import { assert } from "../../core/base/assert.ts";
-import type { Definition } from "./easy-statement.ts";
+import type { Definition } from "./prepare-cost.ts";
 import { OpenedTables, withoutExplain } from "./opened-tables.ts";
 import { addAsides, addConflicts, addCorrosionViews, namesAside, namesOwn } from "./own-tables.ts";
 import { quoteName } from "../store/sql/quoting.ts";

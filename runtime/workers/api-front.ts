@@ -5,7 +5,7 @@
 import type { Socket } from "node:net";
 import type { Shortage } from "../config/memory.ts";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
-import { type ApiOptions, type ApiServer, startApi } from "../http/server.ts";
+import { type ApiOptions, type ApiServer, startApi } from "../http/server/server.ts";
 import type { SpanOptions } from "../observe/spans.ts";
 import { ApiWorkers, mostWorkers } from "./api-workers.ts";
 

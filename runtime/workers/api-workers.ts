@@ -5,9 +5,9 @@
  */
 import type { Socket } from "node:net";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
-import { mostConnections } from "../http/listeners.ts";
-import type { ApiServer } from "../http/server.ts";
-import { areSame, type Counts, noCounts, sumOf } from "../http/shared-limits.ts";
+import { mostConnections } from "../http/server/protocol-sniffer.ts";
+import type { ApiServer } from "../http/server/server.ts";
+import { areSame, type Counts, noCounts, sumOf } from "../http/server/shared-limits.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { CountedMetrics, NodeMetrics } from "../observe/metrics.ts";
 import { ThreadUse } from "../process/thread-use.ts";

@@ -3,7 +3,7 @@
  * hands them over.
  */
 import type { Socket } from "node:net";
-import { type ApiServer, startApi } from "../http/server.ts";
+import { type ApiServer, startApi } from "../http/server/server.ts";
 import { type NodeLog, startLog } from "../observe/logger.ts";
 import { NodeMetrics } from "../observe/metrics.ts";
 import { noSpans, type Spans, startSpans } from "../observe/spans.ts";

@@ -3,9 +3,9 @@
  * the database, and asks the main process for the rest (`Asks`).
  */
 import type { ApiConfig, NodeConfig, TokenConfig } from "../config/node-config.ts";
-import type { ClientTimeouts } from "../http/client-timeouts.ts";
-import type { ListenerTls } from "../http/listeners.ts";
-import type { Counts } from "../http/shared-limits.ts";
+import type { ClientTimeouts } from "../http/server/client-timeouts.ts";
+import type { ListenerTls } from "../http/server/protocol-sniffer.ts";
+import type { Counts } from "../http/server/shared-limits.ts";
 import type { CountedMetrics } from "../observe/metrics.ts";
 import type { SpanOptions } from "../observe/spans.ts";
 import type {

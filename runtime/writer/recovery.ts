@@ -1,7 +1,7 @@
 /** Decides what happens to the transactions that were in flight when the store process died. */
 import type { PlainError, PlainResult } from "../service/result.ts";
 import type { CommittedGroup } from "./messages.ts";
-import type { Group, Waiting } from "./transaction-queue.ts";
+import type { Group, Waiting } from "./client/transaction-queue.ts";
 
 /** Why a transaction is not run, or not retried. */
 export type Refusal = Pick<PlainError, "code" | "message">;

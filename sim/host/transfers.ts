@@ -4,8 +4,8 @@
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { Giver, type GiverEffect } from "../../core/snapshot/giver.ts";
-import { Taker, type TakerEffect } from "../../core/snapshot/taker.ts";
+import { Giver, type GiverEffect } from "../../core/snapshot/sender.ts";
+import { Taker, type TakerEffect } from "../../core/snapshot/receiver.ts";
 import { decodeHost, encodeHost } from "../../core/wire/host-messages.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import { Writer } from "../../core/wire/writer.ts";

@@ -8,7 +8,6 @@ import type { SourceFile } from "./source-tree.ts";
 
 /** From the top down. Folders on one floor know nothing of each other. */
 export const floors: readonly (readonly string[])[] = [
-  ["bench"],
   ["cli"],
   ["node", "client", "simulation"],
   ["workers"],

@@ -20,11 +20,12 @@ const mayImport: Readonly<Record<Room, readonly Room[]>> = {
   runtime: ["core", "runtime"],
   visualizer: ["core", "sim", "visualizer"],
   experiments: ["core", "sim", "runtime", "experiments"],
-  test: ["core", "sim", "runtime", "visualizer", "experiments", "test"],
+  bench: ["core", "sim", "runtime", "visualizer", "experiments", "bench"],
+  test: ["core", "sim", "runtime", "visualizer", "experiments", "bench", "test"],
 };
 
-/** Where the parts are put together: these may import every room but the tests. */
-const compositionRoots = ["runtime/cli/", "runtime/bench/", "runtime/simulation/"];
+/** Where the parts are put together: these may import every room but the benchmarks and the tests. */
+const compositionRoots = ["runtime/cli/", "runtime/simulation/"];
 
 /** Packages of the rooms that run in browsers as well as in Node.js. */
 const packagesOf: Readonly<Partial<Record<Room, readonly string[]>>> = {
@@ -53,7 +54,7 @@ export function importsOf(tokens: readonly Token[]): Import[] {
 export const importRule: Rule = (file) => {
   const room = roomOf(file.path) as Room;
   const isRoot = compositionRoots.some((folder) => file.path.startsWith(folder));
-  const rooms = isRoot ? mayImport.test.filter((other) => other !== "test") : mayImport[room];
+  const rooms = isRoot ? mayImport.bench.filter((other) => other !== "bench") : mayImport[room];
   const packages = packagesOf[room];
   const problems: string[] = [];
   for (const { from, line } of importsOf(file.tokens)) {

@@ -6,7 +6,15 @@ import { type Token, tokensOf } from "./tokens.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
-export const rooms = ["core", "sim", "runtime", "visualizer", "experiments", "test"] as const;
+export const rooms = [
+  "core",
+  "sim",
+  "runtime",
+  "visualizer",
+  "experiments",
+  "bench",
+  "test",
+] as const;
 export type Room = (typeof rooms)[number];
 
 export interface SourceFile {

@@ -18,15 +18,15 @@ describe("weight", () => {
       "the main process",
       "runtime/cli/node/agent-command.ts",
       "checks seals",
-      "runtime/replication/sealing.ts",
+      "runtime/replication/thread/signatures/signing.ts",
     ],
     [
       "the network thread",
-      "runtime/replication/net-worker.ts",
+      "runtime/replication/thread/net-worker.ts",
       "opens databases",
       "runtime/store/engine/open-database.ts",
     ],
-    ["the writer", "runtime/writer/main.ts", "replicates", "core/node/replica.ts"],
+    ["the writer", "runtime/writer/process/main.ts", "replicates", "core/node/replica.ts"],
   ])("%s (%s) starts without the code that %s", (_, entry, _what, file) => {
     const loaded = loadedBy(files, entry);
     expect(loaded.size).toBeGreaterThan(100);

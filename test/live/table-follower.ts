@@ -1,6 +1,6 @@
 /** A follower of a table's updates that keeps a copy of the rows, as a cache does. */
 import type Database from "better-sqlite3";
-import { cellsOf } from "../../runtime/live/query-runner.ts";
+import { cellsOf } from "../../runtime/live/process/scheduling/query-runner.ts";
 import type { RowUpdate, UpdateSink } from "../../runtime/service/live.ts";
 import type { ServiceError } from "../../runtime/service/node-service.ts";
 import { quoteName } from "../../runtime/store/sql/quoting.ts";

@@ -98,7 +98,7 @@ export const waitMutants: readonly Mutant[] = [
 export const snapshotMutants: readonly Mutant[] = [
   {
     name: "snapshot-keeps-former-download",
-    file: "core/snapshot/taker.ts",
+    file: "core/snapshot/receiver.ts",
     find: 'out.push({ type: "begin", total });',
     replace: "",
     fault: "a new snapshot is appended to the rest of an interrupted one",
@@ -106,7 +106,7 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "snapshot-takes-parts-out-of-order",
-    file: "core/snapshot/taker.ts",
+    file: "core/snapshot/receiver.ts",
     find: " || download.at !== part.from",
     replace: "",
     fault: "a part is appended that comes twice, or after a lost one",
@@ -114,7 +114,7 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "snapshot-window-from-the-start",
-    file: "core/snapshot/giver.ts",
+    file: "core/snapshot/sender.ts",
     find: "id: snapshot.id, from, length",
     replace: "id: snapshot.id, from: 0, length",
     fault: "the giver sends the first window again and again",
@@ -122,7 +122,7 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: "snapshot-never-resumes",
-    file: "core/snapshot/taker.ts",
+    file: "core/snapshot/receiver.ts",
     find: "nowMs - this.#askedMs >= askAgainMs",
     replace: "askAgainMs < 0",
     fault: "a download that was cut is not asked for again",

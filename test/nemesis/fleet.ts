@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../runtime/cluster/node-process.ts";
-import { UdpNetwork } from "../../experiments/bench/udp-network.ts";
-import { patina } from "../integration/patina-process.ts";
+import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
+import { patina } from "../support/patina-process.ts";
 
 export interface FleetPlan {
   readonly dir: string;

@@ -14,7 +14,7 @@ import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts
 import { StoreOpenError } from "../../runtime/store/engine/open-database.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { InconsistencyError, StoreError } from "../../runtime/store/file/store-error.ts";
-import { chunkBytes, here, History, schema } from "../integration/store-history.ts";
+import { chunkBytes, here, History, schema } from "../integration/store/store-history.ts";
 
 type Damage =
   | { readonly kind: "cut"; readonly at: number }

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
 import type { Db } from "../../runtime/store/file/db.ts";
 import { SchemaRefusedError } from "../../runtime/store/schema/schema-refusal.ts";
-import { NodeStore } from "../../runtime/writer/node-store.ts";
+import { NodeStore } from "../../runtime/writer/process/node-store.ts";
 import { deep } from "../depth.ts";
 import { trySql } from "../unit/runtime/store/stores.ts";
 

@@ -2,9 +2,9 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { resultBytes } from "../../runtime/live/function-sizes.ts";
-import type { Instruction } from "../../runtime/live/nondeterminism.ts";
-import { bytesOfRound, columnBytes } from "../../runtime/live/value-sizes.ts";
+import { resultBytes } from "../../runtime/live/process/queries/function-sizes.ts";
+import type { Instruction } from "../../runtime/live/process/queries/nondeterminism.ts";
+import { bytesOfRound, columnBytes } from "../../runtime/live/process/queries/value-sizes.ts";
 import { deep } from "../depth.ts";
 
 const db = new Database(":memory:");

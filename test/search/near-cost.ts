@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ActorId } from "../../core/base/ids.ts";
 import { ParameterBinder } from "../../runtime/service/parameter-binder.ts";
-import { EasyStatements } from "../../runtime/rights/easy-statement.ts";
+import { EasyStatements } from "../../runtime/rights/prepare-cost.ts";
 import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
 import { InlineReader } from "../../runtime/readers/inline-reader.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";

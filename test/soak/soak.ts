@@ -16,12 +16,12 @@ import { type FileLook, readFileContents } from "../../runtime/store/file/file-c
 import { firstDifference } from "../../sim/check/equal-tables.ts";
 import { Load, loadSchema } from "../chaos/load.ts";
 import { Namespaces } from "../chaos/namespaces.ts";
-import type { BadNetwork } from "../../experiments/bench/bad-network.ts";
+import type { BadNetwork } from "../../experiments/framework/bad-network.ts";
 import { stateOf } from "../chaos/node-state.ts";
 import { SlowReader } from "../chaos/slow-reader.ts";
 import { SmallDisk, whyNoSmallDisk } from "../chaos/small-disk.ts";
-import { UdpNetwork } from "../../experiments/bench/udp-network.ts";
-import { patina } from "../integration/patina-process.ts";
+import { UdpNetwork } from "../../experiments/framework/udp-network.ts";
+import { patina } from "../support/patina-process.ts";
 import { GrowingSchema } from "./growing-schema.ts";
 import { RandomWriters } from "./random-writers.ts";
 import { SchemaFiles } from "./schema-files.ts";

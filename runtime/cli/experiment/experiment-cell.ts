@@ -1,6 +1,6 @@
 /** One cell of an experiment, run and timed. */
-import type { Flat } from "../../../experiments/bench/experiment.ts";
-import { loadExperiment } from "../../../experiments/bench/registry.ts";
+import type { Flat } from "../../../experiments/framework/experiment.ts";
+import { loadExperiment } from "../../../experiments/framework/registry.ts";
 
 export interface CellTask {
   readonly experiment: string;

@@ -1,20 +1,24 @@
 /** `patina experiment`: list, run, merge, render. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Experiment, Size } from "../../../experiments/bench/experiment.ts";
+import type { Experiment, Size } from "../../../experiments/framework/experiment.ts";
 import {
   publishedFolder,
   readResults,
   writeGathered,
   writeResults,
-} from "../../../experiments/bench/folder.ts";
-import { experimentNames, loadAll, loadExperiment } from "../../../experiments/bench/registry.ts";
+} from "../../../experiments/framework/folder.ts";
+import {
+  experimentNames,
+  loadAll,
+  loadExperiment,
+} from "../../../experiments/framework/registry.ts";
 import {
   recomputed,
   type Results,
   resultsOf,
   type Shard,
-} from "../../../experiments/bench/results.ts";
+} from "../../../experiments/framework/results.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import { exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import type { ExitCode } from "../exit-codes.ts";

@@ -1,6 +1,6 @@
 /** Merges the shards of one experiment into its results. */
-import type { Experiment, Flat } from "../../../experiments/bench/experiment.ts";
-import { type Results, resultsOf, type Shard } from "../../../experiments/bench/results.ts";
+import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
+import { type Results, resultsOf, type Shard } from "../../../experiments/framework/results.ts";
 import { usageError } from "../exit-codes.ts";
 import { readJsonFile } from "../json-file.ts";
 

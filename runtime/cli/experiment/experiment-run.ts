@@ -1,7 +1,7 @@
 /** Runs the cells of an experiment, or of one shard, on threads, and shows progress. */
 import { availableParallelism } from "node:os";
-import type { Experiment, Flat } from "../../../experiments/bench/experiment.ts";
-import type { Done, Plan } from "../../../experiments/bench/results.ts";
+import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
+import type { Done, Plan } from "../../../experiments/framework/results.ts";
 import { type CellAnswer, type CellTask, runCell } from "./experiment-cell.ts";
 import { formatCount, formatDuration } from "../format.ts";
 import type { Terminal } from "../terminal.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../node/service-manager.ts";
 import type { NetFailure } from "../../replication/net-messages.ts";
 import { Watchdog } from "../../node/watchdog.ts";
-import { ListenError } from "../../http/server.ts";
+import { ListenError } from "../../http/server/server.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { limitMemory, tuneOnceStarted } from "../../process/v8-options.ts";
 import { freeWhenIdle } from "../../process/idle-gc.ts";

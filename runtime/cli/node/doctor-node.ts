@@ -2,7 +2,7 @@
 import { Connection, PatinaError } from "../../client/connection.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { clockOff } from "../../replication/clock-reports.ts";
+import { clockOff } from "../../replication/thread/monitoring/clock-reports.ts";
 import { CliError } from "../exit-codes.ts";
 import { finding } from "./doctor-checks.ts";
 import type { Finding } from "./doctor-command.ts";

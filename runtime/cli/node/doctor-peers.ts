@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import { address } from "../../../core/base/ids.ts";
-import { resolveSeeds } from "../../replication/seed-watch.ts";
+import { resolveSeeds } from "../../replication/thread/peers/seed-watch.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { parseHostPort } from "../../transport/address.ts";
 import { decodeAnswer, encodeProbe } from "../../transport/quic/path-probe.ts";

@@ -1,7 +1,7 @@
 /** A study as a figure: the first key along x, the second as lines, a panel for each measure and value of the others. */
-import { drawForPaper } from "../../../experiments/bench/draw.ts";
-import type { Axis, Panel, Point, Series } from "../../../experiments/bench/figure.ts";
-import { colours, shapes } from "../../../experiments/bench/palette.ts";
+import { drawForPaper } from "../../../experiments/framework/draw.ts";
+import type { Axis, Panel, Point, Series } from "../../../experiments/framework/figure.ts";
+import { colours, shapes } from "../../../experiments/framework/palette.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { cellText, valueText } from "./design.ts";
 import { captionOf, shownMeasures, type StudyCell, type StudyData } from "./summary.ts";

@@ -1,5 +1,5 @@
 /** The rows of a study, summed up by cell and written as CSV. */
-import { estimate, mean, shareInterval } from "../../../experiments/bench/statistics.ts";
+import { estimate, mean, shareInterval } from "../../../experiments/framework/statistics.ts";
 import { sheetText } from "../../service/csv.ts";
 import type { Changes } from "./change.ts";
 import { cellsOf, type StudyDesign, type StudyRow, valueText } from "./design.ts";

@@ -12,7 +12,7 @@ import type { SchemaObject } from "../sql/schema-source.ts";
 import { type Edit, edited } from "../sql/sql-edits.ts";
 import { readTrigger, type TriggerStatement, type TriggerText } from "../sql/trigger-text.ts";
 import { guardedTrigger } from "../sql/user-trigger.ts";
-import { tablesFiringTriggers } from "../tables/entangled.ts";
+import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 

@@ -54,7 +54,7 @@ export interface DatabaseOptions {
 /**
  * SQLite checkpoints the write-ahead log at this many pages (63 MiB). Larger is cheaper, since a page that many
  * transactions write is copied only once. But a commit waits for the checkpoint, and opening after a crash reads the
- * whole log. A node checkpoints sooner, between transactions (`writer/wal-upkeep.ts`).
+ * whole log. A node checkpoints sooner, between transactions (`writer/process/wal-upkeep.ts`).
  */
 export const walPages = 16000;
 

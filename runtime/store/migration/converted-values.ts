@@ -15,7 +15,7 @@ import { haveSameKey } from "../schema/rebuilt.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type CopyWriter, readRows } from "./copy-writer.ts";
-import { savedRows } from "./saved-lives.ts";
+import { savedRows } from "./undo-row-identity.ts";
 
 /**
  * Saves the values that would not survive the way there and back, under the names that an undo restores. Call in the

@@ -38,7 +38,7 @@ import {
   restartLives,
   type Saved,
   savedRows,
-} from "./saved-lives.ts";
+} from "./undo-row-identity.ts";
 
 /** How long a change can be undone. */
 export const undoKeptMs = 7 * 86_400_000;

@@ -19,7 +19,7 @@ import { KeyRange } from "../merge/key-range.ts";
 import { SentValues } from "../merge/sent-values.ts";
 import { filledColumns, generatedColumns, keptDefault, rowReader } from "../migration/copy-rows.ts";
 import { storedIn } from "../migration/copy-writer.ts";
-import { savedRows } from "../migration/saved-lives.ts";
+import { savedRows } from "../migration/undo-row-identity.ts";
 import { statementOf } from "../schema/constraints.ts";
 import { haveSameKey } from "../schema/rebuilt.ts";
 import { attempt } from "../schema/schema-refusal.ts";

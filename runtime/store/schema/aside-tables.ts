@@ -11,7 +11,7 @@ import { brokenQueries, conflictsView, localForeignKeys } from "./constraints.ts
 import { conflictColumns } from "../sql/conflict-columns.ts";
 import type { Db } from "../file/db.ts";
 import type { Engine } from "../engine/engine.ts";
-import { entangledTables } from "../tables/entangled.ts";
+import { entangledTables } from "../tables/reentrant-tables.ts";
 import { reasonTableSql } from "../tables/reasons.ts";
 import { rivalTableSql } from "../tables/rivals.ts";
 import { hasRowids, isTable, leaveRowidsSql, rowidClockNameOf } from "../tables/rowid-clocks.ts";

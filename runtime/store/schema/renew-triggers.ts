@@ -6,7 +6,7 @@ import { isWord, quoteName } from "../sql/quoting.ts";
 import { foldCase, parseSchema } from "../../../core/crdt/parse-schema.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { Db } from "../file/db.ts";
-import { tablesFiringTriggers } from "../tables/entangled.ts";
+import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { type SchemaObject } from "../sql/schema-source.ts";
 import { storedSchema } from "../file/stored-statements.ts";

@@ -7,7 +7,7 @@ import type { Db } from "../file/db.ts";
 import { checkExpressions } from "../sql/check-expressions.ts";
 import { isWord } from "../sql/quoting.ts";
 import { conflictClause, type ObjectKind } from "../sql/schema-source.ts";
-import { entangledTables } from "../tables/entangled.ts";
+import { entangledTables } from "../tables/reentrant-tables.ts";
 import { indexTriggersOf } from "../tables/index-keeping.ts";
 import { hasRowids } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type ColumnBirths, TablePlan } from "../tables/table-plan.ts";

@@ -10,7 +10,7 @@ import type { RowKey } from "../clocks/clock-index.ts";
 import type { Db } from "../file/db.ts";
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
-import { reshapedTables, type TableLooks, tableLooks } from "./table-looks.ts";
+import { reshapedTables, type TableLooks, tableLooks } from "./tables-to-recheck.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";
 

@@ -73,7 +73,7 @@ export class TablePlan implements ClockShape, ClockTable {
   /** CHECK conditions that SQLite fails to evaluate for some values. */
   readonly checks: readonly string[];
   readonly byInteger: boolean;
-  /** A row may be changed while it is being changed; see `entangled.ts`. */
+  /** A row may be changed while it is being changed; see `reentrant-tables.ts`. */
   entangled = false;
   /** Everything the plan was built from; equal for equal plans. */
   madeFrom = "";

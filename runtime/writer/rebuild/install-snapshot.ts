@@ -14,7 +14,7 @@ import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { takeFreshActor } from "../author-key.ts";
+import { takeFreshActor } from "../process/author-key.ts";
 import { carryLocal } from "./carry-local.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { databaseSuffixes, finishInstall, nextOf, removeDatabase } from "./database-files.ts";

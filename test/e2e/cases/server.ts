@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { patina, printedJson } from "../../integration/patina-process.ts";
+import { patina, printedJson } from "../../support/patina-process.ts";
 import { linkOf, openPage, whenOpen } from "../browser.ts";
 import { eventually, type Here } from "../case.ts";
 

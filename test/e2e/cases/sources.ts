@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { patina, printedJson } from "../../integration/patina-process.ts";
+import { patina, printedJson } from "../../support/patina-process.ts";
 import { linkOf, openPage, settle, splitScenario, whenOpen } from "../browser.ts";
 import { eventually, type Here, longPageTest, pageTest } from "../case.ts";
 

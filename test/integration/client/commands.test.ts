@@ -8,7 +8,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import { createToken } from "../../../runtime/rights/token.ts";
 import { kv, type Served, server } from "../http/served.ts";
-import { main } from "../patina-process.ts";
+import { main } from "../../support/patina-process.ts";
 
 /** What a running program has printed so far, and how it ended. */
 function watch(child: ChildProcess) {

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hashToken, createToken } from "../../../runtime/rights/token.ts";
 import { type Parameter, PatinaClient, type Sql } from "../../../runtime/client/client.ts";
 import { PatinaError } from "../../../runtime/client/connection.ts";
-import { main } from "../patina-process.ts";
+import { main } from "../../support/patina-process.ts";
 import { server } from "./served.ts";
 
 async function rejected(work: Promise<unknown>): Promise<PatinaError> {

@@ -1,7 +1,7 @@
 /** Statements that keep SQLite busy before they run hold nobody up. */
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { EasyStatements } from "../../../runtime/rights/easy-statement.ts";
+import { EasyStatements } from "../../../runtime/rights/prepare-cost.ts";
 import { Inspections } from "../../../runtime/rights/inspections.ts";
 
 const names = Array.from({ length: 10 }, (_, i) => `c${i}`);

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type PeerCertificate } from "node:tls";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ListenError, startApi } from "../../../runtime/http/server.ts";
+import { ListenError, startApi } from "../../../runtime/http/server/server.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import { silentLog } from "../../../runtime/observe/logger.ts";
 import { NodeMetrics } from "../../../runtime/observe/metrics.ts";

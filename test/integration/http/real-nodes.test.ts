@@ -1,7 +1,7 @@
 /** The API in front of real nodes: what only several of them, their processes and their readers can show. */
 import { describe, expect, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
-import { startedCluster } from "../node-process.ts";
+import { startedCluster } from "../../support/node-process.ts";
 import { Lines, open } from "./open-stream.ts";
 
 const endless =

@@ -1,6 +1,6 @@
 /** SQL that nobody may send, and an API that asks nobody for a token. */
 import { describe, expect, test } from "vitest";
-import { ListenError, startApi } from "../../../runtime/http/server.ts";
+import { ListenError, startApi } from "../../../runtime/http/server/server.ts";
 import { createToken } from "../../../runtime/rights/token.ts";
 import { silentLog } from "../../../runtime/observe/logger.ts";
 import { NodeMetrics } from "../../../runtime/observe/metrics.ts";

@@ -6,7 +6,7 @@ import {
 } from "node:http";
 import { connect, type IncomingHttpHeaders as Http2Headers } from "node:http2";
 import { afterEach, vi } from "vitest";
-import type { ClientTimeouts } from "../../../runtime/http/client-timeouts.ts";
+import type { ClientTimeouts } from "../../../runtime/http/server/client-timeouts.ts";
 import { ClientService } from "../../../runtime/service/client-service.ts";
 import type { ApiConfig } from "../../../runtime/config/node-config.ts";
 import { silentLog } from "../../../runtime/observe/logger.ts";

@@ -23,15 +23,15 @@ import {
 } from "../../../runtime/service/node-service.ts";
 import type { Parameters } from "../../../runtime/service/node-service.ts";
 import { ChangeListeners, listenTo } from "../../../runtime/writer/change-listeners.ts";
-import { inThread } from "../../../runtime/live/in-thread.ts";
-import { LiveProcess } from "../../../runtime/live/live-process.ts";
+import { inThread } from "../../support/live-in-thread.ts";
+import { LiveProcess } from "../../../runtime/live/host/live-process.ts";
 import { LiveTrace } from "../../../runtime/observe/live-trace.ts";
 import { fromSqlExact, toSqlExact } from "../../../runtime/store/file/sql-value.ts";
 import { withoutPrefixes } from "../../../runtime/service/result.ts";
 import { storedStatements } from "../../../runtime/store/file/stored-statements.ts";
 import type { SchemaPlan } from "../../../runtime/service/node-service.ts";
 import type { SchemaSource } from "../../../runtime/store/sql/schema-source.ts";
-import { planSchema } from "../../../runtime/writer/schema-plan.ts";
+import { planSchema } from "../../../runtime/writer/process/schema-plan.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 
 export const smallActor = "0123456789abcdef0123456789abcdef";

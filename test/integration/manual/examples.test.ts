@@ -10,7 +10,7 @@ import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import { actorId } from "../../../core/base/ids.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
-import { main } from "../patina-process.ts";
+import { main } from "../../support/patina-process.ts";
 import { commandLinesOf, type Example, examplesOf, pages, root, textOf } from "./examples.ts";
 import { cannotRun, given, givenTables } from "./exceptions.ts";
 import { ownHost, runExamples, shape, startNode } from "./shell-run.ts";

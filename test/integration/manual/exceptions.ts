@@ -48,8 +48,8 @@ END
 
 const installs = "it installs the project";
 const service =
-  "it changes the system's own folders and services; test/integration/service.test.ts has its like";
-const proxies = "it runs for ever; test/integration/templates.test.ts does the same";
+  "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
+const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
 const searches = "these are the tests and searches themselves";
 
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
@@ -66,16 +66,16 @@ export const cannotRun: Readonly<Record<string, string>> = {
   'docs/live-queries.md: const query = new URLSearchParams({ query: "SELECT name FROM services WHERE port > ?", params: "[8000]" });':
     "it is for a page in a browser; test/e2e/follow.test.ts has its like",
   "docs/operations.md: npm ci && npm pack                         # in a clone: patina-VERSION.tgz":
-    "it installs the package, as test/integration/package.test.ts does",
+    "it installs the package, as test/integration/packaging/package.test.ts does",
   "docs/operations.md: patina doctor                                      # is everything in place?":
     service,
   "docs/operations.md: patina canary start services      # on any node, for what is written from now on":
-    "it takes several nodes; test/integration/canary.test.ts has its like",
+    "it takes several nodes; test/integration/cluster/canary.test.ts has its like",
   "docs/operations.md: patina backup list                                 # what there is; on any machine: patina backup list s3://backups/payments":
-    "it asks a store of one's own; test/integration/continuous-backup.test.ts has its like",
+    "it asks a store of one's own; test/integration/node/continuous-backup.test.ts has its like",
   "docs/operations.md: systemctl stop patina": service,
   "docs/operations.md: patina reseed --join 3141592653 s3://backups/payments --at '2026-12-24 03:00'":
-    "it asks a store of one's own; test/integration/reseed.test.ts has its like",
+    "it asks a store of one's own; test/integration/cluster/reseed.test.ts has its like",
   "docs/templates.md: patina template --check 'sh check-upstreams.sh' 'upstreams.liquid:/etc/nginx/conf.d/upstreams.conf:nginx -s reload'":
     proxies,
   "docs/templates.md: patina template --check 'haproxy -c -f /etc/haproxy/haproxy.cfg -f \"$NEW_FILE\"' backends.liquid:/etc/haproxy/backends.cfg:'systemctl reload haproxy'":

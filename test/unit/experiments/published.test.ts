@@ -8,9 +8,9 @@ import {
   gatheredFiles,
   publishedFolder,
   readResults,
-} from "../../../experiments/bench/folder.ts";
-import { loadAll } from "../../../experiments/bench/registry.ts";
-import { recomputed, type Results } from "../../../experiments/bench/results.ts";
+} from "../../../experiments/framework/folder.ts";
+import { loadAll } from "../../../experiments/framework/registry.ts";
+import { recomputed, type Results } from "../../../experiments/framework/results.ts";
 
 const experiments = await loadAll();
 const withResults = experiments.flatMap((experiment) => {

@@ -7,7 +7,7 @@ import {
   mean,
   quantile,
   shareInterval,
-} from "../../../experiments/bench/statistics.ts";
+} from "../../../experiments/framework/statistics.ts";
 import { createRng } from "../../../sim/rng.ts";
 
 test("median, extremes and interval of a few numbers", () => {

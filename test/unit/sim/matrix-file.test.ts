@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import { readLatencyMatrix } from "../../../runtime/simulation/matrix-file.ts";
-import { temporaryFolder } from "../../integration/patina-process.ts";
+import { temporaryFolder } from "../../support/patina-process.ts";
 
 const folder = temporaryFolder();
 afterAll(() => folder.remove());

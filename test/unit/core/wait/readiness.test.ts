@@ -2,7 +2,10 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { Readiness, type Surroundings } from "../../../../core/wait/readiness.ts";
-import { isRefusal, unreachedOf } from "../../../../runtime/replication/other-cluster.ts";
+import {
+  isRefusal,
+  unreachedOf,
+} from "../../../../runtime/replication/thread/peers/other-cluster.ts";
 
 const [a, b] = ["10.0.0.1:1", "10.0.0.2:1"] as Address[] as [Address, Address];
 const alone: Surroundings = {

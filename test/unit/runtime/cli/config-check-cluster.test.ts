@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { checkConfig } from "../../../../runtime/cli/node/config-refusals.ts";
-import { NodeStore } from "../../../../runtime/writer/node-store.ts";
+import { NodeStore } from "../../../../runtime/writer/process/node-store.ts";
 import { backupCommands } from "../backup/commands.ts";
 import { storeFiles } from "../store/files.ts";
 

@@ -2,8 +2,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { integerValue, realValue, type Value } from "../../../../core/crdt/value.ts";
-import { JsonShapeError, JsonSyntaxError, JsonText } from "../../../../runtime/http/json-text.ts";
-import { parseStatement, parseStatements } from "../../../../runtime/http/statement-text.ts";
+import {
+  JsonShapeError,
+  JsonSyntaxError,
+  JsonText,
+} from "../../../../runtime/http/body/json-text.ts";
+import { parseStatement, parseStatements } from "../../../../runtime/http/body/statement-text.ts";
 import { rowLine, valueText } from "../../../../runtime/service/value-text.ts";
 import { readLine } from "../../../../runtime/client/answer-lines.ts";
 import { deep } from "../../../depth.ts";

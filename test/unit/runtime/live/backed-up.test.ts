@@ -1,9 +1,9 @@
 /** The process of live queries makes no more messages than the main thread takes. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { LiveEngine } from "../../../../runtime/live/live-engine.ts";
-import { LiveProcess } from "../../../../runtime/live/live-process.ts";
-import { usualPace } from "../../../../runtime/live/pace.ts";
+import { LiveEngine } from "../../../../runtime/live/process/live-engine.ts";
+import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
+import { usualPace } from "../../../../runtime/live/process/limits.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../live/subscriber.ts";
 

@@ -1,8 +1,8 @@
 /** Where recursive live queries run, and what the list of subscriptions shows meanwhile. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LiveQuery } from "../../../../runtime/live/live-query.ts";
-import { QueryRunner } from "../../../../runtime/live/query-runner.ts";
-import { infoOf, subscriptionOf } from "../../../../runtime/live/subscription.ts";
+import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
+import { QueryRunner } from "../../../../runtime/live/process/scheduling/query-runner.ts";
+import { infoOf, subscriptionOf } from "../../../../runtime/live/process/subscription.ts";
 import { storeFiles } from "../store/files.ts";
 
 const walk = "WITH c (x) AS (SELECT 1 UNION ALL SELECT p FROM e, c WHERE id = x) SELECT x FROM c";

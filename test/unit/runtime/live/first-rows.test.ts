@@ -1,8 +1,8 @@
 /** Crowds that read the first rows of a query: together, at any pace, or not at all. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { inThread } from "../../../../runtime/live/in-thread.ts";
-import { LiveProcess } from "../../../../runtime/live/live-process.ts";
+import { inThread } from "../../../support/live-in-thread.ts";
+import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
 import type { LiveEvent } from "../../../../runtime/service/live.ts";
 import { createRng } from "../../../../sim/rng.ts";
 import { deep } from "../../../depth.ts";

@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { afterAll, expect, test } from "vitest";
-import { mostRowsInline } from "../../../../runtime/live/inline-limit.ts";
-import type { Instruction } from "../../../../runtime/live/nondeterminism.ts";
+import { mostRowsInline } from "../../../../runtime/live/process/queries/inline-limit.ts";
+import type { Instruction } from "../../../../runtime/live/process/queries/nondeterminism.ts";
 
 const db = new Database(":memory:");
 db.exec(

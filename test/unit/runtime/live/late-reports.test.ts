@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { fitLive } from "../../../../runtime/config/memory.ts";
-import { LiveEngine } from "../../../../runtime/live/live-engine.ts";
+import { LiveEngine } from "../../../../runtime/live/process/live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "../../../../runtime/live/messages.ts";
 import { SqliteStore } from "../../../../runtime/store/sqlite-store.ts";
 import { listenTo } from "../../../../runtime/writer/change-listeners.ts";

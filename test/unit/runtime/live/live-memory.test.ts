@@ -2,10 +2,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { LiveRoom } from "../../../../runtime/config/memory.ts";
-import { LiveEngine } from "../../../../runtime/live/live-engine.ts";
-import { LiveProcess } from "../../../../runtime/live/live-process.ts";
-import { bytesOfRows } from "../../../../runtime/live/row-bytes.ts";
-import { RunMemory } from "../../../../runtime/live/run-memory.ts";
+import { LiveEngine } from "../../../../runtime/live/process/live-engine.ts";
+import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
+import { bytesOfRows } from "../../../../runtime/live/process/results/row-bytes.ts";
+import { RunMemory } from "../../../../runtime/live/process/results/run-memory.ts";
 import type { ServiceError } from "../../../../runtime/service/node-service.ts";
 import { createRng } from "../../../../sim/rng.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";

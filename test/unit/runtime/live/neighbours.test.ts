@@ -1,10 +1,10 @@
 /** What one subscription costs, others do not wait for. Counted in events, not in time. */
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { inThread } from "../../../../runtime/live/in-thread.ts";
-import { LiveProcess } from "../../../../runtime/live/live-process.ts";
-import { LiveQuery } from "../../../../runtime/live/live-query.ts";
-import { LiveReaders } from "../../../../runtime/live/live-readers.ts";
-import { type Pace, usualPace } from "../../../../runtime/live/pace.ts";
+import { inThread } from "../../../support/live-in-thread.ts";
+import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
+import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
+import { LiveReaders } from "../../../../runtime/live/process/scheduling/live-readers.ts";
+import { type Pace, usualPace } from "../../../../runtime/live/process/limits.ts";
 import { PooledReader } from "../../../../runtime/readers/pooled-reader.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { ChangeListeners, listenTo } from "../../../../runtime/writer/change-listeners.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PageRate } from "../../../../runtime/live/page-rate.ts";
+import { PageRate } from "../../../../runtime/live/process/delivery/page-rate.ts";
 
 const mib = 2 ** 20;
 const room = { allBytes: 400 * mib, oneBytes: 100 * mib };

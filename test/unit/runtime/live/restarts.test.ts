@@ -1,9 +1,9 @@
 /** The process that keeps live queries ends while somebody follows one. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { inThread } from "../../../../runtime/live/in-thread.ts";
-import { Follower } from "../../../../runtime/live/followers.ts";
+import { inThread } from "../../../support/live-in-thread.ts";
+import { Follower } from "../../../../runtime/live/host/host-subscribers.ts";
 import { removeLog } from "../../../../runtime/live/live-log.ts";
-import { type LiveHost, LiveProcess } from "../../../../runtime/live/live-process.ts";
+import { type LiveHost, LiveProcess } from "../../../../runtime/live/host/live-process.ts";
 import type { LiveOptions } from "../../../../runtime/live/messages.ts";
 import type { LiveEvent } from "../../../../runtime/service/live.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";

@@ -1,7 +1,10 @@
 /** The changes that make one list of rows another are true, in their order, and as few as can be. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ResultList, type RowChange } from "../../../../runtime/live/result-list.ts";
+import {
+  ResultList,
+  type RowChange,
+} from "../../../../runtime/live/process/results/result-list.ts";
 import type { LiveRow } from "../../../../runtime/service/live.ts";
 import { deep } from "../../../depth.ts";
 

@@ -1,10 +1,10 @@
 /** Which run gets a reader next. */
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
-import type { Instruction } from "../../../../runtime/live/nondeterminism.ts";
-import { planOf, type QueryPlan } from "../../../../runtime/live/query-plan.ts";
-import { type Claim, RunSlots } from "../../../../runtime/live/run-slots.ts";
-import { Suspects } from "../../../../runtime/live/suspects.ts";
+import type { Instruction } from "../../../../runtime/live/process/queries/nondeterminism.ts";
+import { planOf, type QueryPlan } from "../../../../runtime/live/process/queries/query-plan.ts";
+import { type Claim, RunSlots } from "../../../../runtime/live/process/scheduling/run-slots.ts";
+import { Suspects } from "../../../../runtime/live/process/scheduling/slow-shapes.ts";
 import { ServiceError } from "../../../../runtime/service/node-service.ts";
 
 const ranked = (rank: number, group = String(rank)): Claim => ({

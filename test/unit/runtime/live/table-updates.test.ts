@@ -1,6 +1,6 @@
 /** What followers of a table are told of what the store says. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TableUpdates } from "../../../../runtime/live/table-updates.ts";
+import { TableUpdates } from "../../../../runtime/live/host/table-updates.ts";
 import type { NodeService } from "../../../../runtime/service/node-service.ts";
 
 type Changed = Parameters<NodeService["onChange"]>[0];

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { farCounter } from "../../../../core/clock/hybrid-clock.ts";
-import { ClockReports } from "../../../../runtime/replication/clock-reports.ts";
-import { ClockWatch } from "../../../../runtime/replication/clock-watch.ts";
+import { ClockReports } from "../../../../runtime/replication/thread/monitoring/clock-reports.ts";
+import { ClockWatch } from "../../../../runtime/replication/thread/monitoring/clock-watch.ts";
 
 const [a, b, c] = ["a", "b", "c"].map((letter) => actorId(letter.repeat(32))) as [
   ReturnType<typeof actorId>,

@@ -6,7 +6,10 @@ import { expect, onTestFinished, test } from "vitest";
 import type { AbsentMember } from "../../../../core/node/event.ts";
 import type { Address, NodeId } from "../../../../core/base/ids.ts";
 import type { FormerMember } from "../../../../core/wait/former-members.ts";
-import { KnownPeers, knownPeersPath } from "../../../../runtime/replication/known-peers.ts";
+import {
+  KnownPeers,
+  knownPeersPath,
+} from "../../../../runtime/replication/thread/peers/known-peers.ts";
 
 function folder(): string {
   const dir = mkdtempSync(join(tmpdir(), "patina-peers-"));

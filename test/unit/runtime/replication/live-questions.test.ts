@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { address } from "../../../../core/base/ids.ts";
 import { decodeHost, encodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
-import { LiveQuestions } from "../../../../runtime/replication/live-questions.ts";
+import { LiveQuestions } from "../../../../runtime/replication/thread/peers/live-questions.ts";
 
 const [n1, n2, n3] = [address("n1"), address("n2"), address("n3")];
 

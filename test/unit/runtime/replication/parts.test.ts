@@ -3,10 +3,13 @@ import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
-import { DueTimers } from "../../../../runtime/replication/due-timers.ts";
+import { DueTimers } from "../../../../runtime/replication/thread/due-timers.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
-import { LagWindow, quantile } from "../../../../runtime/replication/lag-window.ts";
-import { resolveSeeds } from "../../../../runtime/replication/seed-watch.ts";
+import {
+  LagWindow,
+  quantile,
+} from "../../../../runtime/replication/thread/monitoring/lag-window.ts";
+import { resolveSeeds } from "../../../../runtime/replication/thread/peers/seed-watch.ts";
 import { encodeFrame, FrameDecoder, longBytes } from "../../../../runtime/process/frame.ts";
 
 const actor = "ab".repeat(16) as ActorId;

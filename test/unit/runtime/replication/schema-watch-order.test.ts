@@ -1,6 +1,6 @@
 /** A peer's hint to compare schemas survives whatever crosses it on the way. */
 import { expect, test } from "vitest";
-import { SchemaWatch } from "../../../../runtime/replication/schema-watch.ts";
+import { SchemaWatch } from "../../../../runtime/replication/main-thread/schema-watch.ts";
 
 const table = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, owner TEXT)";
 const indexed = [table, "CREATE UNIQUE INDEX one_owner ON kv (owner)"];

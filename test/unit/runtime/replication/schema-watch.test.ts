@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { decodeHost, encodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
-import { SchemaQuestions } from "../../../../runtime/replication/schema-questions.ts";
-import { SchemaWatch } from "../../../../runtime/replication/schema-watch.ts";
+import { SchemaQuestions } from "../../../../runtime/replication/thread/peers/schema-questions.ts";
+import { SchemaWatch } from "../../../../runtime/replication/main-thread/schema-watch.ts";
 import { decodeCredentialMessage } from "../../../../runtime/security/credential-messages.ts";
 
 const old = "CREATE TABLE t (k INTEGER PRIMARY KEY, zip TEXT, state TEXT DEFAULT 'new')";

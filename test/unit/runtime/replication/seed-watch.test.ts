@@ -1,7 +1,7 @@
 /** Bootstrap names are looked up until they are known, and again while the node is alone. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
-import { SeedWatch } from "../../../../runtime/replication/seed-watch.ts";
+import { SeedWatch } from "../../../../runtime/replication/thread/peers/seed-watch.ts";
 
 function watched(bootstrap: readonly string[]): {
   readonly watch: SeedWatch;

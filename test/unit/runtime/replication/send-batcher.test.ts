@@ -1,6 +1,6 @@
 /** How a node's own versions wait for one another where the cores are taken. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { SendBatcher } from "../../../../runtime/replication/send-batcher.ts";
+import { SendBatcher } from "../../../../runtime/replication/thread/send-batcher.ts";
 import { Contention } from "../../../../runtime/transport/contention.ts";
 
 describe("gathering", () => {

@@ -8,10 +8,10 @@ import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { type Address, address } from "../../../../core/base/ids.ts";
 import type { HostMessage } from "../../../../core/wire/host-messages.ts";
-import { nearestFirst } from "../../../../runtime/replication/snapshots/exchange.ts";
-import { SnapshotGiver } from "../../../../runtime/replication/snapshots/giver.ts";
-import { SnapshotTaker } from "../../../../runtime/replication/snapshots/taker.ts";
-import { partBytes } from "../../../../runtime/replication/snapshots/transfer.ts";
+import { nearestFirst } from "../../../../runtime/replication/thread/snapshots/exchange.ts";
+import { SnapshotGiver } from "../../../../runtime/replication/thread/snapshots/sender.ts";
+import { SnapshotTaker } from "../../../../runtime/replication/thread/snapshots/receiver.ts";
+import { partBytes } from "../../../../runtime/replication/thread/snapshots/transfer.ts";
 import { removeSnapshots } from "../../../../runtime/writer/rebuild/database-files.ts";
 import { deep } from "../../../depth.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
-import { RefusedVersions } from "../../../../runtime/replication/refused-versions.ts";
+import { RefusedVersions } from "../../../../runtime/replication/thread/refused-versions.ts";
 import { LastStoreFailure } from "../../../../runtime/replication/store-failures.ts";
 
 const a = "a".repeat(32) as ActorId;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
-import { Unreached } from "../../../../runtime/replication/unreached.ts";
+import { Unreached } from "../../../../runtime/replication/thread/peers/unreached.ts";
 
 const [a, b] = ["10.0.0.1:1" as Address, "10.0.0.2:1" as Address];
 const turnedAway = 'it turned this node away, saying "no"';

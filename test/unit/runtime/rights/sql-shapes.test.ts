@@ -1,7 +1,7 @@
 /** A small search of each run; `npm run search:sql` looks for longer. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { EasyStatements } from "../../../../runtime/rights/easy-statement.ts";
+import { EasyStatements } from "../../../../runtime/rights/prepare-cost.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { NearCost, shapeOf, tooLongMs } from "../../../search/near-cost.ts";
 import { shapedSchema } from "../../../search/sql-shapes.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId, nodeId } from "../../../../core/base/ids.ts";
 import type { OpenStore } from "../../../../runtime/writer/messages.ts";
-import { StoreServer } from "../../../../runtime/writer/store-server.ts";
+import { StoreServer } from "../../../../runtime/writer/process/store-server.ts";
 
 test("RG03: a move of which nobody was told is told when it is asked for again", () => {
   const folder = mkdtempSync(join(tmpdir(), "patina-move-"));

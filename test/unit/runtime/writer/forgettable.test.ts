@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { Maintenance } from "../../../../runtime/writer/maintenance.ts";
-import { OutcomeTable } from "../../../../runtime/writer/outcome-table.ts";
+import { Maintenance } from "../../../../runtime/writer/process/maintenance.ts";
+import { OutcomeTable } from "../../../../runtime/writer/process/outcome-table.ts";
 import { storeFiles } from "../store/files.ts";
 
 describe("upkeep", () => {

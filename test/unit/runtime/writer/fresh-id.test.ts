@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { actorId, nodeId } from "../../../../core/base/ids.ts";
-import { StoreServer } from "../../../../runtime/writer/store-server.ts";
+import { StoreServer } from "../../../../runtime/writer/process/store-server.ts";
 import type { OpenStore } from "../../../../runtime/writer/messages.ts";
 import { clusterId, makeFleet } from "../security/fleet.ts";
 

@@ -4,11 +4,11 @@ import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "../../../../core/base/assert.ts";
 import { actorId, nodeId } from "../../../../core/base/ids.ts";
-import { Maintenance } from "../../../../runtime/writer/maintenance.ts";
+import { Maintenance } from "../../../../runtime/writer/process/maintenance.ts";
 import type { OpenStore } from "../../../../runtime/writer/messages.ts";
-import { OutcomeTable } from "../../../../runtime/writer/outcome-table.ts";
-import { StoreClient } from "../../../../runtime/writer/store-client.ts";
-import { StoreServer } from "../../../../runtime/writer/store-server.ts";
+import { OutcomeTable } from "../../../../runtime/writer/process/outcome-table.ts";
+import { StoreClient } from "../../../../runtime/writer/client/store-client.ts";
+import { StoreServer } from "../../../../runtime/writer/process/store-server.ts";
 import { storeFiles } from "../store/files.ts";
 import { rows, sql, storeMaker, sync, t0 } from "../store/stores.ts";
 

@@ -3,9 +3,9 @@ import { randomUUID } from "node:crypto";
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KeptAnswers } from "../../../../runtime/writer/kept-answers.ts";
-import { packResult } from "../../../../runtime/writer/packed-result.ts";
-import { requestFingerprint } from "../../../../runtime/writer/request-fingerprint.ts";
+import { KeptAnswers } from "../../../../runtime/writer/process/kept-answers.ts";
+import { packResult } from "../../../../runtime/writer/process/packed-result.ts";
+import { requestFingerprint } from "../../../../runtime/writer/process/request-fingerprint.ts";
 
 const keptMs = 1000;
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));

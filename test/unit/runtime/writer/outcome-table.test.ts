@@ -3,9 +3,13 @@ import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { answerKey, firstAnswerKey } from "../../../../runtime/service/answer-key.ts";
-import { OutcomeTable } from "../../../../runtime/writer/outcome-table.ts";
-import { keptSeconds, packResult, unpackResult } from "../../../../runtime/writer/packed-result.ts";
-import { requestFingerprint } from "../../../../runtime/writer/request-fingerprint.ts";
+import { OutcomeTable } from "../../../../runtime/writer/process/outcome-table.ts";
+import {
+  keptSeconds,
+  packResult,
+  unpackResult,
+} from "../../../../runtime/writer/process/packed-result.ts";
+import { requestFingerprint } from "../../../../runtime/writer/process/request-fingerprint.ts";
 import type { PlainResult } from "../../../../runtime/service/result.ts";
 
 const dayMs = 24 * 3_600_000;

@@ -1,7 +1,7 @@
 /** What a reload of the schema says that it did. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
-import { NodeStore } from "../../../../runtime/writer/node-store.ts";
+import { NodeStore } from "../../../../runtime/writer/process/node-store.ts";
 
 const accounts = "CREATE TABLE accounts (id INTEGER PRIMARY KEY, mail TEXT)";
 const sources = (...texts: string[]) => texts.map((text, i) => ({ name: `${i + 1}.sql`, text }));

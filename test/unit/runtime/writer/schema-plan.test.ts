@@ -1,7 +1,7 @@
 /** What `patina schema plan` says before anything is changed. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
-import { NodeStore } from "../../../../runtime/writer/node-store.ts";
+import { NodeStore } from "../../../../runtime/writer/process/node-store.ts";
 import { ask, sync, sql } from "../store/stores.ts";
 
 const hosts = "CREATE TABLE hosts (id INTEGER PRIMARY KEY, name TEXT, cores TEXT, seen INTEGER)";

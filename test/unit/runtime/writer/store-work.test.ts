@@ -1,6 +1,6 @@
 /** What waits for the store process, and what becomes of it when the process ends. */
 import { describe, expect, test } from "vitest";
-import { type Job, JobQueue } from "../../../../runtime/writer/job-queue.ts";
+import { type Job, JobQueue } from "../../../../runtime/writer/client/job-queue.ts";
 import { recover } from "../../../../runtime/writer/recovery.ts";
 import type { PlainResult, PlainStatement } from "../../../../runtime/service/result.ts";
 import {
@@ -8,8 +8,8 @@ import {
   maxWaiting,
   TransactionQueue,
   type Waiting,
-} from "../../../../runtime/writer/transaction-queue.ts";
-import { Scheduler } from "../../../../runtime/writer/scheduler.ts";
+} from "../../../../runtime/writer/client/transaction-queue.ts";
+import { Scheduler } from "../../../../runtime/writer/process/scheduler.ts";
 
 /** Told apart by its parameter. */
 function transaction(

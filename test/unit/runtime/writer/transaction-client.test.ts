@@ -12,7 +12,7 @@ import type {
   TransactCommand,
 } from "../../../../runtime/writer/messages.ts";
 import { beginProgress, ProgressWriter } from "../../../../runtime/writer/progress.ts";
-import { TransactionClient } from "../../../../runtime/writer/transaction-client.ts";
+import { TransactionClient } from "../../../../runtime/writer/client/transaction-client.ts";
 
 const committed: PlainResult = { type: "committed", version: 1, results: [], seconds: 0 };
 

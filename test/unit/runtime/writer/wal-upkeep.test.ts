@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { WalUpkeep } from "../../../../runtime/writer/wal-upkeep.ts";
+import { WalUpkeep } from "../../../../runtime/writer/process/wal-upkeep.ts";
 import { storeFiles } from "../store/files.ts";
 
 describe("the write-ahead log", () => {

@@ -1,0 +1,106 @@
+/**
+ * `npm run bench backup`: how long writes take at a steady rate, alone and while the database is backed up: to a file, to
+ * a folder that holds none yet, and again when little has changed.
+ */
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import type { BackupAnswer, BackupCommand } from "../runtime/backup/messages.ts";
+import { writeCluster } from "../runtime/cluster/cluster-files.ts";
+import { NodeProcess } from "../runtime/cluster/node-process.ts";
+import { Child } from "../runtime/process/child.ts";
+import { writeDuring } from "./steady-writes.ts";
+
+const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
+const rowBytes = 1000;
+const settleMs = 5000;
+const rowsAtOnce = 20_000;
+
+export async function run(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      mb: { type: "string", default: "1000" },
+      rate: { type: "string", default: "200" },
+      seconds: { type: "string", default: "20" },
+      part: { type: "string", default: "file,folder" },
+    },
+  });
+  const [mb, rate, seconds] = [values.mb, values.rate, values.seconds].map(Number) as [
+    number,
+    number,
+    number,
+  ];
+  const dir = mkdtempSync(join(tmpdir(), "patina-bench-"));
+  const [plan] = await writeCluster({ dir, names: ["n0"], schema, plaintext: true });
+  if (plan === undefined) throw new Error("no node was planned");
+  const { name, configFile, dbPath } = plan;
+  const node = await NodeProcess.start({ name, configFile, logFile: join(dir, "log") });
+  try {
+    let rows = 0;
+    while (statSync(dbPath).size < mb * 1e6) {
+      const numbers = `WITH RECURSIVE n(i) AS (SELECT ${rows} UNION ALL SELECT i + 1 FROM n WHERE i < ${rows + rowsAtOnce - 1})`;
+      await node.transact([
+        `INSERT INTO item ${numbers} SELECT i, randomblob(${rowBytes}), 0 FROM n`,
+      ]);
+      rows += rowsAtOnce;
+    }
+    print(`${rows} rows, ${(statSync(dbPath).size / 1e6).toFixed(0)} MB; ${rate} writes a second`);
+    const write = async (): Promise<void> => {
+      const id = Math.floor(Math.random() * rows);
+      await node.transact([["UPDATE item SET n = n + 1 WHERE id = ?", [id]]]);
+    };
+    const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
+      writeDuring(what, work, rate, write);
+    // Upkeep after the fill is over by then.
+    await sleep(settleMs);
+    const kept = join(dir, "kept");
+    mkdirSync(kept);
+    const parts: Readonly<Record<string, () => Promise<unknown>>> = {
+      "patina backup FILE": () => node.post("/v1/backup", { path: join(dir, "copy.db") }),
+      "first one in a folder": () => keep(dbPath, kept),
+      "next one in a folder": () => keep(dbPath, kept),
+    };
+    const wanted = values.part.toLowerCase().split(",");
+    for (const [what, work] of Object.entries(parts)) {
+      if (!wanted.some((part) => what.toLowerCase().includes(part))) continue;
+      await during("alone", () => sleep(seconds * 1000));
+      await during(what, work);
+    }
+  } finally {
+    await node.end("SIGKILL");
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+/** As a node does it. */
+function keep(path: string, target: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let answer: BackupAnswer | null = null;
+    const child = new Child<BackupCommand, BackupAnswer>({
+      script: new URL("../runtime/backup/main.ts", import.meta.url),
+      frame: (told) => {
+        answer = told;
+        child.kill();
+      },
+      ended: () => {
+        if (answer?.type === "made") {
+          const { readBytes, storedBytes } = answer;
+          print(
+            `  read ${(readBytes / 1e6).toFixed(0)} MB, stored ${(storedBytes / 1e6).toFixed(0)} MB`,
+          );
+          resolve();
+        } else reject(new Error(JSON.stringify(answer)));
+      },
+    });
+    const node = { name: "n0", id: "0", region: "" };
+    const about = { version: "0", node, cluster: { id: 0, name: null }, keepDays: 30 };
+    child.send({ path, target, credentialsFile: null, about, minAgeMs: 0 });
+  });
+}
+
+function print(text: string): void {
+  process.stdout.write(`${text}\n`);
+}

@@ -1,0 +1,114 @@
+/** Turns errors thrown by routes into responses. */
+import { asServiceError, errorBody, statusOf } from "../api-error.ts";
+import { ServiceError } from "../../service/node-service.ts";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { STATUS_CODES } from "../../process/node-http.ts";
+import type { ApiContext } from "../api-context.ts";
+
+/** On these routes Corrosion's clients parse errors like stream lines: as objects with a single key. */
+const streamRoutes = /^\/v1\/(subscriptions|updates)(?![\w-])/;
+
+/** The body of an error response. It ends in a newline, because some clients lose the last byte otherwise. */
+export function errorText(
+  error: ServiceError,
+  { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
+): string {
+  const isPlain = streamRoutes.test(url) && !wantsFullErrors(headers, url);
+  return `${isPlain ? streamErrorJson(error, false) : JSON.stringify(errorBody(error))}\n`;
+}
+
+/** @param full whether code and hint get fields of their own. */
+export function streamErrorJson(error: ServiceError, full: boolean): string {
+  if (full) return JSON.stringify(errorBody(error));
+  const { message, hint } = error;
+  return JSON.stringify({ error: hint === null ? message : `${message} (${hint})` });
+}
+
+/** Whether full errors were requested: by a header, or by a parameter for clients that cannot send headers. */
+export function wantsFullErrors(headers: IncomingHttpHeaders, url: string): boolean {
+  return headers["x-patina-errors"] === "full" || /[?&]errors=full(&|$)/.test(url);
+}
+
+export function wantsEvents({ accept = "" }: IncomingHttpHeaders): boolean {
+  return /\btext\/event-stream\b/.test(accept);
+}
+
+/**
+ * An EventSource closes for good at any status but 200, and shows the page no reason. So it gets an error as an event
+ * if that will pass, or if it has been connected before. A lasting error clears its id: the next attempt is refused.
+ * @returns null if the error is to be answered with its status.
+ */
+export function errorEvent(
+  error: ServiceError,
+  { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
+): string | null {
+  if (!wantsEvents(headers) || !streamRoutes.test(url)) return null;
+  const willPass = statusOf(error) === 503 || error.code === "store_failed";
+  if (!willPass && headers["last-event-id"] === undefined) return null;
+  return `${willPass ? "" : "id: \n"}data: ${streamErrorJson(error, true)}\n\n`;
+}
+
+/** Converts an error thrown by a route or by Fastify into the error for the client. */
+export function asTold(ctx: ApiContext, error: unknown): ServiceError {
+  const { code, statusCode, message } = error as {
+    code?: string;
+    statusCode?: number;
+    message?: string;
+  };
+  switch (code) {
+    case "FST_ERR_CTP_BODY_TOO_LARGE":
+      return new ServiceError(
+        "body_too_large",
+        `the body is over the limit of ${ctx.config.bodyLimitBytes} bytes`,
+        { hint: "send less at once, or raise api.body_limit_bytes" },
+      );
+    case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
+    case "FST_ERR_CTP_EMPTY_TYPE":
+      return new ServiceError("unsupported_media_type", "the body must be JSON", {
+        hint: "send it with content-type: application/json",
+      });
+  }
+  if (typeof statusCode === "number" && statusCode >= 400 && statusCode < 500) {
+    return new ServiceError("bad_parameter", message ?? "the request is malformed");
+  }
+  const told = asServiceError(error);
+  if (told.code === "internal") ctx.log.error({ err: error }, "a request failed unexpectedly");
+  return told;
+}
+
+/** @param httpVersion HTTP/2 has no header that closes a connection. */
+export function errorHeaders(error: ServiceError, httpVersion: number): Record<string, string> {
+  const headers: Record<string, string> = {};
+  if (error.code === "unauthorized") headers["www-authenticate"] = "Bearer";
+  if (statusOf(error) === 503) headers["retry-after"] = "1";
+  if (error.code === "shutting_down" && httpVersion < 2) headers["connection"] = "close";
+  return headers;
+}
+
+/** Answers with an error and closes a connection that sent no valid HTTP/1.1 request. */
+export function refuseBroken(error: { readonly code?: string }, socket: Socket): void {
+  if (!socket.writable || error.code === "ECONNRESET") {
+    socket.destroy();
+    return;
+  }
+  const told = protocolError(error.code);
+  const body = `${JSON.stringify(errorBody(told))}\n`;
+  const head = `HTTP/1.1 ${statusOf(told)} ${STATUS_CODES[statusOf(told)]}\r\ncontent-type: application/json; charset=utf-8`;
+  socket.end(
+    `${head}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`,
+    () => socket.destroy(),
+  );
+}
+
+function protocolError(code: string | undefined): ServiceError {
+  if (code === "HPE_HEADER_OVERFLOW") {
+    return new ServiceError("headers_too_large", "the headers are longer than 16 KiB");
+  }
+  if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
+    return new ServiceError("request_timeout", "the request was not whole in time");
+  }
+  return new ServiceError("bad_http", "this is no HTTP request", {
+    hint: "the API speaks HTTP/1.1 and HTTP/2; https:// only where [api.tls] is configured",
+  });
+}

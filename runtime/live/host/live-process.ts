@@ -1,0 +1,479 @@
+/**
+ * The main thread's side of live queries. They run in a separate process (`../process/live-engine.ts`), which starts with the
+ * first subscription and stops when there are none. This side forwards table changes to the process and fans its events
+ * out to subscribers, so one message serves all of them.
+ */
+import { existsSync } from "node:fs";
+import { fitLive, type LiveRoom } from "../../config/memory.ts";
+import { Child } from "../../process/child.ts";
+import type {
+  LiveInfo,
+  LiveQueries,
+  LiveRequest,
+  LiveSink,
+  LiveStart,
+  LiveSubscription,
+  UpdateSink,
+} from "../../service/live.ts";
+import { type NodeService, ServiceError } from "../../service/node-service.ts";
+import { onAbortDuring } from "../../service/on-abort.ts";
+import { errorOf } from "../../service/result.ts";
+import { Blame, isStuck, type Ping } from "./stuck-query.ts";
+import { Follower, type Followers, type RunResult } from "./host-subscribers.ts";
+import { FormerLives } from "./expired-subscriptions.ts";
+import { removeLog } from "../live-log.ts";
+import type { LiveAnswer, LiveCommand, LiveOptions, PageWish } from "../messages.ts";
+import { TableUpdates } from "./table-updates.ts";
+import { WriteReports } from "./write-reports.ts";
+
+/** Where the engine runs: in a child process or on this thread. */
+export interface LiveHost {
+  /** Absent if the engine has no process of its own. */
+  readonly pid?: number;
+  send(command: LiveCommand): void;
+  kill(): void;
+  /** CPU time used so far; null if the system does not report it. */
+  workedMs(): number | null;
+}
+
+export type StartLive = (answer: (answer: LiveAnswer) => void, ended: () => void) => LiveHost;
+
+export interface LiveProcessOptions
+  extends Pick<LiveOptions, "path" | "logPath" | "keepMs" | "logBytes"> {
+  /** Default: the most that any node allows. */
+  readonly room?: LiveRoom;
+  readonly node: Pick<NodeService, "onChange" | "onSchema" | "schema">;
+  /** Default: a process. */
+  readonly start?: StartLive;
+  readonly log?: (level: "info" | "warn" | "error", message: string, fields?: object) => void;
+}
+
+/** How long the process stays alive without subscriptions. */
+const idleMs = 60_000;
+const pingMs = 1000;
+/** After more exits than this within `endsMs`, the process is not restarted. */
+const maxEnds = 5;
+const endsMs = 60_000;
+const closeMs = 2000;
+const loggedSqlLength = 200;
+
+type Reply = Extract<LiveAnswer, { readonly call: number }>;
+
+interface Call {
+  readonly command: LiveCommand;
+  readonly done: (reply: Reply) => void;
+}
+
+const startProcess: StartLive = (answer, ended) => {
+  const script = new URL("../process/main.ts", import.meta.url);
+  return new Child<LiveCommand, LiveAnswer>({ script, isPeer: true, frame: answer, ended });
+};
+
+export class LiveProcess implements LiveQueries {
+  readonly #options: LiveProcessOptions;
+  #host: LiveHost | null = null;
+  readonly #calls = new Map<number, Call>();
+  readonly #followers = new Map<number, Follower>();
+  /** The followers that have caught up, by subscription. */
+  readonly #joined: Followers = new Map();
+  readonly #reads: PageWish[] = [];
+  readonly #updates: TableUpdates;
+  /** The number of live queries, and of the changes that they have sent. */
+  subscriptions = 0;
+  changes = 0;
+  #lastId = 0;
+  readonly #reports: WriteReports;
+  #forgetSchema: (() => void) | null = null;
+  readonly #formerLives = new FormerLives();
+  readonly #blame = new Blame();
+  /** Set from a kill for a stuck query that is now known, until the process has ended. */
+  #hasCulprit = false;
+  /** Set from a kill for memory until the next process starts. */
+  #wasTooLarge = false;
+  readonly #exitTimes: number[] = [];
+  #idleTimer: NodeJS.Timeout | null = null;
+  #pinging: NodeJS.Timeout | null = null;
+  #ping: Ping | null = null;
+  /** Whether the process has answered yet. Until then it is starting, and is not pinged. */
+  #hasAnswered = false;
+  /** Whether it has sent anything since the last check. */
+  #hasSpoken = false;
+  #closed = false;
+
+  constructor(options: LiveProcessOptions) {
+    this.#options = options;
+    this.#updates = new TableUpdates(options.node, options.keepMs);
+    this.#reports = new WriteReports(options.node, (report) => this.#host?.send(report));
+  }
+
+  /** The number of followers. */
+  get listeners(): number {
+    return this.#followers.size;
+  }
+
+  /** Resumes the subscriptions that a previous process left in the log. */
+  restore(): void {
+    const { logPath } = this.#options;
+    if (logPath !== null && existsSync(logPath)) this.#ensureStarted();
+  }
+
+  /** Ends all followers with `shutting_down`, then stops the process. */
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    const why = new ServiceError("shutting_down", "the node is being stopped");
+    for (const follower of this.#followers.values()) follower.end(why);
+    this.#updates.close(why);
+    const host = this.#host;
+    if (host !== null) {
+      let timer: NodeJS.Timeout | null = null;
+      await Promise.race([
+        this.#request({ type: "close", call: ++this.#lastId }),
+        new Promise((resolve) => (timer = setTimeout(resolve, closeMs))),
+      ]);
+      if (timer !== null) clearTimeout(timer);
+    }
+    this.abandon();
+  }
+
+  /** Stops at once, leaving the log as a crash would. */
+  abandon(): void {
+    this.#closed = true;
+    this.#release();
+    this.#host?.kill();
+    this.#host = null;
+  }
+
+  /**
+   * Kills the process because it uses too much memory. The next one leaves out the largest subscriptions.
+   * @returns false if the pid is another process. If that is one of the engine's readers, its query is refused.
+   */
+  endTooLarge(pid: number): boolean {
+    const host = this.#host;
+    if (host?.pid !== pid) {
+      host?.send({ type: "readerTooLarge", pid });
+      return false;
+    }
+    if (this.#wasTooLarge) return true;
+    this.#wasTooLarge = true;
+    this.#blame.tooLarge();
+    host.kill();
+    return true;
+  }
+
+  // Client requests
+
+  subscribe(
+    request: LiveRequest,
+    start: LiveStart,
+    sink: LiveSink,
+    signal?: AbortSignal,
+  ): Promise<LiveSubscription> {
+    return this.#follow(request, start, sink, signal);
+  }
+
+  resume(id: string, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
+    return this.#follow(id, start, sink);
+  }
+
+  async #follow(
+    asked: LiveRequest | string,
+    start: LiveStart,
+    sink: LiveSink,
+    signal?: AbortSignal,
+  ): Promise<LiveSubscription> {
+    const listener = ++this.#lastId;
+    const command = { type: "follow", call: listener, listener, asked, start } as const;
+    const leave = (): void => this.#host?.send({ type: "leave", listener });
+    const reply = await onAbortDuring(this.#request(command), signal, leave);
+    const { id, hash, subscription, change } = reply as Extract<Reply, { type: "following" }>;
+    const isByQuery = typeof asked !== "string" && start.from !== null;
+    const whyNot = isByQuery ? this.#formerLives.whyNot(hash, id, start.from) : null;
+    if (whyNot !== null) {
+      leave();
+      throw whyNot;
+    }
+    const follower = new Follower(
+      { number: listener, subscription, id, sink, start },
+      {
+        read: (after) => this.#read([listener, after]),
+        over: () => {
+          this.#formerLives.left(hash, id, follower.last ?? 0);
+          this.#leave(follower);
+        },
+      },
+    );
+    this.#followers.set(listener, follower);
+    // Deferred, so that the caller can send its headers first.
+    setImmediate(() => this.#read([listener, null]));
+    return { id, hash, change, stop: () => follower.stop() };
+  }
+
+  /** The clients that were sent one page ask for the next in one message. */
+  #read(wish: PageWish): void {
+    if (this.#reads.push(wish) > 1) return;
+    process.nextTick(() => {
+      const reads = this.#reads.splice(0);
+      this.#host?.send({ type: "read", reads });
+    });
+  }
+
+  async find(id: string): Promise<LiveRequest | null> {
+    if (this.#host === null) return null;
+    const reply = await this.#request({ type: "find", call: ++this.#lastId, id });
+    return reply.type === "found" ? reply.request : null;
+  }
+
+  async list(): Promise<readonly LiveInfo[]> {
+    if (this.#host === null) return [];
+    const reply = await this.#request({ type: "list", call: ++this.#lastId });
+    return reply.type === "listed" ? reply.list : [];
+  }
+
+  async watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription> {
+    return await Promise.resolve(this.#updates.watch(table, from, sink));
+  }
+
+  /** @throws ServiceError */
+  #request(command: LiveCommand & { readonly call: number }): Promise<Reply> {
+    if (this.#closed && command.type !== "close") {
+      return Promise.reject(new ServiceError("shutting_down", "the node is being stopped"));
+    }
+    return new Promise((resolve, reject) => {
+      const done = (reply: Reply): void => {
+        if (reply.type === "failed") reject(errorOf(reply.error));
+        else resolve(reply);
+      };
+      this.#calls.set(command.call, { command, done });
+      this.#ensureStarted()?.send(command);
+    });
+  }
+
+  #leave(follower: Follower): void {
+    const { number, subscription } = follower;
+    const joined = this.#joined.get(subscription);
+    joined?.delete(follower);
+    if (joined?.size === 0) this.#joined.delete(subscription);
+    if (this.#followers.delete(number)) this.#host?.send({ type: "leave", listener: number });
+  }
+
+  // Messages from the process
+
+  #onMessage(answer: LiveAnswer): void {
+    switch (answer.type) {
+      case "begun":
+        this.#blame.last = answer;
+        break;
+      case "page":
+        this.#page(answer);
+        break;
+      case "changes": {
+        const { subscription, changes, versions } = answer;
+        this.changes += changes.length;
+        const events: RunResult = {
+          changes: changes.length === 0 ? null : { type: "changes", changes },
+          applied: versions === null ? null : { type: "applied", versions },
+          last: changes.at(-1)?.change ?? null,
+        };
+        const all = this.#joined.get(subscription);
+        if (all !== undefined) for (const follower of all) follower.hear(events);
+        break;
+      }
+      case "shown": {
+        const event = { type: "shown", tables: answer.shown } as const;
+        for (const follower of this.#joined.get(answer.subscription) ?? [])
+          follower.announce(event);
+        break;
+      }
+      case "ended":
+        this.#followers.get(answer.listener)?.end(errorOf(answer.error));
+        break;
+      case "over":
+        this.#over(answer);
+        break;
+      case "tables":
+        this.#reports.watch(answer.tables === null ? null : new Set(answer.tables));
+        break;
+      case "count":
+        this.subscriptions = answer.subscriptions;
+        if (answer.subscriptions === 0) this.#endWhenIdle();
+        break;
+      default: {
+        const call = this.#calls.get(answer.call);
+        this.#calls.delete(answer.call);
+        call?.done(answer);
+      }
+    }
+  }
+
+  #page({ listeners, shown, events, joined }: Extract<LiveAnswer, { type: "page" }>): void {
+    const tables = { type: "shown", tables: shown } as const;
+    for (const listener of listeners) {
+      this.#followers.get(listener)?.announce(tables);
+      // That may have ended it.
+      const follower = this.#followers.get(listener);
+      if (follower === undefined) continue;
+      const { subscription } = follower;
+      if (joined !== null)
+        this.#joined.set(subscription, (this.#joined.get(subscription) ?? new Set()).add(follower));
+      void follower.page(events, joined);
+    }
+  }
+
+  #over({ id, sql, error }: Extract<LiveAnswer, { type: "over" }>): void {
+    const fields = { subscription: id, sql: sql.slice(0, loggedSqlLength), why: error.message };
+    this.#options.log?.("warn", "a live query cannot continue and is ended", fields);
+    const why = errorOf(error);
+    for (const follower of this.#followers.values()) if (follower.id === id) follower.end(why);
+  }
+
+  // The process
+
+  #ensureStarted(): LiveHost | null {
+    if (this.#host !== null || this.#closed) return this.#host;
+    const { node, start = startProcess, path, logPath, keepMs, logBytes } = this.#options;
+    const host = start(
+      (answer) => {
+        if (this.#host !== host) return;
+        this.#hasAnswered = true;
+        this.#hasSpoken = true;
+        this.#onMessage(answer);
+      },
+      () => this.#onExit(host),
+    );
+    this.#host = host;
+    const { slow } = this.#blame;
+    const { room = fitLive(Infinity) } = this.#options;
+    const awaited = [...new Set(Array.from(this.#followers.values(), ({ id }) => id))];
+    const past = { slow, awaited, wasTooLarge: this.#wasTooLarge } as const;
+    this.#wasTooLarge = false;
+    host.send({ type: "open", options: { path, logPath, keepMs, logBytes, room, ...past } });
+    this.#forgetSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
+    this.#pinging = setInterval(() => this.#checkStuck(), pingMs);
+    this.#pinging.unref();
+    return host;
+  }
+
+  /** Stops the watchers and timers that serve the process. */
+  #release(): void {
+    this.#hasAnswered = false;
+    this.subscriptions = 0;
+    this.#reports.stop();
+    this.#forgetSchema?.();
+    this.#forgetSchema = null;
+    if (this.#pinging !== null) clearInterval(this.#pinging);
+    if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
+    this.#ping = null;
+    this.#joined.clear();
+  }
+
+  #endWhenIdle(): void {
+    if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
+    this.#idleTimer = setTimeout(() => {
+      if (this.subscriptions > 0) return;
+      if (this.#calls.size + this.#followers.size > 0) {
+        this.#endWhenIdle();
+        return;
+      }
+      this.#release();
+      this.#host?.kill();
+    }, idleMs);
+    this.#idleTimer.unref();
+  }
+
+  #onExit(host: LiveHost): void {
+    if (this.#host !== host) return;
+    this.#host = null;
+    const isNeeded = this.subscriptions + this.#calls.size + this.#followers.size > 0;
+    this.#release();
+    if (this.#closed) return;
+    const { logPath } = this.#options;
+    if (!isNeeded) {
+      if (logPath !== null) removeLog(logPath);
+      return;
+    }
+    const nowMs = performance.now();
+    // That cause is gone, so others must not be ended for it.
+    if (!this.#hasCulprit) this.#exitTimes.push(nowMs);
+    this.#hasCulprit = false;
+    this.#options.log?.(
+      "warn",
+      "the process that keeps live queries has ended and is being restarted",
+    );
+    if (this.#exitTimes.length > maxEnds && nowMs - (this.#exitTimes.shift() as number) < endsMs) {
+      this.#giveUp();
+      return;
+    }
+    const again = this.#ensureStarted();
+    for (const { command } of this.#calls.values()) again?.send(command);
+    for (const follower of this.#followers.values())
+      if (follower.cutOff()) void this.#rejoin(follower);
+  }
+
+  /** Ends all subscriptions, because the process keeps crashing. */
+  #giveUp(): void {
+    const { logPath } = this.#options;
+    if (logPath !== null) removeLog(logPath);
+    const error = {
+      code: "store_failed",
+      message: "the process that keeps live queries fails again and again",
+      sqlite: null,
+      hint: "the node's log says more",
+    } as const;
+    for (const [call, { done }] of this.#calls) done({ type: "failed", call, error });
+    this.#calls.clear();
+    for (const follower of this.#followers.values()) follower.end(errorOf(error));
+  }
+
+  /** Reattaches a follower after a restart. The new process has restored the subscription from the log. */
+  async #rejoin(follower: Follower): Promise<void> {
+    const { number: listener, id, last: from } = follower;
+    if (from === null) {
+      follower.end(lost());
+      return;
+    }
+    const start = { ...follower.start, from, skipRows: false };
+    const call = ++this.#lastId;
+    try {
+      const reply = await this.#request({ type: "follow", call, listener, asked: id, start });
+      if (reply.type !== "following") return;
+      if (this.#followers.has(listener)) follower.rejoin(reply.subscription);
+      // The follower left meanwhile, before the new process knew of it.
+      else this.#host?.send({ type: "leave", listener });
+    } catch (error) {
+      follower.end((error as ServiceError).code === "not_found" ? lost() : (error as ServiceError));
+    }
+  }
+
+  /** Kills the process when one query keeps it busy; that query is run in a reader process from then on. */
+  #checkStuck(): void {
+    const host = this.#host;
+    if (host === null || !this.#hasAnswered) return;
+    const workedMs = host.workedMs();
+    const hasSpoken = this.#hasSpoken;
+    this.#hasSpoken = false;
+    if (this.#ping === null) {
+      this.#ping = { sinceMs: performance.now(), workedMs };
+      void this.#request({ type: "ping", call: ++this.#lastId }).then(
+        () => (this.#ping = null),
+        () => {},
+      );
+      return;
+    }
+    // The answer may be queued behind these.
+    if (hasSpoken) this.#ping = { sinceMs: performance.now(), workedMs };
+    if (!isStuck(this.#ping, workedMs)) return;
+    this.#hasCulprit = this.#blame.stuck();
+    const { id: subscription = "", sql = "" } = this.#blame.last ?? {};
+    const what = "a live query takes too long; it runs in a process of its own from now on";
+    this.#options.log?.("warn", what, { subscription, sql });
+    host.kill();
+  }
+}
+
+function lost(): ServiceError {
+  const why = "the process that keeps live queries was restarted, and this stream cannot go on";
+  return new ServiceError("store_failed", why, {
+    hint: "subscribe again; the node's log says more",
+  });
+}

@@ -1,0 +1,142 @@
+/** Takes a client from its request to an up-to-date subscription, new or shared. It is a listener from then on. */
+import type { LiveRequest, LiveStart } from "../../service/live.ts";
+import { ServiceError } from "../../service/node-service.ts";
+import { OnePerTurn } from "./scheduling/one-per-turn.ts";
+import { plainError } from "../../service/result.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import { checkStart } from "./delivery/engine-subscribers.ts";
+import { notWanted } from "./queries/live-query.ts";
+import type { LiveCommand } from "../messages.ts";
+import type { Runs } from "./runs.ts";
+import { isOpenTo, type Subscription } from "./subscription.ts";
+
+type Follow = Extract<LiveCommand, { type: "follow" }>;
+
+const otherTables = "under an earlier schema it read a table that the token may not read";
+
+export class Admissions {
+  readonly #parts: EngineParts;
+  readonly #lifecycle: Lifecycle;
+  readonly #runs: Runs;
+  /** Thousands of new subscriptions must not keep the reports of writes waiting behind them. */
+  readonly #newcomers = new OnePerTurn();
+  /** The clients that wait for their answer, each with the subscription whose first run it waits for, if any. */
+  readonly #waiting = new Map<number, Subscription | null>();
+  #stopped = false;
+
+  constructor(parts: EngineParts, lifecycle: Lifecycle, runs: Runs) {
+    this.#parts = parts;
+    this.#lifecycle = lifecycle;
+    this.#runs = runs;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#newcomers.stop();
+  }
+
+  follow(command: Follow): void {
+    const { listener, asked, start } = command;
+    this.#waiting.set(listener, null);
+    const isNew = typeof asked !== "string" && this.#shared(asked, start) === undefined;
+    if (isNew) this.#newcomers.add(() => void this.#answer(command), asked.reads?.join() ?? "");
+    else void this.#answer(command);
+  }
+
+  /** Call when a client leaves. If it has had no answer yet, that will be a failure. */
+  leave(listener: number): void {
+    this.#waiting.get(listener)?.listeners.delete(listener);
+    this.#waiting.delete(listener);
+  }
+
+  async #answer(command: Follow): Promise<void> {
+    const { call, listener, start } = command;
+    const { background, listeners, send, subscriptions } = this.#parts;
+    let live: Subscription | null = null;
+    try {
+      if (!this.#waiting.has(listener)) throw notWanted;
+      live = await this.#subscriptionFor(command);
+      await live.opening;
+      // Its rows and its change number agree only between runs.
+      while (background.has(live)) await background.done(live);
+      if (!this.#waiting.delete(listener)) throw notWanted;
+      if (!subscriptions.has(live)) throw notFound(live.id);
+      checkStart(live, start);
+      if (this.#stopped) return;
+      listeners.add(listener, live, start);
+      const { n: subscription, id, hash, lastChange: change } = live;
+      send({ type: "following", call, subscription, id, hash, change });
+    } catch (error) {
+      live?.listeners.delete(listener);
+      // This client came just as the first run was given up.
+      if (error === notWanted && this.#waiting.has(listener)) {
+        this.follow(command);
+        return;
+      }
+      this.#waiting.delete(listener);
+      send({ type: "failed", call, error: plainError(error) });
+    }
+  }
+
+  /** @returns a subscription that counts the client among its listeners. Its first run may still be under way. */
+  async #subscriptionFor({ listener, asked, start }: Follow): Promise<Subscription> {
+    const isId = typeof asked === "string";
+    const live = isId ? this.#parts.subscriptions.withId(asked) : this.#find(asked, start);
+    if (live === undefined) throw notFound(asked as string);
+    if (isId && !isOpenTo(live, start)) throw notFound(asked, otherTables);
+    const why = await this.#catchUp(live, listener);
+    if (why === null) return live;
+    if (isId) throw notFound(asked, why);
+    const anew = this.#find(asked, start);
+    anew.listeners.add(listener);
+    return anew;
+  }
+
+  /**
+   * Catches up a subscription that was not re-run while it had no listeners.
+   * @returns why it cannot continue (the schema may have changed), or null.
+   */
+  async #catchUp(live: Subscription, listener: number): Promise<string | null> {
+    const isAsleep = live.listeners.size === 0 && live.opening === null && live.staleMs !== null;
+    live.listeners.add(listener);
+    live.isAwaited = false;
+    if (live.opening !== null) {
+      this.#waiting.set(listener, live);
+      // A write that came while it had no listeners has scheduled no run.
+      if (live.staleMs !== null) this.#parts.turns.mark(live);
+    }
+    if (!isAsleep && live.waiting.length === 0) return null;
+    this.#parts.turns.hurry(live);
+    return await new Promise<string | null>((resolve) => live.waiting.push(resolve));
+  }
+
+  /** The subscription for an equal request, unless a view has shown it tables that this client may not read. */
+  #shared(request: LiveRequest, start: LiveStart): Subscription | undefined {
+    const known = this.#parts.subscriptions.asking(request);
+    return known !== undefined && isOpenTo(known, start) ? known : undefined;
+  }
+
+  #find(request: LiveRequest, start: LiveStart): Subscription {
+    const known = this.#shared(request, start);
+    if (known !== undefined) return known;
+    if (start.from !== null) {
+      throw new ServiceError(
+        "bad_parameter",
+        "a `from` query param was supplied, but no existing subscription found",
+        { hint: "leave from= out, and read the rows again" },
+      );
+    }
+    const live = this.#lifecycle.create(request);
+    live.opening = this.#runs.first(live);
+    this.#lifecycle.reportTables();
+    return live;
+  }
+}
+
+function notFound(id: string, why = ""): ServiceError {
+  const because = why === "" ? "" : `: ${why}`;
+  return new ServiceError("not_found", `could not find subscription with id ${id}${because}`, {
+    hint: "subscribe again by POST /v1/subscriptions",
+  });
+}

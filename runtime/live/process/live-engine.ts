@@ -1,0 +1,167 @@
+/**
+ * Keeps the results of live queries up to date. When a table changes, the queries that read it are re-run (`scheduling/rerun-scheduler.ts`,
+ * `runs.ts`), and the differences are written to the log and then sent. A new subscriber (`admissions.ts`) reads rows
+ * and past changes in pages, at its own pace, and receives broadcasts once it has caught up.
+ */
+import { Admissions } from "./admissions.ts";
+import { Background } from "./scheduling/background.ts";
+import type { EngineParts } from "./engine-parts.ts";
+import { Lifecycle } from "./lifecycle.ts";
+import { Listeners } from "./delivery/engine-subscribers.ts";
+import { LiveLog } from "../live-log.ts";
+import type { LiveAnswer, LiveCommand, LiveOptions } from "../messages.ts";
+import { usualPace } from "./limits.ts";
+import { PageRate } from "./delivery/page-rate.ts";
+import { Publisher } from "./delivery/publisher.ts";
+import { QueryRunner } from "./scheduling/query-runner.ts";
+import { dropOld } from "./retention.ts";
+import { Runs } from "./runs.ts";
+import { infoOf } from "./subscription.ts";
+import { Subscriptions } from "./subscriptions.ts";
+import { Turns } from "./scheduling/rerun-scheduler.ts";
+
+const retentionEveryMs = 30_000;
+
+export class LiveEngine {
+  readonly #parts: EngineParts;
+  readonly #lifecycle: Lifecycle;
+  readonly #runs: Runs;
+  readonly #admissions: Admissions;
+  readonly #retention: NodeJS.Timeout;
+  #closed = false;
+
+  /**
+   * @param readers the most reader processes to use; with 0, every query runs here, however long it takes.
+   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: later changes of any query would
+   * wait behind all that it made.
+   */
+  constructor(
+    options: LiveOptions,
+    readers: number,
+    send: (answer: LiveAnswer) => void,
+    pace = usualPace,
+    isBackedUp = (): boolean => false,
+  ) {
+    const { path, logPath, room } = options;
+    const runner = new QueryRunner(path, readers, room.oneBytes, pace);
+    const log = new LiveLog(logPath, path);
+    const subscriptions = new Subscriptions();
+    const publisher = new Publisher(log, send, pace.changesOfMessage);
+    const background = new Background(pace.sliceMs, () => publisher.flush(), isBackedUp);
+    const listeners = new Listeners(
+      { background, log, send },
+      room,
+      new PageRate(room, isBackedUp),
+    );
+    const turns = new Turns({
+      runner,
+      subscriptions,
+      schemaChanged: () => this.#runs.schemaChanged(),
+      run: (live) => this.#runs.again(live),
+      ended: () => publisher.flush(),
+      isBackedUp,
+    });
+    const parts = { send, runner, log, subscriptions, listeners, turns, publisher, background };
+    this.#parts = parts;
+    this.#lifecycle = new Lifecycle(parts, options);
+    this.#runs = new Runs(parts, this.#lifecycle);
+    this.#admissions = new Admissions(parts, this.#lifecycle, this.#runs);
+    this.#lifecycle.restore(options);
+    this.#retention = setInterval(() => dropOld(parts, this.#lifecycle, options), retentionEveryMs);
+    this.#retention.unref();
+  }
+
+  take(command: Exclude<LiveCommand, { type: "open" }>): void {
+    const { listeners, runner, send, subscriptions, turns } = this.#parts;
+    switch (command.type) {
+      case "schema":
+        turns.lookAtSchema();
+        break;
+      case "changed":
+        this.#changed(command);
+        break;
+      case "follow":
+        this.#admissions.follow(command);
+        break;
+      case "read":
+        for (const [listener, after] of command.reads) listeners.read(listener, after);
+        break;
+      case "leave":
+        this.#admissions.leave(command.listener);
+        listeners.leave(command.listener);
+        break;
+      case "find": {
+        const request = subscriptions.withId(command.id)?.query.request ?? null;
+        send({ type: "found", call: command.call, request });
+        break;
+      }
+      case "list": {
+        const nowMs = performance.now();
+        const list = Array.from(subscriptions, (live) => infoOf(live, nowMs));
+        send({ type: "listed", call: command.call, list });
+        break;
+      }
+      case "readerTooLarge":
+        runner.readers?.endTooLarge(command.pid);
+        break;
+      case "ping":
+        // The node creates tables of its own, and statistics, without announcing a new schema.
+        if (!this.#closed && this.#followsSchema()) turns.lookAtSchema();
+        runner.readers?.dropGivenUp();
+        send({ type: "done", call: command.call });
+        break;
+      case "close":
+        this.close();
+        send({ type: "done", call: command.call });
+        break;
+    }
+  }
+
+  #changed({ changes, commit, versions: news }: Extract<LiveCommand, { type: "changed" }>): void {
+    const { turns } = this.#parts;
+    const versions = { ...this.#runs.versions, ...news };
+    // The report may start a waiting turn, whose snapshot lacks these versions if it is older.
+    if (!turns.waitsForEarlier(commit)) this.#runs.versions = versions;
+    turns.heard(changes, commit);
+    this.#runs.versions = versions;
+  }
+
+  #followsSchema(): boolean {
+    for (const { query } of this.#parts.subscriptions) {
+      if (query.request.reads?.includes("sqlite_schema") === true) return true;
+    }
+    return false;
+  }
+
+  /** Call when the node is near its memory limit. */
+  giveBack(): void {
+    if (this.#closed) return;
+    const { memory, readers } = this.#parts.runner;
+    if (this.#lifecycle.memory.giveBack()) memory.refuseNew();
+    readers?.endIdle();
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#stop();
+    this.#parts.log.close();
+  }
+
+  /** Leaves everything as a crash would: for tests. */
+  abandon(): void {
+    this.#stop();
+    this.#parts.log.abandon();
+  }
+
+  #stop(): void {
+    const { background, listeners, runner, turns } = this.#parts;
+    this.#closed = true;
+    clearInterval(this.#retention);
+    turns.stop();
+    background.stop();
+    listeners.stop();
+    this.#runs.stop();
+    this.#admissions.stop();
+    runner.close();
+  }
+}

@@ -1,0 +1,35 @@
+/** The entry point of the live query process. */
+import { freeWhenIdle, giveBackSignal } from "../../process/idle-gc.ts";
+import { ParentPipe } from "../../process/parent-pipe.ts";
+import { childHeapGrowsPercent, tuneOnceStarted } from "../../process/v8-options.ts";
+import { LiveEngine } from "./live-engine.ts";
+import type { LiveAnswer, LiveCommand } from "../messages.ts";
+import { usualPace } from "./limits.ts";
+
+// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
+
+const maxReaders = 2;
+const mostUnsentBytes = 64 * 1024;
+let engine: LiveEngine | null = null;
+
+const pipe: ParentPipe<LiveCommand> = new ParentPipe((command) => {
+  if (command.type === "open")
+    engine = new LiveEngine(
+      command.options,
+      maxReaders,
+      send,
+      usualPace,
+      () => pipe.waiting > mostUnsentBytes,
+    );
+  else engine?.take(command);
+});
+
+function send(answer: LiveAnswer): void {
+  pipe.send(answer);
+}
+
+tuneOnceStarted(childHeapGrowsPercent);
+// Registered first, so that the garbage collection on the same signal frees what this drops.
+process.on(giveBackSignal, () => engine?.giveBack());
+freeWhenIdle();

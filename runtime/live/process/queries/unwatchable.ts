@@ -1,0 +1,58 @@
+/** Refuses queries whose result can change without any report of changed rows or of a new schema. */
+import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { ServiceError } from "../../../service/node-service.ts";
+import { pragmaTells, pragmaTellsOfRows } from "../../../store/sql/read-only-pragmas.ts";
+import { ownPrefix } from "../../../store/sql/schema-source.ts";
+import { eachPart, firstWord } from "../../../store/sql/sql-text.ts";
+import type { LiveSchema } from "./live-schema.ts";
+
+/** @param reads the tables that the query reads; null if unknown. @throws ServiceError */
+export function refuseUnwatchable(sql: string, reads: readonly string[] | null): void {
+  if (reads?.length === 0) {
+    throw new ServiceError(
+      "refused",
+      "the query reads no table, so there are no writes to follow",
+      { hint: "ask it once, by /v1/queries" },
+    );
+  }
+  if (firstWord(sql) === "PRAGMA") {
+    const name = pragmaName(sql);
+    if (!describesTables(name)) throw cannotFollow(`PRAGMA ${name}`);
+  }
+  // Checked before the query is prepared: the node creates some of its tables only when it needs them.
+  refuseOwn(reads);
+}
+
+/** Call for each schema that a query runs under: a view may read other tables then. @throws ServiceError */
+export function refuseUnreported(reads: readonly string[] | null, schema: LiveSchema): void {
+  refuseOwn(reads);
+  const isOfFile = (table: string): boolean =>
+    table.startsWith("pragma_")
+      ? pragmaTellsOfRows(table.slice("pragma_".length))
+      : /^(?:dbstat|sqlite_stat\d)$/.test(table);
+  const table = reads?.find((name) => (schema.has(name) ? schema.isUntold(name) : isOfFile(name)));
+  if (table !== undefined) throw cannotFollow(table);
+}
+
+function refuseOwn(reads: readonly string[] | null): void {
+  const own = reads?.find((table) => table.startsWith(ownPrefix));
+  if (own !== undefined) throw cannotFollow(own === ownPrefix ? "a table of the node's own" : own);
+}
+
+/** Such as `table_info` and `index_list`. The others tell of the file, the connection or the build. */
+function describesTables(pragma: string): boolean {
+  return pragmaTells(pragma, true) && !pragmaTellsOfRows(pragma);
+}
+
+function pragmaName(sql: string): string {
+  const words: string[] = [];
+  const take = (text: string): void => void words.push(foldCase(text));
+  eachPart(sql, take, take);
+  return (words[1] === "main" || words[1] === "temp" ? words[2] : words[1]) ?? "";
+}
+
+function cannotFollow(table: string): ServiceError {
+  return new ServiceError("refused", `changes of ${table} cannot be followed`, {
+    hint: "it can be read by /v1/queries; subscribe to tables that are replicated, or local",
+  });
+}

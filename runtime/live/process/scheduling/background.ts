@@ -1,0 +1,99 @@
+/** Runs long work in slices, taking turns, so that the process answers everybody else between them. */
+import type { Steps } from "../../steps.ts";
+
+interface Meter {
+  add(ms: number): void;
+}
+
+interface Job {
+  readonly steps: Steps<unknown>;
+  /** Called once the job is done or dropped. */
+  readonly waiting: (() => void)[];
+  readonly meter: Meter | null;
+}
+
+export class Background {
+  readonly #sliceMs: number;
+  readonly #paused: () => void;
+  /** By owner, in the order of their next slices. */
+  readonly #jobs = new Map<object, Job>();
+  readonly #isBackedUp: () => boolean;
+  #isScheduled = false;
+
+  /**
+   * @param paused called after each slice but a job's first, which runs within `start`.
+   * @param isBackedUp no further slice runs while this holds.
+   */
+  constructor(sliceMs: number, paused: () => void, isBackedUp: () => boolean) {
+    this.#isBackedUp = isBackedUp;
+    this.#sliceMs = sliceMs;
+    this.#paused = paused;
+  }
+
+  /** Runs the first slice at once; most jobs need no other. An owner has one job at a time. */
+  start(owner: object, steps: Steps<unknown>, meter: Meter | null = null): void {
+    const job = { steps, waiting: [], meter };
+    this.#jobs.set(owner, job);
+    this.#runSlice(owner, job);
+    this.#schedule();
+  }
+
+  has(owner: object): boolean {
+    return this.#jobs.has(owner);
+  }
+
+  /** Calls back as soon as the owner has no job. */
+  after(owner: object, call: () => void): void {
+    const job = this.#jobs.get(owner);
+    if (job === undefined) call();
+    else job.waiting.push(call);
+  }
+
+  done(owner: object): Promise<void> {
+    return new Promise((resolve) => this.after(owner, resolve));
+  }
+
+  drop(owner: object): void {
+    const job = this.#jobs.get(owner);
+    this.#jobs.delete(owner);
+    for (const call of job?.waiting ?? []) call();
+  }
+
+  stop(): void {
+    this.#jobs.clear();
+  }
+
+  #runSlice(owner: object, job: Job): void {
+    const beganMs = performance.now();
+    // A step may drop its own job.
+    while (this.#jobs.get(owner) === job) {
+      if (job.steps.next().done === true) {
+        if (job.waiting.length > 0) this.#paused();
+        this.drop(owner);
+      } else if (performance.now() - beganMs >= this.#sliceMs) {
+        if (this.#jobs.delete(owner)) this.#jobs.set(owner, job);
+        break;
+      }
+    }
+    job.meter?.add(performance.now() - beganMs);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#jobs.size === 0) return;
+    this.#isScheduled = true;
+    setImmediate(() => this.#next());
+  }
+
+  #next(): void {
+    const [first] = this.#jobs;
+    if (first !== undefined && this.#isBackedUp()) {
+      setTimeout(() => this.#next(), 1);
+      return;
+    }
+    this.#isScheduled = false;
+    if (first === undefined) return;
+    this.#runSlice(...first);
+    this.#paused();
+    this.#schedule();
+  }
+}

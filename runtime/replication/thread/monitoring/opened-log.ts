@@ -1,0 +1,68 @@
+/**
+ * Logs warnings about a database that was just opened: upgrades, mismatches with the schema files, and a change of id.
+ */
+import type { Opened } from "../../../writer/client/store-client.ts";
+
+export function logOpened(
+  { renewal, lacking, postponed, changed, unfit, dead, aside, schemaTrouble, upgraded }: Opened,
+  warn: (message: string, fields: object) => void,
+): void {
+  if (upgraded?.why === null) {
+    warn("the database of an older release was upgraded, and a copy of it kept", {
+      copy: upgraded.path,
+      hint: "to go back, restore the copy with that release; else remove it",
+    });
+  } else if (upgraded !== null) {
+    warn("the database of an older release was upgraded without a copy", { why: upgraded.why });
+  }
+  if (schemaTrouble.length > 0) {
+    warn("this node's schema files or tables differ from the cluster's schema, which is in force", {
+      differences: schemaTrouble,
+      hint: "patina schema apply FILE… gives all nodes one schema; patina schema show prints the present one for db.schema_paths",
+    });
+  }
+  if (lacking.length > 0) {
+    const why =
+      "the schema files lack what the database has; it stays: put it back into them, or a reload is refused";
+    warn(why, { lacking });
+  }
+  if (postponed !== null) {
+    warn("the restored database keeps the backup's schema, since the schema files do not fit it", {
+      why: postponed,
+      hint: "the cluster's schema comes from the peers; if it does not, run patina schema apply FILE…",
+    });
+  }
+  if (changed.some((line) => !line.startsWith("added"))) {
+    warn("the schema files have changed the database's schema", { changes: changed });
+  }
+  if (aside.length > 0) {
+    const why =
+      "the schema files have changed since the last start: rows now stand aside, or are back in their tables";
+    warn(why, { changes: aside });
+  }
+  if (unfit.length > 0) {
+    const why =
+      "indexes of the schema files are left out, because SQLite cannot evaluate them for every row";
+    warn(why, { indexes: unfit });
+  }
+  if (dead.length > 0) {
+    const why = "foreign keys of the schema refer to tables or columns that do not exist";
+    warn(why, { tables: dead });
+  }
+  if (renewal !== null) {
+    const why = freshAuthorReason(renewal.why);
+    warn("the node goes on under a fresh id", { ...renewal, why });
+  }
+}
+
+/** Readable reasons why a node has switched to a fresh actor id. */
+const reasons: Readonly<Record<string, string>> = {
+  copy: "the database is a copy of a file that may be in use elsewhere",
+  backup: "the database was restored from a backup",
+  "lost commits": "the machine stopped, and the last commits may be lost here",
+};
+
+/** @param why as the store or the protocol names it */
+export function freshAuthorReason(why: string): string {
+  return reasons[why] ?? why;
+}

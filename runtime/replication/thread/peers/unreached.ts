@@ -1,0 +1,35 @@
+/**
+ * Logs which addresses a node cannot reach and why, for an operator whose node stays alone or is refused. An address is
+ * logged again only after a while, or when the reason changes.
+ */
+import type { Address } from "../../../../core/base/ids.ts";
+import { explainRefusal } from "./other-cluster.ts";
+
+const againMs = 300_000;
+/** Most addresses remembered. Past that all are forgotten, and may be logged again. */
+const maxTold = 256;
+
+export class Unreached {
+  readonly #logged = new Map<Address, { readonly why: string; readonly atMs: number }>();
+  readonly #log: (message: string, fields: object) => void;
+
+  constructor(tell: (message: string, fields: object) => void) {
+    this.#log = tell;
+  }
+
+  /**
+   * Records an undelivered message or a refused connection.
+   * @param alone whether no other member is known to be alive
+   */
+  note(nowMs: number, to: Address, why: string, alone: boolean): void {
+    if (!alone && !why.startsWith("it turned this node away")) return;
+    const told = this.#logged.get(to);
+    if (told?.why === why && nowMs - told.atMs < againMs) return;
+    if (this.#logged.size >= maxTold) this.#logged.clear();
+    this.#logged.set(to, { why, atMs: nowMs });
+    const message = alone
+      ? "a node to join through is not reached"
+      : "a peer does not let this node in";
+    this.#log(message, { to, why: explainRefusal(why) });
+  }
+}

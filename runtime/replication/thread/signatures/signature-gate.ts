@@ -1,0 +1,303 @@
+/**
+ * Sits between the transport and the replica if versions are signed. A version without a valid signature never reaches
+ * the replica, so it is neither applied nor forwarded. Messages of one peer and channel stay in order. A message
+ * without versions passes at once unless it is queued behind others of the same peer and channel. Membership datagrams
+ * bypass the gate.
+ *
+ * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their author, and markers
+ * need a witness (`marker-witness.ts`).
+ */
+import type { Address } from "../../../../core/base/ids.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import { decodeMessage, kindOf, regionalHeadBytes } from "../../../../core/wire/envelope.ts";
+import { gossipDecoders, maxGossipBytes } from "../../../../core/wire/gossip-messages.ts";
+import { isRegional } from "../../../../core/wire/regional.ts";
+import { encodeDone, maxSyncBytes, syncDecoders } from "../../../../core/wire/sync-messages.ts";
+import type { Peer } from "../../../transport/transport.ts";
+import type { Author } from "../../../security/authors.ts";
+import { MarkerWitnesses } from "../../../security/marker-witness.ts";
+import { chunkCost, type Pace } from "../../../security/verify-budget.ts";
+import { type SealCheck, unconfirmed } from "../../../security/seal-check.ts";
+
+/** The channels that carry versions. */
+export type GatedChannel = "gossip" | "sync";
+
+export interface GateOptions {
+  readonly check: SealCheck;
+  /** Shared with `check`. */
+  readonly pace: Pace;
+  /** Monotonic. */
+  readonly nowMs: () => number;
+  /** Passes a message to the replica. `more`: whether others follow at once. */
+  readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array, more: boolean) => void;
+  /** Asks a peer for the credentials of these keys. Call `learnt` when they arrive. */
+  readonly ask: (peer: Address, keyIds: readonly string[]) => void;
+  /** Whether a version signed under a former authority may be accepted from this peer. */
+  readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
+  /** For logs, metrics and alarms: `count` chunks or messages from this peer were rejected. */
+  readonly rejected: (from: Peer, why: string, count: number) => void;
+  /** The number of other members believed to be up, in this node's region or in all. */
+  readonly others: (ofRegion: boolean) => number;
+}
+
+export interface GateStats {
+  /** Rejected chunks, plus rejected messages that had no chunks. */
+  readonly rejected: number;
+  /** Messages dropped because too many waited. */
+  readonly overflowed: number;
+  readonly waiting: number;
+}
+
+interface Item {
+  readonly from: Peer;
+  readonly channel: GatedChannel;
+  readonly bytes: Uint8Array;
+  /** The regional header that preceded `bytes`; null if the message is not regional. */
+  readonly head: Uint8Array | null;
+}
+
+/** A message whose chunks are being checked. */
+interface Checked {
+  readonly item: Item;
+  /** Null if the peer is under penalty: its chunks are not even decoded. */
+  readonly chunks: readonly Chunk[] | null;
+}
+
+/** The queue of one peer and channel. */
+interface Lane {
+  items: Item[];
+  bytes: number;
+  busy: boolean;
+}
+
+interface Conduct {
+  /** Until this time the peer's versions are rejected unread. */
+  untilMs: number;
+  penaltyMs: number;
+}
+
+/**
+ * Most bytes queued per peer and channel. Overflow policy: new messages are dropped; anti-entropy brings them again.
+ */
+const maxLaneBytes = 16 * 1024 * 1024;
+/** A peer that sent a version with an invalid signature is ignored for this long, doubled each time. */
+const firstPenaltyMs = 1000;
+const maxPenaltyMs = 60_000;
+/** How long to wait for a key's credential. If none comes, that peer is not asked for it again for as long. */
+export const proofWaitMs = 2000;
+/** Keys that peers did not prove. Overflow policy: all are forgotten, and are asked for again. */
+const maxUnprovenKeys = 4096;
+const maxPeers = 4096;
+
+export class SealGate {
+  readonly #options: GateOptions;
+  readonly #lanes = new Map<string, Lane>();
+  readonly #conduct = new Map<Address, Conduct>();
+  readonly #witnesses = new MarkerWitnesses();
+  /** Until when a peer is not asked again for a key that it did not prove. */
+  readonly #unproven = new Map<string, number>();
+  /** Callbacks that wait for new keys. */
+  #wakeUps: (() => void)[] = [];
+  #rejected = 0;
+  #overflowed = 0;
+  #waiting = 0;
+
+  constructor(options: GateOptions) {
+    this.#options = options;
+  }
+
+  stats(): GateStats {
+    return { rejected: this.#rejected, overflowed: this.#overflowed, waiting: this.#waiting };
+  }
+
+  /** Whether more has arrived than one turn can check. The gate catches up by itself. */
+  get behind(): boolean {
+    return this.#options.pace.behind;
+  }
+
+  message(from: Peer, channel: GatedChannel, whole: Uint8Array): void {
+    const head = isRegional(whole) ? whole.subarray(0, regionalHeadBytes) : null;
+    const bytes = head === null ? whole : whole.subarray(regionalHeadBytes);
+    const name = `${channel} ${from.address}`;
+    let lane = this.#lanes.get(name);
+    if (lane === undefined) {
+      if (!needsCheck(bytes)) {
+        this.#options.deliver(from, channel, whole, false);
+        return;
+      }
+      lane = { items: [], bytes: 0, busy: false };
+      this.#lanes.set(name, lane);
+    }
+    if (lane.items.length > 0 && lane.bytes + bytes.length > maxLaneBytes) {
+      this.#overflowed++;
+      return;
+    }
+    lane.items.push({ from, channel, bytes, head });
+    lane.bytes += bytes.length;
+    this.#waiting++;
+    if (!lane.busy) void this.#run(name, lane);
+  }
+
+  /** Call when new keys are known: resumes the checks that wait for them. */
+  learnt(): void {
+    this.#unproven.clear();
+    const wakeUps = this.#wakeUps;
+    this.#wakeUps = [];
+    for (const wakeUp of wakeUps) wakeUp();
+  }
+
+  async #run(name: string, lane: Lane): Promise<void> {
+    lane.busy = true;
+    // Messages from one turn of the event loop are checked, applied and forwarded together.
+    await Promise.resolve();
+    while (lane.items.length > 0) await this.#batch(lane);
+    // A lane exists only while it has queued messages, so that other messages can pass straight through.
+    this.#lanes.delete(name);
+  }
+
+  /** Checks one turn's worth of messages from the front of the lane together, and delivers the valid ones. */
+  async #batch(lane: Lane): Promise<void> {
+    if (this.#options.pace.left <= 0) await this.#options.pace.turn();
+    const batch: Checked[] = [];
+    const chunks: Chunk[] = [];
+    for (const item of lane.items) {
+      const { left } = this.#options.pace;
+      if (left <= 0 || (batch.length > 0 && item.bytes.length > left)) break;
+      const shunned = carriesChunks(kindOf(item.bytes)) && this.#isPenalized(item.from);
+      const found = shunned ? null : chunksOf(item);
+      const count = found?.length ?? 0;
+      batch.push({ item, chunks: found });
+      this.#options.pace.spend(item.bytes.length + count * chunkCost);
+      for (let i = 0; i < count; i++) chunks.push(found?.[i] as Chunk);
+    }
+    const whys = chunks.length === 0 ? [] : await this.#check(batch[0]?.item.from as Peer, chunks);
+    lane.items = lane.items.slice(batch.length);
+    const good: Item[] = [];
+    let at = 0;
+    for (const { item, chunks: own } of batch) {
+      lane.bytes -= item.bytes.length;
+      this.#waiting--;
+      if (own === null) {
+        this.#reject(item.from, "a version from a peer that sent forged ones", 1);
+        continue;
+      }
+      const verdicts = whys.slice(at, at + own.length);
+      at += own.length;
+      const proven = this.#filterMessage(item, verdicts);
+      if (proven !== null) good.push(proven);
+    }
+    good.forEach(({ from, channel, bytes, head }, i) => {
+      const message = head === null ? bytes : Buffer.concat([head, bytes]);
+      this.#options.deliver(from, channel, message, i + 1 < good.length);
+    });
+  }
+
+  async #check(from: Peer, chunks: readonly Chunk[]): Promise<readonly (string | null)[]> {
+    const { check, nowMs, ask, mayTake } = this.#options;
+    const wanted = [...check.unknownKeys(chunks)].filter((keyId) => {
+      return (this.#unproven.get(`${from.address} ${keyId}`) ?? 0) <= nowMs();
+    });
+    if (wanted.length > 0) {
+      ask(from.address, wanted);
+      await this.#waitForKeys(chunks);
+      if (this.#unproven.size > maxUnprovenKeys) this.#unproven.clear();
+      for (const keyId of check.unknownKeys(chunks)) {
+        this.#unproven.set(`${from.address} ${keyId}`, nowMs() + proofWaitMs);
+      }
+    }
+    return check.check(chunks, (author, version) => mayTake(from, author, version));
+  }
+
+  /** Resolves when all keys of the chunks are known, or after `proofWaitMs`. */
+  #waitForKeys(chunks: readonly Chunk[]): Promise<void> {
+    const { check } = this.#options;
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, proofWaitMs);
+      const look = (): void => {
+        if (check.unknownKeys(chunks).size > 0) {
+          this.#wakeUps.push(look);
+          return;
+        }
+        clearTimeout(timer);
+        resolve();
+      };
+      this.#wakeUps.push(look);
+    });
+  }
+
+  /** The message in the form that the replica may see; null if it is rejected. */
+  #filterMessage(item: Item, verdicts: readonly (string | null)[]): Item | null {
+    const { from } = item;
+    const bad = verdicts.filter((why) => why !== null);
+    if (bad.length > 0) {
+      if (bad.some((why) => why !== unconfirmed)) this.#penalize(from);
+      this.#reject(from, bad[0] as string, bad.length);
+      return null;
+    }
+    const kind = kindOf(item.bytes);
+    if (kind === "rowStates") {
+      this.#reject(from, "rows without signatures (repair)", 1);
+      return null;
+    }
+    return kind === "syncDone" ? { ...item, bytes: this.#filterMarkers(item) } : item;
+  }
+
+  /** Rewrites a `syncDone` message to keep only the markers that a witness confirms. */
+  #filterMarkers({ from, bytes, head }: Item): Uint8Array {
+    const decoded = decodeMessage(bytes, syncDecoders, maxSyncBytes);
+    if (decoded.type !== "message" || decoded.message.type !== "done") return bytes;
+    const { id, failed, overwritten, rest } = decoded.message;
+    if (overwritten.length === 0) return bytes;
+    const { nowMs, others } = this.#options;
+    const believed = this.#witnesses.hear(
+      nowMs(),
+      from.address,
+      overwritten,
+      others(head !== null),
+    );
+    return encodeDone(id, failed, believed, rest);
+  }
+
+  #reject(from: Peer, why: string, count: number): void {
+    this.#rejected += count;
+    this.#options.rejected(from, why, count);
+  }
+
+  #penalize(from: Peer): void {
+    const nowMs = this.#options.nowMs();
+    if (this.#conduct.size >= maxPeers) this.#conduct.clear();
+    const before = this.#conduct.get(from.address);
+    const again = before !== undefined && nowMs < before.untilMs + maxPenaltyMs;
+    const penaltyMs = again ? Math.min(before.penaltyMs * 2, maxPenaltyMs) : firstPenaltyMs;
+    this.#conduct.set(from.address, { untilMs: nowMs + penaltyMs, penaltyMs });
+  }
+
+  #isPenalized(from: Peer): boolean {
+    const conduct = this.#conduct.get(from.address);
+    return conduct !== undefined && this.#options.nowMs() < conduct.untilMs;
+  }
+}
+
+function carriesChunks(kind: ReturnType<typeof kindOf>): boolean {
+  return kind === "push" || kind === "syncChunks" || kind === "sealedChunks";
+}
+
+function needsCheck(bytes: Uint8Array): boolean {
+  const kind = kindOf(bytes);
+  return carriesChunks(kind) || kind === "rowStates" || kind === "syncDone";
+}
+
+/** The chunks that the message carries. One that cannot be read carries none; the replica turns it away. */
+function chunksOf({ channel, bytes }: Item): readonly Chunk[] {
+  if (!carriesChunks(kindOf(bytes))) return [];
+  if (channel === "gossip") {
+    const decoded = decodeMessage(bytes, gossipDecoders, maxGossipBytes);
+    return decoded.type === "message" && decoded.message.type === "push"
+      ? [decoded.message.chunk]
+      : [];
+  }
+  const decoded = decodeMessage(bytes, syncDecoders, maxSyncBytes);
+  return decoded.type === "message" && decoded.message.type === "chunks"
+    ? decoded.message.chunks
+    : [];
+}

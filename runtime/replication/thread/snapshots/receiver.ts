@@ -1,0 +1,69 @@
+/** Runs the taker of snapshots, which downloads into a file beside the database. */
+import { appendFile, rename, rm, writeFile } from "node:fs/promises";
+import type { Address } from "../../../../core/base/ids.ts";
+import { Taker, type TakerEffect } from "../../../../core/snapshot/receiver.ts";
+import type { SnapshotPart } from "../../../../core/snapshot/transfer.ts";
+import { mark } from "../../../process/marks.ts";
+import { requireFreeSpace } from "../../../store/file/disk-space.ts";
+import { tell, type TransferHost, windowBytes } from "./transfer.ts";
+
+export interface TakerHost extends TransferHost {
+  /** Reports progress in readable form. */
+  readonly progress: (what: string) => void;
+  /** Called when the snapshot is complete in this file. @param digest in hex, according to the sender */
+  readonly taken: (from: Address, path: string, digest: string) => void;
+}
+
+export class SnapshotTaker {
+  readonly #host: TakerHost;
+  readonly #partial: string;
+  readonly #taker = new Taker(windowBytes);
+  /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
+  #writing = Promise.resolve();
+
+  constructor(host: TakerHost) {
+    this.#host = host;
+    this.#partial = `${host.dbPath}.snapshot-partial`;
+  }
+
+  /** About once a second, while this node needs a snapshot. @param givers the best first */
+  want(givers: readonly Address[]): void {
+    void this.#run((nowMs, out) => this.#taker.want(nowMs, givers, out));
+  }
+
+  heard(from: Address, part: SnapshotPart): Promise<void> {
+    if (!this.#taker.expects(from)) return this.#writing;
+    if (part.from >= windowBytes) mark("snapshot: later window");
+    this.#writing = this.#writing
+      .then(() => this.#run((nowMs, out) => this.#taker.heard(nowMs, from, part, out)))
+      .catch(({ message }: Error) =>
+        this.#run((nowMs, out) => this.#taker.failed(nowMs, from, part, message, out)),
+      );
+    return this.#writing;
+  }
+
+  /** Rejects the completed snapshot, so that another peer is asked. */
+  refuse(why: string): void {
+    void this.#run((nowMs, out) => this.#taker.refuse(nowMs, why, out));
+  }
+
+  async #run(work: (nowMs: number, out: TakerEffect[]) => void): Promise<void> {
+    const [host, partial] = [this.#host, this.#partial];
+    const effects: TakerEffect[] = [];
+    work(host.nowMs(), effects);
+    for (const effect of effects) {
+      if (effect.type === "begin") {
+        await writeFile(partial, "", { mode: 0o600 });
+        requireFreeSpace(partial, effect.total);
+      } else if (effect.type === "append") {
+        await appendFile(partial, effect.bytes, { flush: effect.isLast });
+      } else if (effect.type === "taken") {
+        const path = `${host.dbPath}.snapshot`;
+        await rename(partial, path);
+        host.taken(effect.from, path, Buffer.from(effect.digest).toString("hex"));
+      } else if (effect.type === "discard") await rm(partial, { force: true }).catch(() => {});
+      else if (effect.type === "progress") host.progress(effect.what);
+      else tell(host, effect);
+    }
+  }
+}

@@ -1,0 +1,62 @@
+/** Runs the machine for clients' waits with real timers and the transport. */
+import type { ActorId, Address } from "../../../core/base/ids.ts";
+import {
+  type WaitEffect,
+  type WaitMessage,
+  type WaitRequest,
+  type WaitResult,
+  Waits,
+  type WaitsOptions,
+} from "../../../core/wait/waits.ts";
+import { SystemRng } from "../../process/random.ts";
+import { DueTimers } from "./due-timers.ts";
+
+export class WaitHost {
+  readonly machine: Waits;
+  readonly #send: (to: Address, message: WaitMessage) => void;
+  readonly #done = new Map<number, (result: WaitResult) => void>();
+  readonly #timers = new DueTimers(
+    (token) => this.#run((nowMs, out) => this.machine.timer(nowMs, token, out)),
+    () => {},
+  );
+
+  constructor(
+    options: Omit<WaitsOptions, "rng">,
+    send: (to: Address, message: WaitMessage) => void,
+  ) {
+    this.machine = new Waits({ ...options, rng: new SystemRng() });
+    this.#send = send;
+  }
+
+  wait(request: WaitRequest): Promise<WaitResult> {
+    return new Promise((resolve) => {
+      this.#run((nowMs, out) => this.#done.set(this.machine.begin(nowMs, request, out), resolve));
+    });
+  }
+
+  heard(from: Address, message: WaitMessage): void {
+    this.#run((nowMs, out) => this.machine.message(nowMs, from, message, out));
+  }
+
+  moved(actor: ActorId): void {
+    this.#run((nowMs, out) => this.machine.moved(nowMs, actor, out));
+  }
+
+  stop(): void {
+    this.#timers.stop();
+  }
+
+  #run(work: (nowMs: number, out: WaitEffect[]) => void): void {
+    const nowMs = performance.now();
+    const out: WaitEffect[] = [];
+    work(nowMs, out);
+    for (const effect of out) {
+      if (effect.type === "send") this.#send(effect.to, effect.message);
+      else if (effect.type === "timer") this.#timers.add(nowMs, effect.token, effect.delayMs);
+      else {
+        this.#done.get(effect.id)?.(effect.result);
+        this.#done.delete(effect.id);
+      }
+    }
+  }
+}

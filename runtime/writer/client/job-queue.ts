@@ -1,0 +1,80 @@
+/**
+ * The queue of the node's own commands to the store. Protocol requests go before upkeep, but upkeep waits only for a
+ * bounded time.
+ */
+import type { StoreAnswer, StoreCommand } from "../messages.ts";
+
+export type Lane = "remote" | "upkeep";
+
+export interface Job {
+  readonly command: StoreCommand;
+  readonly queuedMs: number;
+  done(answer: StoreAnswer): void;
+}
+
+/** Whether the command may change the database. */
+export function changes(command: StoreCommand): boolean {
+  if (
+    command.type === "migrate" ||
+    command.type === "changeSchema" ||
+    command.type === "undoSchema" ||
+    command.type === "adoptRows" ||
+    command.type === "orderCanary"
+  )
+    return true;
+  if (command.type !== "protocol") return false;
+  const { type } = command.request;
+  // A round of tombstone collection leaves upkeep to do.
+  return type === "receive" || type === "mergeRows" || type === "keepCollection";
+}
+
+/**
+ * What follows when a command fails because of a bug. A change may have been committed before it failed: a restart of
+ * the store process tells the node. The node ends only if its identity is in doubt.
+ */
+export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
+  if (["info", "check", "planSchema", "upkeep"].includes(command.type)) return "continue";
+  return changes(command) ? "restart" : "end";
+}
+
+/** Whether the command is safe to resend after a crash of the store process, which may already have run it. */
+export function mayRepeat({ type }: StoreCommand): boolean {
+  return type !== "changeSchema" && type !== "undoSchema";
+}
+
+/** The longest that upkeep waits behind protocol requests. */
+const maxUpkeepWaitMs = 2000;
+
+export class JobQueue {
+  readonly #remote: Job[] = [];
+  readonly #upkeep: Job[] = [];
+
+  get remote(): number {
+    return this.#remote.length;
+  }
+
+  add(lane: Lane, job: Job): void {
+    (lane === "remote" ? this.#remote : this.#upkeep).push(job);
+  }
+
+  /** Requeues the unfinished jobs of a dead process, at the front and in order. */
+  putBack(jobs: readonly Job[]): void {
+    this.#remote.unshift(...jobs);
+  }
+
+  /** Removes all jobs, for a store that is gone. */
+  takeAll(): Job[] {
+    return [...this.#remote.splice(0), ...this.#upkeep.splice(0)];
+  }
+
+  /** @param idle whether the store has no job in flight */
+  next(nowMs: number, idle: boolean): Job | null {
+    const [upkeep] = this.#upkeep;
+    if (upkeep !== undefined && nowMs - upkeep.queuedMs > maxUpkeepWaitMs) {
+      return this.#upkeep.shift() ?? null;
+    }
+    const job = this.#remote.shift();
+    if (job !== undefined) return job;
+    return idle ? (this.#upkeep.shift() ?? null) : null;
+  }
+}

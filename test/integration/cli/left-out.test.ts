@@ -1,0 +1,60 @@
+/** What an operator does with the writes that a rebuild left out. */
+import { expect, test } from "vitest";
+import { FileNode } from "../../unit/runtime/writer/returning-nodes.ts";
+import { plannedCluster } from "../../support/node-process.ts";
+import { patina } from "../../support/patina-process.ts";
+
+const schema = `CREATE TABLE "a b" (k BLOB NOT NULL PRIMARY KEY, "it's" ANY, name TEXT NOT NULL UNIQUE,
+  n INTEGER /* patina: counter */ NOT NULL DEFAULT 0) STRICT;`;
+const values = [
+  "9007199254740993",
+  "1.0",
+  "9e999",
+  "0.1",
+  "x'00ff'",
+  "'a' || char(0, 34, 233)",
+  "NULL",
+];
+const all = `SELECT hex(k), typeof("it's"), hex("it's"), name, n FROM "a b" ORDER BY k`;
+
+test("CT13: status and a metric count them, and patina left-out shows them and writes them again, once", async () => {
+  const cluster = await plannedCluster({ schema, nodes: 1, plaintext: true });
+  const [centre, away] = [
+    new FileNode([schema]),
+    new FileNode([schema], { path: cluster.plans[0]?.dbPath }),
+  ];
+  const each = (sql: (value: string, i: number) => string): string[] => values.map(sql);
+  centre.write(...each((_, i) => `INSERT INTO "a b" VALUES (x'0${i}', 'first', 'n${i}', 5)`));
+  centre.write(`INSERT INTO "a b" VALUES (x'10', 0, 'counted', 0), (x'11', 0, 'taken', 0)`);
+  away.pull(centre);
+  away.write(...each((value, i) => `UPDATE "a b" SET "it's" = ${value} WHERE k = x'0${i}'`));
+  away.write(`UPDATE "a b" SET n = n + 3 WHERE k = x'10'`);
+  const expected = away.ask(all).slice(0, -1);
+  away.write(`UPDATE "a b" SET "it's" = 1 WHERE k = x'11'`);
+  centre.write(
+    `DELETE FROM "a b" WHERE k <> x'10'`,
+    `INSERT INTO "a b" VALUES (x'12', 0, 'taken', 0)`,
+  );
+  centre.collect();
+  away.rebuildFrom(centre);
+  away.store.close();
+
+  const node = await cluster.start(0);
+  const run = (...args: string[]) => patina([...args, "--api-addr", node.api]);
+  expect(await (await fetch(`${node.api}/metrics`)).text()).toMatch(/^patina_db_left_out 9$/m);
+  expect((await run("status")).stdout).toMatch(/left out +9 writes/);
+  expect((await run("left-out")).stdout).toMatch(
+    /^ 1 +\S+Z +a b +{"k":{"hex":"00"}} +write +deleted +{"it's":9007199254740993}$/m,
+  );
+  expect(await run("left-out", "apply", "1", "77")).toMatchObject({ status: 6 });
+  expect(await run("left-out", "apply", "--all")).toMatchObject({
+    status: 1,
+    stdout: expect.stringMatching(/^entry 9 stays: .*UNIQUE.*\n8 entries applied\n$/),
+  });
+  expect((await node.rows(all)).slice(0, -1)).toEqual(expected);
+  expect(JSON.parse((await run("left-out", "--json")).stdout)).toMatchObject({
+    left_out: [{ id: 9, table: "a b", values: { "it's": 1 }, row: { name: "taken" } }],
+  });
+  expect(await run("left-out", "discard", "9")).toMatchObject({ stdout: "1 entry discarded\n" });
+  expect(await node.rows("SELECT * FROM patina_left_out")).toEqual([]);
+}, 120_000);

@@ -1,0 +1,110 @@
+/** `patina schema apply`: one node is told, and all have it, whatever their schema files say. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { PatinaClient } from "../../../runtime/client/client.ts";
+import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { kvSchema, plannedCluster } from "../../support/node-process.ts";
+import { isThorough } from "../../depth.ts";
+
+const wide = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT DEFAULT 'nobody');";
+
+test("SC02: a schema applied on one node is followed by all, one that was down and one without schema files among them", async () => {
+  const cluster = await plannedCluster({ nodes: 3 });
+  const none = join(cluster.dir, "none.sql");
+  writeFileSync(none, "");
+  const withoutFiles = ["--set", `db.schema_paths=${none}`];
+  const [one, two] = await Promise.all([cluster.start(0), cluster.start(1)]);
+  const client = clientOf(one);
+  const file = { name: "new.sql", text: `${wide} CREATE INDEX by_owner ON kv (owner);` };
+  const plan = await client.planSchema([file]);
+  expect(plan.steps).toEqual(["added: 1 column (kv.owner), 1 index (by_owner)"]);
+  await two.end("SIGTERM");
+  expect(await client.applySchema([file], plan)).toEqual(plan.steps);
+  await client.execute("INSERT INTO kv (k) VALUES ('a')");
+
+  const again = await cluster.start(1);
+  const fresh = await cluster.start(2, withoutFiles);
+  for (const node of [one, again, fresh]) {
+    await expect
+      .poll(async () => await node.rows("SELECT k, owner FROM kv").catch(() => []), {
+        timeout: 20_000,
+      })
+      .toEqual([["a", "nobody"]]);
+    const { schema, db, schema_differences: differences } = await clientOf(node).status();
+    expect([schema.tables, db.quarantined, differences]).toEqual([["kv"], 0, []]);
+  }
+  await keyAndBack(one, again, fresh);
+  // What is given to all does not go through the files of one.
+  writeFileSync(none, `${kvSchema} CREATE TABLE other (id INTEGER PRIMARY KEY);`);
+  expect(await clientOf(fresh).reload()).toContain("added: 1 table (other)");
+  writeFileSync(none, wide.replace("owner", "mine TEXT, owner"));
+  const [refused] = await clientOf(fresh).reload();
+  expect(refused).toMatch(/^schema: refused: .*column mine of kv .*patina schema apply FILE…/);
+  await expect(client.applySchema([file], plan)).rejects.toMatchObject({
+    code: "schema_refused",
+    message: expect.stringMatching(/^the plan was made for schema .*make a new plan/),
+  });
+});
+
+/** Another key is applied on one node while another one has a live query of the table, and taken back on a third. */
+async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess): Promise<void> {
+  const following = new AbortController();
+  const live = await fetch(`${two.api}/v1/subscriptions`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify("SELECT k FROM kv"),
+    signal: following.signal,
+  });
+  await live.body?.getReader().read();
+  const text = "CREATE TABLE kv (k TEXT, v TEXT, owner TEXT PRIMARY KEY NOT NULL);";
+  const files = [{ name: "key.sql", text }];
+  const plan = await clientOf(one).planSchema(files);
+  expect(plan.subscriptions).toMatchObject([{ sql: "SELECT k FROM kv", node: expect.any(String) }]);
+  await clientOf(one).applySchema(files, { plan: plan.plan, allowDestructive: true });
+  const keyOn = (node: NodeProcess) => () =>
+    node.rows("SELECT k, name FROM kv, pragma_table_info('kv') WHERE pk = 1").catch(() => []);
+  await expect.poll(keyOn(three), { timeout: 20_000 }).toEqual([["a", "owner"]]);
+  following.abort();
+  await clientOf(three).undoSchema({ allowDestructive: true });
+  for (const node of [one, two])
+    await expect.poll(keyOn(node), { timeout: 20_000 }).toEqual([["a", "k"]]);
+}
+
+test.runIf(isThorough)(
+  "SC11: what a node wrote before it heard of another key is there under that key, once the two meet",
+  async () => {
+    const cluster = await plannedCluster({ nodes: 2 });
+    const none = join(cluster.dir, "none.sql");
+    writeFileSync(none, "");
+    const start = (node: number) => cluster.start(node, ["--set", `db.schema_paths=${none}`]);
+    const [one, two] = await Promise.all([start(0), start(1)]);
+    await clientOf(one).applySchema([{ name: "s.sql", text: kvSchema }]);
+    await clientOf(one).execute("INSERT INTO kv VALUES ('a', 'x'), ('b', 'y')");
+    const rowsOn = (node: NodeProcess, sql: string) => () => node.rows(sql).catch(() => []);
+    await expect.poll(rowsOn(two, "SELECT count(*) FROM kv"), { timeout: 20_000 }).toEqual([[2]]);
+    await one.end("SIGTERM");
+    await clientOf(two).execute("INSERT INTO kv VALUES ('c', 'z')");
+    await clientOf(two).execute("UPDATE kv SET v = 'new' WHERE k = 'a'");
+    await clientOf(two).execute("DELETE FROM kv WHERE k = 'b'");
+    await two.end("SIGTERM");
+    const maker = await start(0);
+    const text = "CREATE TABLE kv (k TEXT, v TEXT PRIMARY KEY NOT NULL);";
+    await clientOf(maker).applySchema([{ name: "s.sql", text }], { allowDestructive: true });
+    const late = await start(1);
+    for (const node of [maker, late]) {
+      await expect
+        .poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v"), { timeout: 20_000 })
+        .toEqual([
+          ["new", "a"],
+          ["z", "c"],
+        ]);
+    }
+  },
+);
+
+function clientOf(node: NodeProcess): PatinaClient {
+  const client = new PatinaClient({ address: node.api });
+  onTestFinished(() => client.close());
+  return client;
+}

@@ -1,0 +1,84 @@
+/** Deleted rows that real nodes let go of, and a node that comes after. */
+import { expect, test } from "vitest";
+import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { actorId } from "../../../core/base/ids.ts";
+import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import { isThorough } from "../../depth.ts";
+import { kvSchema, plannedCluster } from "../../support/node-process.ts";
+
+async function metric(node: NodeProcess, name: string): Promise<number> {
+  const text = await (await fetch(`${node.api}/metrics`)).text();
+  return Number(new RegExp(`^${name}(?:{.*})? (.*)$`, "m").exec(text)?.[1]);
+}
+
+const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
+  INSERT INTO kv SELECT 'k' || i, 'row' FROM s`;
+
+/** With TLS versions are signed, and the snapshot has to prove its rows. */
+const ways = isThorough ? [false, true] : [false];
+
+test.each(ways)(
+  "CT01, CT05, CT10: rows deleted are forgotten everywhere, and who joins later starts from a snapshot (plaintext: %s)",
+  async (plaintext) => {
+    const cluster = await plannedCluster({ plaintext });
+    const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
+    const first = await cluster.start(0, seed);
+    const second = await cluster.start(1, seed);
+    await first.transact([[fill, []]]);
+    await cluster.agree();
+    await second.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
+    await cluster.agree();
+    const left = (): Promise<unknown> => first.rows("SELECT count(*) FROM kv");
+    await expect.poll(left, { timeout: 60_000, interval: 50 }).toEqual([[1]]);
+    await first.transact([["INSERT INTO kv VALUES ('k8', 'again')", []]]);
+    // The node that leads a round counts it.
+    const inAll = async (name: string): Promise<number> =>
+      (await metric(first, name)) + (await metric(second, name));
+    const isForgotten = async (): Promise<boolean> =>
+      (await inAll("patina_collections_total")) > 0 && (await inAll("patina_db_tombstones")) === 0;
+    await expect.poll(isForgotten, { timeout: 120_000, interval: 100 }).toBe(true);
+    const third = await cluster.start(2, seed);
+    const rows = (): Promise<unknown> => third.rows("SELECT k, v FROM kv ORDER BY k").catch(String);
+    const whole = [
+      ["k7", "row"],
+      ["k8", "again"],
+    ];
+    await expect.poll(rows, { timeout: 120_000, interval: 100 }).toEqual(whole);
+    await third.transact([["INSERT INTO kv VALUES ('k9', 'of the third')", []]]);
+    await cluster.agree();
+    expect(await first.rows("SELECT count(*) FROM kv")).toEqual([[3]]);
+    expect(cluster.log(2)).toMatch(/was rebuilt from/);
+  },
+  300_000,
+);
+
+/** Puts a row into a database that none of its versions makes. */
+function spoil(path: string): void {
+  const actor = actorId("e".repeat(32));
+  const stray = new SqliteStore({ path: ":memory:", actor, schema: [kvSchema] });
+  stray.commitSql(Date.now(), ["INSERT INTO kv VALUES ('stray', 'x')"]);
+  const none = new Uint8Array(0);
+  const store = new SqliteStore({ path, actor, schema: null });
+  store.mergeRows(Date.now(), stray.readRows("kv", none, none, 1e6).rows);
+  store.close();
+  stray.close();
+}
+
+test.runIf(isThorough)(
+  "SY25: a node whose rows are not what its versions make heals itself",
+  async () => {
+    const cluster = await plannedCluster();
+    const [, , odd] = [await cluster.start(0), await cluster.start(1), await cluster.start(2)];
+    await odd.transact([["INSERT INTO kv VALUES ('a', 'b')", []]]);
+    await cluster.agree();
+    await odd.end("SIGTERM");
+    spoil(cluster.plans[2]?.dbPath as string);
+    const again = await cluster.start(2);
+    const rows = (): Promise<unknown> => again.rows("SELECT k FROM kv").catch(String);
+    expect(await rows()).toEqual([["a"], ["stray"]]);
+    await expect.poll(rows, { timeout: 150_000, interval: 500 }).toEqual([["a"]]);
+    await cluster.agree();
+    expect(await metric(again, "patina_begun_anew_total")).toBe(1);
+  },
+  300_000,
+);

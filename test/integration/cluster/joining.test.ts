@@ -1,0 +1,60 @@
+/** Nodes that come into a cluster, or come back to it: through whom, and when programs may be sent to them. */
+import { expect, test } from "vitest";
+import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { plannedCluster } from "../../support/node-process.ts";
+import { runningConfigOf } from "../../../runtime/cli/node/config-source.ts";
+import { checkReady } from "../../../runtime/cli/node/doctor-node.ts";
+import { isThorough } from "../../depth.ts";
+
+async function readyz(node: NodeProcess): Promise<{ status: number; why: string | undefined }> {
+  const answer = await fetch(`${node.api}/readyz`);
+  const { why } = (await answer.json()) as { why?: string };
+  return { status: answer.status, why };
+}
+
+async function untilReady(node: NodeProcess): Promise<void> {
+  const status = async (): Promise<number> => (await readyz(node)).status;
+  await expect.poll(status, { timeout: 60_000, interval: 20 }).toBe(200);
+}
+
+const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
+  INSERT INTO kv SELECT ? || i, 'row' FROM s`;
+
+test.runIf(isThorough)(
+  "a seed that all name alone finds them again after an orderly restart, and one that joins is ready with all rows",
+  async () => {
+    const cluster = await plannedCluster({ plaintext: true });
+    const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
+    const first = await cluster.start(0, seed);
+    // Nobody is there to wait for.
+    await untilReady(first);
+    for (let i = 0; i < 20; i++) await first.transact([[fill, [`a${i}-`]]]);
+    const second = await cluster.start(1, seed);
+    await untilReady(second);
+    expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[40_000]]);
+    await first.end("SIGTERM");
+    await second.transact([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
+    const again = await cluster.start(0, seed);
+    await untilReady(again);
+    expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
+    await again.transact([["INSERT INTO kv VALUES ('after', '1')", []]]);
+    await cluster.agree();
+  },
+  180_000,
+);
+
+test("a node that every seed turns away is not ready, and says why", async () => {
+  const cluster = await plannedCluster();
+  await cluster.start(0);
+  const stranger = await cluster.start(1, ["--set", "gossip.cluster_id=99"]);
+  const why = async (): Promise<string | undefined> => (await readyz(stranger)).why;
+  await expect.poll(why, { timeout: 30_000 }).toMatch(/no node lets it join: .* cluster with id/);
+  const { config } = runningConfigOf({
+    config: cluster.plans[1]?.configFile ?? "",
+    set: [`api.addr=${new URL(stranger.api).host}`],
+  });
+  expect(await checkReady(config)).toMatchObject([{ verdict: "problem" }]);
+  const { ready } = await stranger.get<{ ready: boolean }>("/v1/status");
+  expect(ready).toBe(false);
+  expect(await (await fetch(`${stranger.api}/metrics`)).text()).toMatch(/^patina_ready.* 0$/m);
+}, 180_000);

@@ -1,0 +1,67 @@
+/** A whole cluster goes back to a backup while one of its nodes is forgotten, and still runs. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
+import { startedCluster } from "../../support/node-process.ts";
+import { patina, printedJson } from "../../support/patina-process.ts";
+
+test("a cluster goes back to a backup, and what was left out comes back from nobody", async () => {
+  const cluster = await startedCluster({ nodes: 3 });
+  const configOf = (i: number): string => (cluster.plans[i] as { configFile: string }).configFile;
+  const keysAt = async (i: number): Promise<unknown> =>
+    (await cluster.node(i).rows("SELECT k FROM kv ORDER BY k")).flat();
+  const write = (i: number, key: string): Promise<unknown> =>
+    cluster
+      .node(i)
+      .transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=20");
+  await write(0, "kept");
+  const file = join(cluster.dir, "copy.db");
+  expect((await patina(["backup", file, "-c", configOf(0)])).status).toBe(0);
+  await write(0, "left out");
+  await write(1, "left out too");
+  const running = await patina(["reseed", file, "-c", configOf(0)]);
+  expect([running.status, running.stderr]).toEqual([1, expect.stringContaining("stop it")]);
+  await cluster.node(0).end("SIGTERM");
+  await cluster.node(1).end("SIGKILL");
+
+  // What cannot be put in place changes nothing.
+  const scrap = join(cluster.dir, "scrap.db");
+  writeFileSync(scrap, Buffer.from(readFileSync(file)).fill(1, 8000, 40_000));
+  const damaged = await patina(["reseed", scrap, "-c", configOf(0)]);
+  expect([damaged.status, damaged.stderr]).toEqual([1, expect.stringContaining("is damaged")]);
+  expect(existsSync(join(cluster.dir, "n0.db"))).toBe(true);
+
+  // The third one still runs.
+  const first = await patina(["reseed", file, "-c", configOf(0), "--json"]);
+  expect(first.stderr).toMatch(/kv +1 +rows/);
+  const { reseed_id: id, former } = printedJson(first) as { reseed_id: number; former: string };
+  expect(existsSync(join(former, "n0.db"))).toBe(true);
+  await cluster.start(0);
+  const second = await patina(["reseed", "--join", `${id}`, "-c", configOf(1)]);
+  expect([second.status, second.stdout]).toEqual([0, expect.stringContaining("n1.db: empty")]);
+  const again = await patina(["reseed", "--join", `${id}`, "-c", configOf(1)]);
+  expect([again.status, again.stdout]).toEqual([0, expect.stringContaining("nothing was changed")]);
+  await cluster.start(1);
+  await expect.poll(() => keysAt(1)).toEqual(["kept"]);
+  expect(await keysAt(0)).toEqual(["kept"]);
+  await cluster.node(1).transact(["INSERT INTO kv VALUES ('new', '1')"]);
+  await expect.poll(() => keysAt(0)).toEqual(["kept", "new"]);
+  expect(await keysAt(2)).toEqual(["kept", "left out", "left out too"]);
+
+  await expect.poll(() => cluster.log(2), { timeout: 60_000 }).toContain(`reseed --join ${id}`);
+
+  // It is told of the others by a configuration for all, and still cannot bring its rows along.
+  await cluster.node(2).end("SIGTERM");
+  const told = ["--set", `gossip.reseed_id=${id}`];
+  const refusal: unknown = await cluster.start(2, told).catch((error: unknown) => error);
+  expect(refusal).toBeInstanceOf(NodeStartError);
+  expect(refusal).toMatchObject({
+    exitCode: 3,
+    message: expect.stringContaining(`patina reseed --join ${id}`),
+  });
+  expect((await patina(["reseed", "--join", `${id}`, "-c", configOf(2)])).status).toBe(0);
+  await cluster.start(2, told);
+  await expect.poll(() => keysAt(2)).toEqual(["kept", "new"]);
+  await cluster.agree();
+});

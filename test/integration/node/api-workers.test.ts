@@ -1,0 +1,42 @@
+/** A real node whose clients are answered by workers: what a reload changes, and how it ends. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test, vi } from "vitest";
+import { childrenOf, commandOf } from "../../support/child-processes.ts";
+import { startedCluster } from "../../support/node-process.ts";
+
+/** The processes that a node has started to answer its clients. */
+const workersOf = (pid: number): number[] =>
+  childrenOf(pid).filter((child) => commandOf(child).includes("runtime/workers/"));
+
+describe.runIf(process.platform === "linux")("a node with API workers", () => {
+  test("knows a new schema on each of them once the reload has answered, and ends with all of them", async () => {
+    const cluster = await startedCluster({ nodes: 1, settings: { "api.workers": 2 } });
+    const node = cluster.node(0);
+    const up = (): number => cluster.log(0).split("an API worker takes connections").length - 1;
+    await vi.waitUntil(() => up() === 2, { timeout: 60_000 });
+    /** Each on a connection of its own: they meet both workers. */
+    const both = async (sql: string): Promise<number[]> => {
+      const headers = { "content-type": "application/json", connection: "close" };
+      const ask = async (): Promise<number> => {
+        const body = JSON.stringify(sql);
+        const answer = await fetch(`${node.api}/v1/queries`, { method: "POST", headers, body });
+        await answer.text();
+        return answer.status;
+      };
+      return [await ask(), await ask(), await ask(), await ask()];
+    };
+    expect(await both("SELECT * FROM later")).toEqual([400, 400, 400, 400]);
+    const schema = "CREATE TABLE later (k TEXT PRIMARY KEY NOT NULL);";
+    const file = join(cluster.dir, "schema.sql");
+    writeFileSync(file, `${readFileSync(file, "utf8")}\n${schema}`);
+    const { changes } = (await (await node.post("/v1/reload", {})).json()) as { changes: string[] };
+    expect(changes).toContain("schema: 2 tables");
+    expect(await both("SELECT * FROM later")).toEqual([200, 200, 200, 200]);
+
+    const workers = workersOf(node.pid);
+    expect((await node.end("SIGTERM")).code).toBe(0);
+    expect(workers).toHaveLength(2);
+    expect(workers.map(commandOf)).toEqual(["", ""]);
+  });
+});

@@ -1,0 +1,69 @@
+/** A node stays within `limits.memory`: what would go past it is refused with the reason, and nothing else is lost. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { measureMemory } from "../../../runtime/process/memory-use.ts";
+import { startedCluster } from "../../support/node-process.ts";
+import { isThorough } from "../../depth.ts";
+
+const megabyte = 2 ** 20;
+const limit = 320 * megabyte;
+/** Rows of a megabyte each, more than there is room for. */
+const rows = `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 900) SELECT x, zeroblob(1000000) AS v FROM c`;
+
+test.runIf(process.platform === "linux")(
+  "heavy requests are ended at the limit of memory, and nothing else is lost",
+  async () => {
+    const settings = { "limits.memory": "320MB", "db.synchronous": "normal" };
+    const schema = "CREATE TABLE t (k INTEGER PRIMARY KEY NOT NULL, v TEXT);";
+    const cluster = await startedCluster({ nodes: 1, settings, schema });
+    const node = cluster.node(0);
+    let most = 0;
+    const watch = setInterval(() => {
+      most = Math.max(most, measureMemory(node.pid)?.bytes ?? 0);
+    }, 20);
+    const post = async (path: string, body: unknown): Promise<readonly [number, string]> => {
+      const answer = await node.post(`/v1/${path}?timeout=100`, body);
+      return [answer.status, await answer.text()];
+    };
+    /** As clients do that are told to come again in a moment. */
+    const patiently = async (...asked: Parameters<typeof post>): ReturnType<typeof post> => {
+      for (;;) {
+        const answer = await post(...asked);
+        if (answer[0] !== 503) return answer;
+        await sleep(200);
+      }
+    };
+    const query = `SELECT length(group_concat(v)) FROM (${rows})`;
+    expect(await patiently("queries", query)).toEqual([
+      400,
+      expect.stringContaining("limits.memory"),
+    ]);
+    if (isThorough) {
+      // Many small rows take their time before they take memory.
+      const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
+      expect(await patiently("transactions", [many])).toEqual([
+        400,
+        expect.stringContaining("limits.memory"),
+      ]);
+    }
+    const long = "x".repeat(4 * megabyte);
+    const answers = await Promise.all(
+      Array.from({ length: 12 }, (_, k) =>
+        post("transactions", [["INSERT INTO t VALUES (?, ?)", [k, long]]]),
+      ),
+    );
+    const taken = answers.filter(([status]) => status === 200).length;
+    const refused = answers.filter(
+      ([status, text]) => status === 503 && text.includes("limits.memory"),
+    );
+    expect(taken + refused.length).toBe(answers.length);
+    clearInterval(watch);
+    // The node samples its memory, and on a busy machine a sample comes late. Left alone, the query takes 900 MB.
+    expect(most / limit).toBeLessThan(1.5);
+    // It has room again, and everything that it has acknowledged.
+    await expect
+      .poll(async () => (await post("queries", "SELECT count(*) FROM t"))[1], { timeout: 30_000 })
+      .toContain(`[${taken}]`);
+  },
+  240_000,
+);

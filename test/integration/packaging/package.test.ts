@@ -1,0 +1,264 @@
+/** The package: packed, put into an empty folder beside nothing but what it says that it needs, and run there. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import type { Command } from "commander";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { buildProgram } from "../../../runtime/cli/program.ts";
+import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { isThorough } from "../../depth.ts";
+import { kvSchema } from "../../support/node-process.ts";
+import { triedCommands } from "./package-commands.ts";
+
+const root = join(import.meta.dirname, "../../..");
+const run = promisify(execFile);
+const folder = mkdtempSync(join(tmpdir(), "patina-package-"));
+const installed = join(folder, "node_modules/patina");
+const program = join(installed, "packaging/patina.mjs");
+const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  dependencies: Record<string, string>;
+};
+
+const node = async (...args: string[]): Promise<string> => {
+  const { stdout } = await run(process.execPath, args, { cwd: folder });
+  return stdout;
+};
+
+const consumer = `
+import { startAgent, SqliteStore } from "patina";
+import { PatinaClient } from "patina/client";
+import { Replica } from "patina/core";
+import { memoryStores, runScenario } from "patina/sim";
+import { clusterProperty } from "patina/testing";
+import { parseTraceLine } from "patina/trace";
+export const all = [startAgent, SqliteStore, Replica, memoryStores, runScenario, clusterProperty, parseTraceLine];
+export const client = new PatinaClient({ address: "http://127.0.0.1:8080" });
+export const answer: Promise<{ readonly version: number | bigint | null }> = client.transact(["SELECT 1"]);
+`;
+
+/** In a page there are no types of Node.js. */
+const inPage = `
+import { type ErrorCode, type LiveResult, PatinaClient, PatinaError } from "patina/client";
+const client = new PatinaClient({ address: location.origin });
+interface Service { readonly name: string; readonly port: number }
+export async function show(view: HTMLElement): Promise<void> {
+  for await (const { rows } of client.subscribe("SELECT * FROM services").objects<Service>()) {
+    view.textContent = rows.map(({ name, port }) => name + port.toFixed()).join();
+  }
+}
+export const codeOf = (error: unknown): ErrorCode | string | null => error instanceof PatinaError ? error.code : null;
+export type Rows = LiveResult<Service>["rows"];
+`;
+
+interface Lock {
+  readonly packages: Readonly<
+    Record<string, { readonly version: string; readonly dev?: true; readonly optional?: true }>
+  >;
+}
+
+/** Names of the commands that do something, such as "tls init". */
+function leavesOf(command: Command, above: readonly string[] = []): string[] {
+  return command.commands.flatMap((one) => {
+    const name = [...above, one.name()];
+    return one.commands.length === 0 ? [name.join(" ")] : leavesOf(one, name);
+  });
+}
+
+/** What a program said that failed. */
+function saidBy(error: unknown): string {
+  const { stdout, stderr } = error as { stdout: string; stderr: string };
+  return stdout + stderr;
+}
+
+beforeAll(async () => {
+  const npm = await run("npm", ["pack", "--silent", "--pack-destination", folder], { cwd: root });
+  mkdirSync(installed, { recursive: true });
+  await run("tar", ["xzf", join(folder, npm.stdout.trim()), "-C", installed, "--strip", "1"]);
+  // As an installation from a registry lays them, but without waiting for one.
+  for (const name of [...Object.keys(dependencies), "fast-check"]) {
+    const link = join(folder, "node_modules", name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(root, "node_modules", name), link);
+  }
+}, 300_000);
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+describe("the package", () => {
+  // The same program as in cli-demo.test.ts; whether the package has all of it, the next test finds.
+  test.runIf(isThorough)(
+    "a real cluster of installed nodes survives a kill",
+    async () => {
+      const where = ["--nodes", "2", "--seed", "other", "--dir", join(folder, "demo")];
+      const out = await node(program, "demo", "--once", "--json", "--quiet", ...where);
+      expect(JSON.parse(out)).toMatchObject({
+        ok: true,
+        nodes: 2,
+        seed: "other",
+        cluster: { agreed: true, acknowledged: 80, nodes: [{ rows: 80 }, { rows: 80 }] },
+      });
+    },
+    300_000,
+  );
+
+  test("every command does its work", async () => {
+    const at = (name: string): string => join(folder, "place", name);
+    const [plan] = await writeCluster({ dir: at(""), names: ["n0"], schema: kvSchema });
+    const token = `name = "old"\nhash = "sha256:${"0".repeat(64)}"`;
+    writeFileSync(at("tokens.toml"), `inherit = false\n[[api.tokens]]\n${token}\n`);
+    writeFileSync(at("more.sql"), `${kvSchema}\nCREATE TABLE more (id INTEGER PRIMARY KEY);`);
+    const args = [program, "agent", "-c", plan?.configFile ?? "", "--json", "--until-stdin-ends"];
+    const agent = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] });
+    await once(agent.stdout, "data");
+    const shard = ["--shard", "1/1", "--out", at("shards")];
+    await node(program, "experiment", "run", "06", "--quick", ...shard);
+    const sweep = await node(
+      program,
+      "sim",
+      "split-heal",
+      "--runs",
+      "1",
+      "--shard",
+      "1/1",
+      "--json",
+    );
+    writeFileSync(at("sweep.json"), sweep);
+    const tried = triedCommands(at, plan?.api ?? "");
+    for (const [name, { args: words, says }] of Object.entries(tried)) {
+      const said = await node(program, ...name.split(" "), ...words).catch(saidBy);
+      expect(said, name).toContain(says);
+    }
+    agent.stdin.end();
+    const names = leavesOf(buildProgram(() => {})).filter((name) => name !== "agent");
+    expect(names.filter((name) => name !== "demo" && !Object.hasOwn(tried, name))).toEqual([]);
+  });
+
+  test("asks for the versions with which it was tested", () => {
+    const read = (path: string): Lock => JSON.parse(readFileSync(path, "utf8")) as Lock;
+    const { packages } = read(join(root, "package-lock.json"));
+    const needed = Object.entries(packages).filter(([, { dev }]) => dev !== true);
+    const wrapped = read(join(installed, "npm-shrinkwrap.json")).packages;
+    const own = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
+      dependencies: Record<string, string>;
+      scripts?: object;
+    };
+    expect(own.scripts).toBeUndefined();
+    for (const [path, { version, optional }] of needed.slice(1)) {
+      expect(wrapped[path]?.version, path).toBe(version);
+      const name = path.replace(/^node_modules\//, "");
+      if (optional === true || name.includes("node_modules/")) continue;
+      expect(own.dependencies[name], path).toBe(version);
+    }
+    expect(existsSync(join(root, "npm-shrinkwrap.json"))).toBe(false);
+  });
+
+  test("each entry can be imported, and has types", async () => {
+    const script = `
+      const { startAgent, SqliteStore } = await import("patina");
+      const { PatinaClient } = await import("patina/client");
+      const { Replica } = await import("patina/core");
+      const { runScenario, memoryStores } = await import("patina/sim");
+      const { parseTraceLine } = await import("patina/trace");
+      const all = [startAgent, SqliteStore, PatinaClient, Replica, runScenario, memoryStores, parseTraceLine];
+      console.log(all.map((one) => typeof one).join(" "));`;
+    const out = await node("--input-type=module", "-e", script);
+    expect(out.trim()).toBe(Array.from({ length: 7 }, () => "function").join(" "));
+    const { exports } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as {
+      exports: Record<string, { types: string } | string>;
+    };
+    for (const entry of Object.values(exports)) {
+      if (typeof entry === "string") continue;
+      expect(readFileSync(join(installed, entry.types), "utf8")).toMatch(/export/);
+    }
+  });
+
+  test("a program that uses each entry is checked by the compiler", async () => {
+    writeFileSync(join(folder, "consumer.ts"), consumer);
+    const options = { strict: true, module: "nodenext", target: "esnext", noEmit: true };
+    const compilerOptions = { ...options, types: ["node"], skipLibCheck: false };
+    const types = join(folder, "node_modules/@types/node");
+    mkdirSync(dirname(types), { recursive: true });
+    symlinkSync(join(root, "node_modules/@types/node"), types);
+    // What is wrong is found: the types are not `any`.
+    writeFileSync(join(folder, "mistaken.ts"), `${consumer}\nclient.transact(7);\n`);
+    const project = { compilerOptions, files: ["consumer.ts", "mistaken.ts"] };
+    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(project));
+    const tsc = join(root, "node_modules/typescript/bin/tsc");
+    const said = await node(tsc, "-p", folder).catch(saidBy);
+    const errors = said.split("\n").filter((line) => line.includes("error TS"));
+    expect(errors).toEqual([expect.stringMatching(/^mistaken\.ts\(\d+,\d+\): /)]);
+  });
+
+  test("the client alone is a small package without dependencies, under the same name", async () => {
+    const light = join(folder, "light");
+    mkdirSync(light);
+    await run(process.execPath, [join(root, "packaging/pack-client.mjs"), light], { cwd: folder });
+    const [file = ""] = readdirSync(light);
+    expect(statSync(join(light, file)).size).toBeLessThan(100_000);
+    writeFileSync(join(light, "package.json"), '{"type":"module"}');
+    await run("npm", ["install", "--offline", "--omit=peer", join(light, file)], { cwd: light });
+    expect(
+      readdirSync(join(light, "node_modules")).filter((name) => !name.startsWith(".")),
+    ).toEqual(["patina"]);
+    writeFileSync(join(light, "page.ts"), inPage);
+    const options = { strict: true, module: "nodenext", target: "esnext", noEmit: true };
+    const compilerOptions = { ...options, lib: ["esnext", "dom"], types: [], skipLibCheck: false };
+    writeFileSync(join(light, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+    const tsc = join(root, "node_modules/typescript/bin/tsc");
+    expect(await node(tsc, "-p", light).catch(saidBy)).toBe("");
+    const script =
+      'const { PatinaClient } = await import("patina/client"); console.log(new PatinaClient({ address: "8080" }).url)';
+    const { stdout } = await run(process.execPath, ["--input-type=module", "-e", script], {
+      cwd: light,
+    });
+    expect(stdout).toBe("http://127.0.0.1:8080\n");
+  });
+
+  test("an older Node.js is told what is wrong", async () => {
+    const file = join(installed, "package.json");
+    const text = readFileSync(file, "utf8");
+    writeFileSync(file, text.replace('">=24.10"', '">=99.1"'));
+    const said = await node(program, "--help").catch(saidBy);
+    writeFileSync(file, text);
+    expect(said).toContain("Patina needs 99.1 or later");
+  });
+
+  test("its help leads to the manual", async () => {
+    const [, page = ""] = /^Manual: (.+)$/m.exec(await node(program, "--help")) ?? [];
+    expect(readFileSync(page, "utf8")).toContain("# Getting started");
+  });
+
+  test("what its pages link to is in it", () => {
+    const docs = join(installed, "docs");
+    const files = readdirSync(docs, { recursive: true, encoding: "utf8" });
+    const pages = files.filter((name) => name.endsWith(".md"));
+    const broken = ["README.md", ...pages.map((name) => `docs/${name}`)].flatMap((page) => {
+      const links = readFileSync(join(installed, page), "utf8").matchAll(
+        /\]\((?!https?:)([^)#\s]+)[^)]*\)/g,
+      );
+      return [...links]
+        .map(([, to = ""]) => to)
+        .filter((to) => !existsSync(join(installed, dirname(page), to)))
+        .map((to) => `${page}: ${to}`);
+    });
+    expect(broken).toEqual([]);
+  });
+
+  test("the page of the visualizer is in it", () => {
+    expect(readFileSync(join(installed, "dist/visualizer/dist/index.html"), "utf8")).toMatch(
+      /script/,
+    );
+  });
+});

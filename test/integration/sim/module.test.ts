@@ -1,0 +1,93 @@
+/** `patina sim --use`: loading, sweeps on threads and in shards, the repeat line, and `--doublecheck`. */
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { main } from "../../support/patina-process.ts";
+
+const cwd = mkdtempSync(join(tmpdir(), "patina-use-"));
+afterAll(() => rmSync(cwd, { recursive: true }));
+const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text);
+write("package.json", '{"type":"commonjs"}');
+write("s.json", '{"nodes":2,"durationMs":500}');
+
+function patina(line: string): Promise<{ code: unknown; out: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, [main, ...line.split(" ")], { cwd }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, out: line.includes("--json") ? stdout : stdout + stderr }),
+    );
+  });
+}
+
+test("a sweep reports metrics and what never happened, alike in shards; its line repeats a failure", async () => {
+  write(
+    "mine.ts",
+    `import { defineModule } from "patina/sim";
+export default defineModule({
+  state: () => ({ die: 0 as number }),
+  clients: { *roll(client) { client.state.die = client.rng.between(1, 3); yield* client.execute(0, "DELETE FROM kv", [], { mustChange: true }); } },
+  always: { low: ({ state }) => state.die < 3 },
+  sometimes: { one: ({ state }) => state.die === 1, seven: ({ state }) => state.die === 7 },
+  filters: { typo: ({ kind }) => (kind === "psuh" ? "drop" : undefined) },
+  metrics: { die: ({ state }) => state.die },
+});`,
+  );
+  const sweep = "sim s.json --use mine.ts --seed 1 --runs 6 --jobs 1";
+  const { code, out } = await patina(sweep);
+  expect(code).toBe(1);
+  expect(out).toMatch(/6 runs, \d failed; never happened: seven\n/);
+  expect(out).toMatch(
+    /errors +6 × the statement changed no row.*\n +sometimes +one: in \d runs?\n +seven: never\n +metrics +die: .* from 1 to 3\n/,
+  );
+  expect(out).toMatch(/warning +filters.typo acted on no message/);
+  for (const i of [1, 2]) write(`${i}.json`, (await patina(`${sweep} --shard ${i}/2 --json`)).out);
+  const timeless = (text: string) => text.replace(/ +time .*\n|^(s|seed 1)\n/gm, "");
+  expect(timeless((await patina("sim merge 1.json 2.json")).out)).toBe(timeless(out));
+  const again = await patina(`${/repeat with: patina (.*)/.exec(out)?.[1]} --shrink small.json`);
+  expect(again.out).toMatch(
+    /always:low at .*1 node, 1 client, 0 faults.*repeat with: patina sim small.json --use mine.ts/s,
+  );
+  expect(await patina("sim small.json")).toMatchObject({
+    code: 3,
+    out: expect.stringContaining("add --use FILE"),
+  });
+});
+
+test("--doublecheck names the lines that read the real world, though both runs are equal", async () => {
+  write(
+    "real.mjs",
+    `import { randomInt } from "node:crypto";
+const loaded = Date.now();
+const { random } = Math;
+export default { clients: { *c(client) {
+  random();
+  new Date(); new Date(0);
+  performance.now(); randomInt(2);
+  yield* client.query(0, "SELECT datetime('now'), random()");
+} } };`,
+  );
+  const { code, out } = await patina("sim s.json --use real.mjs --seed 1 --doublecheck");
+  expect(code).toBe(1);
+  expect(out.match(/real\.mjs:.*/g)).toEqual([
+    "real.mjs:2 calls Date.now(); use sim.nowMs",
+    "real.mjs:5 calls Math.random(); use sim.rng",
+    "real.mjs:6 calls new Date(); use sim.nowMs",
+    "real.mjs:7 calls crypto.randomInt(); use sim.rng",
+    "real.mjs:7 calls performance.now(); use sim.nowMs",
+  ]);
+});
+
+test.each([
+  [
+    "let runs = 0; export default { metrics: { runs: () => runs++ } };",
+    1,
+    "must keep what changes in its `state`",
+  ],
+  ["export default {\n  always: { a: () => ;\n};", 3, "(bad.ts:2)"],
+  ["export const always = {};", 3, "bad.ts: has no default export"],
+])("the module %j ends with %i", async (text, code, said) => {
+  write("bad.ts", text);
+  const ran = await patina("sim s.json --use bad.ts --seed 1 --doublecheck");
+  expect(ran).toMatchObject({ code, out: expect.stringContaining(said) });
+});

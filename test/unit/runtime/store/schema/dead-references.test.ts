@@ -1,0 +1,44 @@
+/** Foreign keys to what is not there: SQLite takes them, and then no row. */
+import { expect, test } from "vitest";
+import { deadReferences } from "../../../../../runtime/store/schema/dead-references.ts";
+import { splitSchema } from "../../../../../runtime/store/sql/schema-source.ts";
+
+function told(text: string): string[] {
+  const split = splitSchema([{ name: "schema.sql", text }]);
+  if (!split.ok) throw new Error(split.refusal.why);
+  return deadReferences(split.objects).map(({ line, why }) => `${line}: ${why}`);
+}
+
+test("a table that refers to one which is not there can take no row", () => {
+  const schema = `CREATE TABLE files (
+  id INTEGER PRIMARY KEY,
+  charset INT REFERENCES "char sets" (id)
+);
+CREATE TABLE notes (id INTEGER PRIMARY KEY, file INT REFERENCES files);`;
+  expect(told(schema)).toEqual([
+    "1: table files can take no row: its foreign key refers to char sets, which is no table of the schema; add that table, or leave the foreign key out",
+  ]);
+});
+
+test("a foreign key needs columns that are a key or UNIQUE together, by an index as well", () => {
+  const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);
+CREATE TABLE posts (id INTEGER PRIMARY KEY, author TEXT REFERENCES users (name));`;
+  expect(told(schema)).toEqual([
+    "2: table posts can take no row: its foreign key refers to columns of users that are neither its primary key nor UNIQUE; make a UNIQUE index on them, or leave the foreign key out",
+  ]);
+  expect(told(`${schema}\nCREATE UNIQUE INDEX users_name ON users (name);`)).toEqual([]);
+});
+
+test("tables that take rows are not told of, whatever they hold", () => {
+  const schema = `CREATE TABLE a (id INTEGER PRIMARY KEY, up INT REFERENCES a, n INTEGER COUNTER NOT NULL DEFAULT 0,
+  lower_n TEXT AS (lower(n)), CHECK (n >= 0));
+CREATE TABLE b /* patina: local */ (id INT, a INT NOT NULL REFERENCES a ON DELETE CASCADE);
+CREATE VIEW v AS SELECT * FROM a;`;
+  expect(told(schema)).toEqual([]);
+});
+
+test("a schema that cannot be made anew is not judged", () => {
+  const schema = `CREATE TABLE a (id INTEGER PRIMARY KEY, b INT REFERENCES b);
+CREATE TABLE c (id INTEGER PRIMARY KEY, CHECK (no_function_of_today(id)));`;
+  expect(told(schema)).toEqual([]);
+});
