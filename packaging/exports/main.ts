@@ -6,6 +6,8 @@ export {
   startAgent,
 } from "../../runtime/node/agent.ts";
 export type * from "../../runtime/service/node-service.ts";
+export type { NodeService } from "../../runtime/node/released-service.ts";
+export type { OperatorCommand } from "../../runtime/service/operator-command.ts";
 export { type LoadedConfig, loadConfig } from "../../runtime/config/load-config.ts";
 export type { NodeConfig } from "../../runtime/config/node-config.ts";
 export { startLog, type NodeLog } from "../../runtime/observe/logger.ts";

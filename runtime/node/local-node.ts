@@ -47,6 +47,7 @@ import {
   type TransactResult,
   type WholeResult,
 } from "../service/node-service.ts";
+import type { NodeService as ReleasedService } from "./released-service.ts";
 
 export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
@@ -80,7 +81,7 @@ const needsRebuild = "the node is to be rebuilt";
 /** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 
-export class LocalNode implements NodeService {
+export class LocalNode implements NodeService, ReleasedService {
   readonly #options: LocalNodeOptions;
   readonly #transactions: TransactionClient;
   readonly #net: NetThread;
@@ -237,7 +238,7 @@ export class LocalNode implements NodeService {
   }
 
   waitApplied(actor: string, version: number, timeoutMs: number): Promise<boolean> {
-    return this.#net.request({ type: "waitApplied", actor, version, timeoutMs });
+    return this.#net.call("waitApplied", actor, version, timeoutMs);
   }
 
   waitPeers(
@@ -246,11 +247,11 @@ export class LocalNode implements NodeService {
     timeoutMs: number,
     author?: string,
   ): Promise<{ readonly wanted: number; readonly applied: number }> {
-    return this.#net.request({ type: "waitPeers", version, peers, timeoutMs, author });
+    return this.#net.call("waitPeers", version, peers, timeoutMs, author);
   }
 
   async status(): Promise<NodeStatus> {
-    const net = await this.#net.request({ type: "status" });
+    const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
     const { hash, tables } = this.#schema.now;
     return statusReport(net, {
@@ -330,21 +331,22 @@ export class LocalNode implements NodeService {
   }
 
   readonly planSchema: NodeService["planSchema"] = (schema) => this.#schemas.plan(schema);
-  readonly changeSchema: NodeService["changeSchema"] = (schema, options) =>
-    this.#schemas.change({ type: "changeSchema", schema, options });
-  readonly undoSchema: NodeService["undoSchema"] = (options) =>
-    this.#schemas.change({ type: "undoSchema", options });
-  readonly adoptRows: NodeService["adoptRows"] = () => this.#schemas.change({ type: "adoptRows" });
-  readonly orderCanary: NodeService["orderCanary"] = (order) =>
-    this.#schemas.change({ type: "orderCanary", order });
+  readonly operate: NodeService["operate"] = (command) => this.#schemas.operate(command);
+  readonly changeSchema: ReleasedService["changeSchema"] = (schema, options) =>
+    this.operate({ type: "changeSchema", schema, options });
+  readonly undoSchema: ReleasedService["undoSchema"] = (options) =>
+    this.operate({ type: "undoSchema", options });
+  readonly adoptRows: ReleasedService["adoptRows"] = () => this.operate({ type: "adoptRows" });
+  readonly orderCanary: ReleasedService["orderCanary"] = (order) =>
+    this.operate({ type: "orderCanary", order });
 
   check(): Promise<readonly { readonly where: string; readonly what: string }[]> {
-    return this.#net.request({ type: "check" });
+    return this.#net.call("check");
   }
 
   /** @returns why the new certificates were refused; null if they are in use */
   rotate(tls: TransportTls): Promise<string | null> {
-    return this.#net.request({ type: "rotate", tls });
+    return this.#net.call("rotate", tls);
   }
 
   /** Whether a client is waiting for a write. */
@@ -358,7 +360,7 @@ export class LocalNode implements NodeService {
 
   /** Reports how long the store has been running its current command. Also checks that the network thread responds. */
   async pulse(): Promise<{ readonly storeBusyMs: number }> {
-    const { storeBusyMs } = await this.#net.request({ type: "ping" });
+    const storeBusyMs = await this.#net.call("writerBusyMs");
     return { storeBusyMs: this.#transactions.busyMs(storeBusyMs) };
   }
 
@@ -469,8 +471,6 @@ export class LocalNode implements NodeService {
         break;
       case "stopped":
         this.#stopped?.();
-        break;
-      case "reply":
         break;
     }
   }

@@ -1,17 +1,10 @@
 /** The main thread's handle on the network thread: sends commands, receives replies and reports. */
 import { Worker } from "node:worker_threads";
-import type {
-  NetCommand,
-  NetOptions,
-  NetReplies,
-  NetReport,
-  NetRequest,
-} from "../replication/net-messages.ts";
+import { Calls, type Reply } from "../process/rpc.ts";
+import type { NetCalls, NetCommand, NetOptions, NetReport } from "../replication/net-messages.ts";
 
-export class NetThread {
+export class NetThread extends Calls<NetCalls> {
   readonly #worker: Worker;
-  readonly #requests = new Map<number, (value: unknown) => void>();
-  #nextId = 1;
 
   /**
    * @param heard called before each message from the thread is handled
@@ -24,13 +17,14 @@ export class NetThread {
     report: (report: NetReport) => void,
     crashed: (error: Error) => void,
   ) {
+    super((call) => this.send(call));
     this.#worker = new Worker(new URL("../replication/thread/net-worker.ts", import.meta.url), {
       workerData: options,
       resourceLimits: { maxYoungGenerationSizeMb: 3 },
     });
-    this.#worker.on("message", (message: NetReport) => {
+    this.#worker.on("message", (message: NetReport | Reply<never>) => {
       heard();
-      if (message.type === "reply") this.#reply(message.id, message.value);
+      if (message.type === "reply") this.take(message);
       else report(message);
     });
     this.#worker.on("error", (error: Error) => crashed(error));
@@ -40,23 +34,7 @@ export class NetThread {
     this.#worker.postMessage(command);
   }
 
-  request<T extends NetRequest["type"]>(
-    request: Extract<NetRequest, { type: T }>,
-  ): Promise<NetReplies[T]> {
-    const id = this.#nextId++;
-    return new Promise((resolve) => {
-      this.#requests.set(id, (value) => resolve(value as NetReplies[T]));
-      this.send({ type: "request", id, request });
-    });
-  }
-
   terminate(): Promise<number> {
     return this.#worker.terminate();
-  }
-
-  #reply(id: number, value: unknown): void {
-    const resolve = this.#requests.get(id);
-    this.#requests.delete(id);
-    resolve?.(value);
   }
 }

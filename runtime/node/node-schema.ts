@@ -6,7 +6,7 @@ import { address } from "../../core/base/ids.ts";
 import type { LiveProcess } from "../live/host/live-process.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { KnownSchema } from "../readers/known-schema.ts";
-import type { ClusterRequest, MigrateReply, NetReport } from "../replication/net-messages.ts";
+import type { MigrateReply, NetReport } from "../replication/net-messages.ts";
 import { SchemaWatch } from "../replication/main-thread/schema-watch.ts";
 import { sharedStatements } from "../replication/unique-differences.ts";
 import type { LiveInfo } from "../service/live.ts";
@@ -15,6 +15,7 @@ import { namesAny } from "../service/schema-service.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { MemberList } from "./member-list.ts";
 import type { NetThread } from "./net-thread.ts";
+import type { OperatorCommand } from "../service/operator-command.ts";
 
 export interface NodeSchemaOptions {
   readonly known: KnownSchema;
@@ -38,8 +39,8 @@ export class NodeSchema {
     const { known, net, members, log } = options;
     this.differences = new SchemaWatch({
       own: () => sharedStatements(known.now.statements),
-      ask: (peer) => net.request({ type: "askSchema", peer }),
-      hint: (peer) => void net.request({ type: "hintSchema", peer }),
+      ask: (peer) => net.call("askSchema", peer),
+      hint: (peer) => void net.call("hintSchema", peer),
       peers: () => members.here(options.address()),
       nameOf: (peer) => members.node(address(peer))?.name ?? peer,
       isHere: (peer) => members.isHere(peer),
@@ -56,7 +57,7 @@ export class NodeSchema {
 
   /** Applies the node's own schema files, all or nothing. */
   async migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
-    const reply = await this.#options.net.request({ type: "migrate", schema });
+    const reply = await this.#options.net.call("migrate", schema);
     if (reply.type === "migrated") this.take(reply.schema, reply.changed);
     return reply;
   }
@@ -64,20 +65,20 @@ export class NodeSchema {
   /** @throws ServiceError */
   async plan(schema: readonly SchemaSource[]): Promise<SchemaPlan> {
     const { net, members } = this.#options;
-    const reply = await net.request({ type: "planSchema", schema });
+    const reply = await net.call("planSchema", schema);
     if (reply.type === "refused") throw new ServiceError("schema_refused", reply.why);
     const { plan } = reply;
-    const { told, silent } = await net.request({ type: "askLive", names: plan.touched });
+    const { told, silent } = await net.call("askLive", plan.touched);
     const all = members.all();
     const nameOf = (peer: string): string => all.find(({ addr }) => addr === peer)?.name ?? peer;
     const queries = told.map(({ peer, id, sql }) => ({ node: nameOf(peer), id, sql }));
     return { ...plan, elsewhere: { queries, silent: silent.map(nameOf) } };
   }
 
-  /** Changes the schema of the whole cluster. @returns one line per change @throws ServiceError */
-  async change(request: ClusterRequest): Promise<readonly string[]> {
-    const reply = await this.#options.net.request(request);
-    if (reply.type === "refused") throw new ServiceError("schema_refused", this.#named(reply.why));
+  /** @returns one line per change made @throws ServiceError */
+  async operate(command: OperatorCommand): Promise<readonly string[]> {
+    const reply = await this.#options.net.call("operate", command);
+    if (reply.type === "refused") throw new ServiceError("schema_refused", this.#named(reply));
     this.take(reply.schema, reply.changed);
     // A client that got its answer must see the new tables, whichever process it reaches next.
     await this.#options.settled();
@@ -85,11 +86,13 @@ export class NodeSchema {
   }
 
   /** The store knows other nodes only by their ids. */
-  #named(why: string): string {
-    return why.replace(/the node with id (\w+)( \(.*?\))?/, (text, id: string) => {
-      const member = this.#options.members.all().find(({ actorId }) => actorId?.startsWith(id));
-      return member === undefined ? text : `node ${member.name} (${member.addr})`;
-    });
+  #named({ why, mentions = null }: Extract<MigrateReply, { type: "refused" }>): string {
+    if (mentions === null) return why;
+    const { id, text } = mentions;
+    const member = this.#options.members.all().find(({ actorId }) => actorId?.startsWith(id));
+    return member === undefined
+      ? why
+      : why.split(text).join(`node ${member.name} (${member.addr})`);
   }
 
   /** Answers a peer that plans a schema change and asks which live queries here it affects. */

@@ -73,6 +73,7 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
     },
     counters: {
       ...net.counters,
+      rebuilds_total: rebuilds,
       begun_anew_total: rebuilds,
       net_loop_delay_p99_seconds: net.loopDelay.p99 / 1000,
       net_loop_delay_max_seconds: net.loopDelay.max / 1000,

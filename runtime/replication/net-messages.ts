@@ -8,17 +8,10 @@ import type { SocketKey } from "../process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { LiveQuery } from "../../core/wire/host-messages.ts";
-import type { LiveAnswers } from "./thread/peers/live-questions.ts";
-import type { StoredSchema, StoreInfo } from "../writer/messages.ts";
-import type {
-  CanaryOrder,
-  MemberInfo,
-  NodeStatus,
-  PeersWanted,
-  SchemaChangeOptions,
-  SchemaUndoOptions,
-  SchemaPlan,
-} from "../service/node-service.ts";
+import type { Call } from "../process/rpc.ts";
+import type { NetRequests } from "./thread/net-requests.ts";
+import type { Mention, StoredSchema, StoreInfo } from "../writer/messages.ts";
+import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
 
 /** What the network thread is started with. */
 export interface NetOptions {
@@ -71,47 +64,25 @@ export interface NetStatus
   readonly loopDelay: { readonly p99: number; readonly max: number };
 }
 
-/** Sent with an id, and answered by a `reply` with the same id. */
-export type NetRequest =
-  | {
-      readonly type: "waitApplied";
-      readonly actor: string;
-      readonly version: number;
-      readonly timeoutMs: number;
-    }
-  | {
-      readonly type: "waitPeers";
-      readonly version: number;
-      readonly peers: PeersWanted;
-      readonly timeoutMs: number;
-      readonly author: string | undefined;
-    }
-  | { readonly type: "status" }
-  | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
-  | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
-  | {
-      readonly type: "changeSchema";
-      readonly schema: readonly SchemaSource[];
-      readonly options: SchemaChangeOptions;
-    }
-  | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
-  | { readonly type: "adoptRows" }
-  | { readonly type: "orderCanary"; readonly order: CanaryOrder }
-  | { readonly type: "check" }
-  | { readonly type: "rotate"; readonly tls: TransportTls }
-  | { readonly type: "askSchema"; readonly peer: string }
-  | { readonly type: "hintSchema"; readonly peer: string }
-  | { readonly type: "askLive"; readonly names: readonly string[] }
-  | { readonly type: "ping" };
-
-/** Requests whose changes apply to the whole cluster. */
-export type ClusterRequest = Extract<
-  NetRequest,
-  { type: "changeSchema" | "undoSchema" | "adoptRows" | "orderCanary" }
+/** The methods of `NetRequests` that the main thread calls. */
+export type NetCalls = Pick<
+  NetRequests,
+  | "waitApplied"
+  | "waitPeers"
+  | "status"
+  | "migrate"
+  | "planSchema"
+  | "operate"
+  | "check"
+  | "rotate"
+  | "askSchema"
+  | "hintSchema"
+  | "askLive"
+  | "writerBusyMs"
 >;
 
 export type NetCommand =
-  | { readonly type: "request"; readonly id: number; readonly request: NetRequest }
+  | Call<NetCalls>
   | { readonly type: "trace"; readonly wanted: boolean }
   /** The requested snapshot is ready, or `why` says why it failed. */
   | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
@@ -128,26 +99,6 @@ export type NetCommand =
   | { readonly type: "restartStore"; readonly why: string }
   | { readonly type: "stop"; readonly graceMs: number };
 
-export interface NetReplies {
-  readonly waitApplied: boolean;
-  readonly waitPeers: { readonly wanted: number; readonly applied: number };
-  readonly status: NetStatus;
-  readonly migrate: MigrateReply;
-  readonly planSchema: PlanReply;
-  readonly changeSchema: MigrateReply;
-  readonly undoSchema: MigrateReply;
-  readonly adoptRows: MigrateReply;
-  readonly orderCanary: MigrateReply;
-  readonly check: readonly { readonly where: string; readonly what: string }[];
-  /** Why the new certificates were refused; null if they are in use. */
-  readonly rotate: string | null;
-  /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
-  readonly askSchema: readonly string[] | null;
-  readonly hintSchema: null;
-  readonly askLive: LiveAnswers;
-  readonly ping: { readonly storeBusyMs: number };
-}
-
 export type MigrateReply =
   | {
       readonly type: "migrated";
@@ -156,7 +107,7 @@ export type MigrateReply =
       /** What was done, a line each. */
       readonly news: readonly string[];
     }
-  | { readonly type: "refused"; readonly why: string };
+  | { readonly type: "refused"; readonly why: string; readonly mentions?: Mention | null };
 
 export type PlanReply =
   | { readonly type: "planned"; readonly plan: SchemaPlan }
@@ -225,7 +176,6 @@ export type NetReport =
       readonly id: number;
       readonly names: readonly string[];
     }
-  | { readonly type: "reply"; readonly id: number; readonly value: unknown }
   | { readonly type: "members"; readonly list: readonly MemberInfo[] }
   | { readonly type: "forgotten"; readonly addr: string }
   | { readonly type: "rtts"; readonly list: readonly (readonly [addr: string, rttMs: number])[] }

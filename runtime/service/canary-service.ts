@@ -12,11 +12,11 @@ export interface CanaryRequest extends Omit<CanaryOrder, "first"> {
   readonly first: readonly string[] | null;
 }
 
-/** @returns one line per action taken @throws ServiceError */
-export async function orderCanary(
+/** @throws ServiceError */
+export function canaryOrderOf(
   node: NodeService,
   { order, tables, first, after = null }: CanaryRequest,
-): Promise<readonly string[]> {
+): CanaryOrder {
   const known = new Set(node.schema().tables.map(foldCase));
   const unknown = tables.find((table) => !known.has(foldCase(table)));
   if (unknown !== undefined) {
@@ -27,12 +27,12 @@ export async function orderCanary(
     throw new ServiceError("bad_parameter", `first belongs to the order start, not to ${order}`);
   if (order !== "start" && after !== null)
     throw new ServiceError("bad_parameter", `after belongs to the order start, not to ${order}`);
-  return await node.orderCanary({
+  return {
     order,
     tables,
     first: order === "start" ? chooseCanaryNodes(node, first) : [],
     after,
-  });
+  };
 }
 
 /** @throws ServiceError */

@@ -9,9 +9,9 @@ import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
-import type { SchemaChangeOptions, SchemaUndoOptions } from "./node-service.ts";
+import type { OperatorCommand } from "./operator-command.ts";
 import { reportOf, type SchemaReport } from "./schema-service.ts";
-import { type CanaryRequest, orderCanary } from "./canary-service.ts";
+import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
@@ -387,32 +387,14 @@ export class ClientService {
     return await reportOf(this.node, schema);
   }
 
-  /** @returns one line per change @throws ServiceError */
-  async changeSchema(
+  /** @returns one line per change made @throws ServiceError */
+  async operate(
     caller: Caller,
-    schema: readonly SchemaSource[],
-    options: SchemaChangeOptions,
+    command: OperatorCommand | { readonly type: "orderCanary"; readonly order: CanaryRequest },
   ): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
-    return await this.node.changeSchema(schema, options);
-  }
-
-  /** Undoes the last schema change, whoever made it. @throws ServiceError */
-  async undoSchema(caller: Caller, options: SchemaUndoOptions): Promise<readonly string[]> {
-    this.permissions.access(caller, "admin");
-    return await this.node.undoSchema(options);
-  }
-
-  /** Takes over rows that wait for a node that rebuilt their table and is gone. @throws ServiceError */
-  async adoptRows(caller: Caller): Promise<readonly string[]> {
-    this.permissions.access(caller, "admin");
-    return await this.node.adoptRows();
-  }
-
-  /** Starts, releases or stops a canary rollout for tables. @returns one line per action taken @throws ServiceError */
-  async orderCanary(caller: Caller, request: CanaryRequest): Promise<readonly string[]> {
-    this.permissions.access(caller, "admin");
-    return await orderCanary(this.node, request);
+    if (command.type !== "orderCanary") return await this.node.operate(command);
+    return await this.node.operate({ ...command, order: canaryOrderOf(this.node, command.order) });
   }
 
   /** Reloads the configuration, including the schema files. @returns one line per change */

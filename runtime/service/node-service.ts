@@ -6,6 +6,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { LiveQueries } from "./live.ts";
+import type { OperatorCommand } from "./operator-command.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
@@ -397,17 +398,8 @@ export interface NodeService {
   onTrace(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void;
   /** Reports what changing the whole cluster to this schema would do. @throws ServiceError */
   planSchema(schema: readonly SchemaSource[]): Promise<SchemaPlan>;
-  /** Changes the whole cluster to this schema. @returns one line per change @throws ServiceError */
-  changeSchema(
-    schema: readonly SchemaSource[],
-    options: SchemaChangeOptions,
-  ): Promise<readonly string[]>;
-  /** Undoes the last schema change, whoever made it. @throws ServiceError */
-  undoSchema(options: SchemaUndoOptions): Promise<readonly string[]>;
-  /** Takes over rows that wait for a node that rebuilt their table and is gone. @throws ServiceError */
-  adoptRows(): Promise<readonly string[]>;
-  /** @returns one line per action taken @throws ServiceError */
-  orderCanary(order: CanaryOrder): Promise<readonly string[]>;
+  /** @returns one line per change made @throws ServiceError */
+  operate(command: OperatorCommand): Promise<readonly string[]>;
   backup(path: string): Promise<void>;
   /** Re-reads schema, tokens, certificates and log level. @returns what changed, a line each. */
   reload(): Promise<readonly string[]>;

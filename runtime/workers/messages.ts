@@ -1,6 +1,6 @@
 /**
  * Messages on the pipe between the main process and an API worker. A worker answers by itself whatever it can read from
- * the database, and asks the main process for the rest (`Asks`).
+ * the database, and asks the main process for the rest (`MainCalls`).
  */
 import type { ApiConfig, NodeConfig, TokenConfig } from "../config/node-config.ts";
 import type { ClientTimeouts } from "../http/server/client-timeouts.ts";
@@ -10,7 +10,7 @@ import type { CountedMetrics } from "../observe/metrics.ts";
 import type { SpanOptions } from "../observe/spans.ts";
 import type {
   LiveEvent,
-  LiveInfo,
+  LiveQueries,
   LiveRequest,
   LiveStart,
   LiveSubscription,
@@ -18,17 +18,13 @@ import type {
   ShownTables,
 } from "../service/live.ts";
 import type {
-  CanaryOrder,
   MemberInfo,
   NodeService,
-  NodeStatus,
-  PeersWanted,
   SchemaInfo,
-  SchemaPlan,
-  SchemaUndoOptions,
   TransactRequest,
 } from "../service/node-service.ts";
 import type { PlainError, PlainResult } from "../service/result.ts";
+import type { Call, Reply } from "../process/rpc.ts";
 
 export interface WorkerOptions {
   /** The database. */
@@ -63,55 +59,23 @@ export type SinkNumber = number;
 
 export type Found = Omit<LiveSubscription, "stop">;
 
-interface Asked<Given, Got> {
-  readonly given: Given;
-  readonly got: Got;
+/** The calls that differ from those of `NodeService`, because callbacks and errors cannot cross the pipe. */
+export interface AdaptedCalls extends Pick<LiveQueries, "find" | "list"> {
+  /** @param ticket names the transaction in a `withdraw` message */
+  transact(
+    request: Omit<TransactRequest, "withdrawal">,
+    ticket: number,
+  ): Promise<{ readonly result: PlainResult; readonly actorId: string }>;
+  facts(): NodeFacts;
+  /** The metrics of the whole node, in Prometheus' text format. */
+  metrics(): Promise<string>;
+  subscribe(request: LiveRequest, start: LiveStart, sink: SinkNumber): Promise<Found>;
+  resume(id: string, start: LiveStart, sink: SinkNumber): Promise<Found>;
+  watch(table: string, from: number | null, sink: SinkNumber): Promise<Found>;
 }
 
-export interface Asks {
-  readonly transact: Asked<
-    Omit<TransactRequest, "withdrawal">,
-    { readonly result: PlainResult; readonly actorId: string }
-  >;
-  readonly waitApplied: Asked<Parameters<NodeService["waitApplied"]>, boolean>;
-  readonly waitPeers: Asked<
-    readonly [version: number, peers: PeersWanted, timeoutMs: number, author?: string],
-    { readonly wanted: number; readonly applied: number }
-  >;
-  readonly facts: Asked<null, NodeFacts>;
-  readonly status: Asked<null, NodeStatus>;
-  readonly metrics: Asked<null, string>;
-  readonly planSchema: Asked<Parameters<NodeService["planSchema"]>[0], SchemaPlan>;
-  readonly changeSchema: Asked<Parameters<NodeService["changeSchema"]>, readonly string[]>;
-  readonly undoSchema: Asked<SchemaUndoOptions, readonly string[]>;
-  readonly adoptRows: Asked<null, readonly string[]>;
-  readonly orderCanary: Asked<CanaryOrder, readonly string[]>;
-  readonly backup: Asked<string, null>;
-  readonly reload: Asked<null, readonly string[]>;
-  readonly subscribe: Asked<
-    { readonly request: LiveRequest; readonly start: LiveStart; readonly sink: SinkNumber },
-    Found
-  >;
-  readonly resume: Asked<
-    { readonly id: string; readonly start: LiveStart; readonly sink: SinkNumber },
-    Found
-  >;
-  readonly watch: Asked<
-    { readonly table: string; readonly from: number | null; readonly sink: SinkNumber },
-    Found
-  >;
-  readonly find: Asked<string, LiveRequest | null>;
-  readonly list: Asked<null, readonly LiveInfo[]>;
-}
-
-export type Ask = {
-  [What in keyof Asks]: {
-    readonly type: "ask";
-    readonly call: number;
-    readonly what: What;
-    readonly given: Asks[What]["given"];
-  };
-}[keyof Asks];
+/** Every other method of the node is called as it is. */
+export type MainCalls = AdaptedCalls & Omit<NodeService, keyof AdaptedCalls>;
 
 /** An event for subscribers. All its recipients share the same object. */
 export type Told = LiveEvent | ShownTables | readonly RowUpdate[];
@@ -131,9 +95,9 @@ export interface WorkerUse {
 export type ToMain =
   /** The worker is ready for connections. */
   | { readonly type: "up" }
-  | Ask
+  | Call<MainCalls>
   /** Cancels a requested transaction if it has not started. */
-  | { readonly type: "withdraw"; readonly call: number }
+  | { readonly type: "withdraw"; readonly ticket: number }
   | {
       readonly type: "trace";
       readonly sink: SinkNumber;
@@ -150,8 +114,7 @@ export type ToMain =
 
 export type ToWorker =
   | { readonly type: "open"; readonly options: WorkerOptions }
-  | { readonly type: "got"; readonly call: number; readonly got: Asks[keyof Asks]["got"] }
-  | { readonly type: "failed"; readonly call: number; readonly error: PlainError }
+  | Reply<PlainError>
   | { readonly type: "facts"; readonly facts: NodeFacts }
   | { readonly type: "member"; readonly member: MemberInfo }
   | { readonly type: "schema"; readonly schema: SchemaInfo }

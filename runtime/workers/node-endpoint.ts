@@ -3,20 +3,14 @@ import { type NodeService, ServiceError, Withdrawal } from "../service/node-serv
 import { plainError, type PlainResult } from "../service/result.ts";
 import { LiveEndpoint } from "./live-endpoint.ts";
 import {
-  type Ask,
-  type Asks,
+  type AdaptedCalls,
   factsOf,
+  type MainCalls,
   type SinkNumber,
   type ToMain,
   type ToWorker,
 } from "./messages.ts";
-
-type Answers = {
-  readonly [What in keyof Asks]: (
-    given: Asks[What]["given"],
-    call: number,
-  ) => Asks[What]["got"] | Promise<Asks[What]["got"]>;
-};
+import { answerCall } from "../process/rpc.ts";
 
 export interface NodeEndpointOptions {
   readonly node: NodeService;
@@ -29,8 +23,8 @@ export class NodeEndpoint {
   readonly #node: NodeService;
   readonly #send: (message: ToWorker) => void;
   readonly #live: LiveEndpoint;
-  readonly #answers: Answers;
-  /** Running transactions, by call id. */
+  readonly #adapted: AdaptedCalls;
+  /** Running transactions, by ticket. */
   readonly #withdrawals = new Map<number, Withdrawal>();
   /** Active trace subscriptions, each with the function that stops it. */
   readonly #traces = new Map<SinkNumber, () => void>();
@@ -41,34 +35,25 @@ export class NodeEndpoint {
     this.#send = send;
     const live = new LiveEndpoint(send);
     this.#live = live;
-    this.#answers = {
-      transact: async (given, call) => {
+    this.#adapted = {
+      transact: async (request, ticket) => {
         const withdrawal = new Withdrawal();
-        this.#withdrawals.set(call, withdrawal);
-        const result = await node.transact({ ...given, withdrawal });
-        const plain: PlainResult =
-          result.type === "failed" ? { ...result, error: plainError(result.error) } : result;
-        return { result: plain, actorId: node.actorId };
+        this.#withdrawals.set(ticket, withdrawal);
+        try {
+          const result = await node.transact({ ...request, withdrawal });
+          const plain: PlainResult =
+            result.type === "failed" ? { ...result, error: plainError(result.error) } : result;
+          return { result: plain, actorId: node.actorId };
+        } finally {
+          this.#withdrawals.delete(ticket);
+        }
       },
-      waitApplied: (given) => node.waitApplied(...given),
-      waitPeers: (given) => node.waitPeers(...given),
       facts: () => factsOf(node),
-      status: () => node.status(),
       metrics,
-      planSchema: (schema) => node.planSchema(schema),
-      changeSchema: (given) => node.changeSchema(...given),
-      undoSchema: (options) => node.undoSchema(options),
-      adoptRows: () => node.adoptRows(),
-      orderCanary: (order) => node.orderCanary(order),
-      backup: async (path) => {
-        await node.backup(path);
-        return null;
-      },
-      reload: () => node.reload(),
-      subscribe: ({ request, start, sink }) =>
+      subscribe: (request, start, sink) =>
         live.follow(sink, (to, left) => node.live.subscribe(request, start, to, left)),
-      resume: ({ id, start, sink }) => live.follow(sink, (to) => node.live.resume(id, start, to)),
-      watch: ({ table, from, sink }) => live.follow(sink, (to) => node.live.watch(table, from, to)),
+      resume: (id, start, sink) => live.follow(sink, (to) => node.live.resume(id, start, to)),
+      watch: (table, from, sink) => live.follow(sink, (to) => node.live.watch(table, from, to)),
       find: (id) => node.live.find(id),
       list: () => node.live.list(),
     };
@@ -83,12 +68,14 @@ export class NodeEndpoint {
   /** @returns false if the message is not for this endpoint. */
   take(message: ToMain): boolean {
     switch (message.type) {
-      case "ask":
-        void this.#answer(message);
+      case "call": {
+        const target = message.name in this.#adapted ? this.#adapted : this.#node;
+        answerCall(target as MainCalls, message, this.#send, plainError);
         return true;
+      }
       case "withdraw": {
         const why = new ServiceError("refused", "the request was cancelled");
-        this.#withdrawals.get(message.call)?.withdraw(why);
+        this.#withdrawals.get(message.ticket)?.withdraw(why);
         return true;
       }
       case "trace":
@@ -107,20 +94,6 @@ export class NodeEndpoint {
         return true;
       default:
         return false;
-    }
-  }
-
-  async #answer({ call, what, given }: Ask): Promise<void> {
-    try {
-      const answer = this.#answers[what] as (
-        given: Ask["given"],
-        call: number,
-      ) => Promise<Asks[keyof Asks]["got"]>;
-      this.#send({ type: "got", call, got: await answer(given, call) });
-    } catch (error) {
-      this.#send({ type: "failed", call, error: plainError(error) });
-    } finally {
-      this.#withdrawals.delete(call);
     }
   }
 

@@ -12,9 +12,9 @@ import type {
   UpdateSink,
 } from "../service/live.ts";
 import { onAbortDuring } from "../service/on-abort.ts";
-import { errorOf } from "../service/result.ts";
-import type { Calls } from "./calls.ts";
-import type { Found, SinkNumber, Told, ToMain, ToWorker } from "./messages.ts";
+import { errorOf, type PlainError } from "../service/result.ts";
+import type { Calls } from "../process/rpc.ts";
+import type { Found, MainCalls, SinkNumber, Told, ToMain, ToWorker } from "./messages.ts";
 
 /** Delivers events to one subscriber in order, and asks the main process to wait while it is behind. */
 class Listener {
@@ -65,14 +65,18 @@ function tell(sink: LiveSink, told: LiveEvent | ShownTables): void | Promise<voi
 }
 
 export class RemoteLive implements LiveQueries {
-  readonly #calls: Calls;
+  readonly #calls: Calls<MainCalls, PlainError>;
   readonly #send: (message: ToMain) => void;
   readonly #listeners = new Map<SinkNumber, Listener>();
   /** The changes of pace that have not been reported yet. */
   #behind = new Map<SinkNumber, boolean>();
   readonly #nextSink: () => SinkNumber;
 
-  constructor(calls: Calls, send: (message: ToMain) => void, nextSink: () => SinkNumber) {
+  constructor(
+    calls: Calls<MainCalls, PlainError>,
+    send: (message: ToMain) => void,
+    nextSink: () => SinkNumber,
+  ) {
     this.#calls = calls;
     this.#send = send;
     this.#nextSink = nextSink;
@@ -87,7 +91,7 @@ export class RemoteLive implements LiveQueries {
     return this.#follow(
       (told) => tell(sink, told as LiveEvent | ShownTables),
       sink,
-      (number) => this.#calls.ask("subscribe", { request, start, sink: number }),
+      (number) => this.#calls.call("subscribe", request, start, number),
       signal,
     );
   }
@@ -96,7 +100,7 @@ export class RemoteLive implements LiveQueries {
     return this.#follow(
       (told) => tell(sink, told as LiveEvent | ShownTables),
       sink,
-      (number) => this.#calls.ask("resume", { id, start, sink: number }),
+      (number) => this.#calls.call("resume", id, start, number),
     );
   }
 
@@ -104,16 +108,16 @@ export class RemoteLive implements LiveQueries {
     return this.#follow(
       (told) => sink.take(told as readonly RowUpdate[]),
       sink,
-      (number) => this.#calls.ask("watch", { table, from, sink: number }),
+      (number) => this.#calls.call("watch", table, from, number),
     );
   }
 
   find(id: string): Promise<LiveRequest | null> {
-    return this.#calls.ask("find", id);
+    return this.#calls.call("find", id);
   }
 
   list(): Promise<readonly LiveInfo[]> {
-    return this.#calls.ask("list", null);
+    return this.#calls.call("list");
   }
 
   async #follow(

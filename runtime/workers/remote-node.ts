@@ -6,28 +6,21 @@ import { InlineReader } from "../readers/inline-reader.ts";
 import { KnownSchema } from "../readers/known-schema.ts";
 import { ReaderPool } from "../readers/reader-pool.ts";
 import {
-  type CanaryOrder,
   type ChangeFilter,
   type MemberInfo,
   type NodeService,
-  type NodeStatus,
-  type PeersWanted,
   type QueryRequest,
   type QueryResult,
-  type SchemaChangeOptions,
-  type SchemaUndoOptions,
   type SchemaInfo,
-  type SchemaPlan,
   ServiceError,
   type Statement,
   type TransactRequest,
   type TransactResult,
   type WholeResult,
 } from "../service/node-service.ts";
-import { resultOf } from "../service/result.ts";
-import type { SchemaSource } from "../store/sql/schema-source.ts";
-import { Calls } from "./calls.ts";
-import type { NodeFacts, SinkNumber, ToMain, ToWorker } from "./messages.ts";
+import { errorOf, type PlainError, resultOf } from "../service/result.ts";
+import { Calls } from "../process/rpc.ts";
+import type { MainCalls, NodeFacts, SinkNumber, ToMain, ToWorker } from "./messages.ts";
 import { RemoteLive } from "./remote-live.ts";
 
 /** A worker's readers are stopped after this much idle time, because there may be many workers. */
@@ -37,7 +30,7 @@ const leastReaders = 2;
 
 export class RemoteNode implements NodeService {
   readonly live: RemoteLive;
-  readonly #calls: Calls;
+  readonly #calls = new Calls<MainCalls, PlainError>((call) => this.#send(call), errorOf);
   readonly #send: (message: ToMain) => void;
   readonly #inlineReader: InlineReader;
   readonly #schema: KnownSchema;
@@ -46,6 +39,7 @@ export class RemoteNode implements NodeService {
   readonly #memberListeners = new Set<(member: MemberInfo) => void>();
   readonly #traces = new Map<SinkNumber, (line: string) => void>();
   #lastSink = 0;
+  #lastTicket = 0;
   #isStopping = false;
   /** This worker's current limit on reader processes. */
   #maxReaders = leastReaders;
@@ -56,7 +50,6 @@ export class RemoteNode implements NodeService {
 
   constructor(path: string, send: (message: ToMain) => void) {
     this.#send = send;
-    this.#calls = new Calls(send);
     this.live = new RemoteLive(this.#calls, send, () => ++this.#lastSink);
     this.#inlineReader = new InlineReader(path);
     this.#schema = new KnownSchema(this.#inlineReader);
@@ -80,8 +73,7 @@ export class RemoteNode implements NodeService {
     // The message may announce a commit, and a client that hears of it must be able to read it.
     this.#inlineReader.refresh();
     switch (message.type) {
-      case "got":
-      case "failed":
+      case "reply":
         this.#calls.take(message);
         return true;
       case "tell":
@@ -159,8 +151,23 @@ export class RemoteNode implements NodeService {
 
   // Forwarded to the main process
 
-  async transact({ withdrawal, ...given }: TransactRequest): Promise<TransactResult> {
-    const { result, actorId } = await this.#calls.ask("transact", given, withdrawal);
+  readonly waitApplied = this.#calls.method("waitApplied");
+  readonly waitPeers = this.#calls.method("waitPeers");
+  readonly status = this.#calls.method("status");
+  readonly metrics = this.#calls.method("metrics");
+  readonly planSchema = this.#calls.method("planSchema");
+  readonly operate = this.#calls.method("operate");
+  readonly backup = this.#calls.method("backup");
+  readonly reload = this.#calls.method("reload");
+
+  async transact({ withdrawal, ...request }: TransactRequest): Promise<TransactResult> {
+    const ticket = ++this.#lastTicket;
+    const answered = this.#calls.call("transact", request, ticket);
+    if (withdrawal !== undefined) {
+      withdrawal.withdrawn = () => this.#send({ type: "withdraw", ticket });
+      if (withdrawal.why !== null) withdrawal.withdrawn();
+    }
+    const { result, actorId } = await answered;
     // The returned version belongs to this actor, which may have changed.
     this.actorId = actorId;
     const told = resultOf(result);
@@ -168,62 +175,8 @@ export class RemoteNode implements NodeService {
     return told;
   }
 
-  waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean> {
-    return this.#calls.ask("waitApplied", [actorId, version, timeoutMs]);
-  }
-
-  waitPeers(
-    version: number,
-    peers: PeersWanted,
-    timeoutMs: number,
-    author?: string,
-  ): Promise<{ readonly wanted: number; readonly applied: number }> {
-    const asked = [version, peers, timeoutMs] as const;
-    return this.#calls.ask("waitPeers", author === undefined ? asked : [...asked, author]);
-  }
-
   async renew(): Promise<void> {
-    this.#applyFacts(await this.#calls.ask("facts", null));
-  }
-
-  status(): Promise<NodeStatus> {
-    return this.#calls.ask("status", null);
-  }
-
-  /** The metrics of the whole node, in Prometheus' text format. */
-  metrics(): Promise<string> {
-    return this.#calls.ask("metrics", null);
-  }
-
-  planSchema(schema: readonly SchemaSource[]): Promise<SchemaPlan> {
-    return this.#calls.ask("planSchema", schema);
-  }
-
-  changeSchema(
-    schema: readonly SchemaSource[],
-    options: SchemaChangeOptions,
-  ): Promise<readonly string[]> {
-    return this.#calls.ask("changeSchema", [schema, options]);
-  }
-
-  undoSchema(options: SchemaUndoOptions): Promise<readonly string[]> {
-    return this.#calls.ask("undoSchema", options);
-  }
-
-  adoptRows(): Promise<readonly string[]> {
-    return this.#calls.ask("adoptRows", null);
-  }
-
-  orderCanary(order: CanaryOrder): Promise<readonly string[]> {
-    return this.#calls.ask("orderCanary", order);
-  }
-
-  async backup(path: string): Promise<void> {
-    await this.#calls.ask("backup", path);
-  }
-
-  reload(): Promise<readonly string[]> {
-    return this.#calls.ask("reload", null);
+    this.#applyFacts(await this.#calls.call("facts"));
   }
 
   onTrace(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void {

@@ -13,13 +13,8 @@ import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts"
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
-import type {
-  CanaryInfo,
-  CanaryOrder,
-  SchemaChangeOptions,
-  SchemaPlan,
-  SchemaUndoOptions,
-} from "../service/node-service.ts";
+import type { CanaryInfo, SchemaPlan } from "../service/node-service.ts";
+import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
 
 export interface OpenStore {
@@ -85,18 +80,9 @@ export type StoreCommand =
   /** Sign with another key. */
   | { readonly type: "rekey"; readonly signing: SigningKey }
   | { readonly type: "migrate"; readonly schema: readonly SchemaSource[] }
-  /** Undo the last schema change that is still in effect. */
-  | { readonly type: "undoSchema"; readonly options: SchemaUndoOptions }
-  /** Take over rows that wait for a node that rebuilt their table and is gone. */
-  | { readonly type: "adoptRows" }
+  | { readonly type: "operate"; readonly command: OperatorCommand }
   /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
-  | {
-      readonly type: "changeSchema";
-      readonly schema: readonly SchemaSource[];
-      readonly options: SchemaChangeOptions;
-    }
-  | { readonly type: "orderCanary"; readonly order: CanaryOrder }
   /** Move to this region, unless the node has written to its current one after version `upTo`. */
   | { readonly type: "enterRegion"; readonly region: string; readonly upTo: number }
   /**
@@ -277,6 +263,13 @@ export type StoreAnswer =
       readonly type: "failed";
       readonly why: string;
       readonly code: "schema" | "open" | "damaged" | "disk" | "bug";
+      readonly mentions?: Mention | null;
     };
+
+/** A node that a message refers to: a prefix of its actor id, and the words that the main thread replaces by its name. */
+export interface Mention {
+  readonly id: string;
+  readonly text: string;
+}
 
 export type FailedAnswer = Extract<StoreAnswer, { type: "failed" }>;

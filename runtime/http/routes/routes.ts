@@ -168,10 +168,14 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
     const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
     return { plan: state, ...report };
   };
+  const operate = async (
+    request: Parameters<Handler>[0],
+    command: Parameters<typeof ctx.service.operate>[1],
+  ): Promise<object> => ({ changes: await ctx.service.operate(callerOf(request), command) });
   const apply: Handler = async (request) => {
     const { files, plan: made, allow_destructive: destructive } = jsonBody(request, schemaBody);
     const options = { state: made ?? null, destructive: destructive ?? false };
-    return { changes: await ctx.service.changeSchema(callerOf(request), files, options) };
+    return await operate(request, { type: "changeSchema", schema: files, options });
   };
   const undo: Handler = async (request) => {
     const body = jsonBody(request, undoBody);
@@ -180,15 +184,12 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
       incomplete: body.allow_incomplete ?? false,
       change: body.change ?? null,
     };
-    return { changes: await ctx.service.undoSchema(callerOf(request), options) };
+    return await operate(request, { type: "undoSchema", options });
   };
-  const adopt: Handler = async (request) => ({
-    changes: await ctx.service.adoptRows(callerOf(request)),
-  });
+  const adopt: Handler = (request) => operate(request, { type: "adoptRows" });
   const canary: Handler = async (request) => {
     const { order, tables, first = null, after = null } = jsonBody(request, canaryBody);
-    const asked = { order, tables, first, after };
-    return { changes: await ctx.service.orderCanary(callerOf(request), asked) };
+    return await operate(request, { type: "orderCanary", order: { order, tables, first, after } });
   };
   post(app, "/v1/canary", schemas.canary, canary, "admin");
   post(app, "/v1/schema/undo", schemas.schemaUndo, undo, "admin");

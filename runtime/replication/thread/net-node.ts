@@ -33,6 +33,7 @@ import { ofPeers, StoreFailures } from "../store-failures.ts";
 import { StoreUpkeep } from "./store-upkeep.ts";
 import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal, isRefusal } from "./peers/other-cluster.ts";
+import { answerCall, type Reply } from "../../process/rpc.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -68,7 +69,11 @@ export class NetNode {
   /** The latest identity epoch taken since startup. */
   #newestEpoch = 0;
 
-  constructor(options: NetOptions, report: (report: NetReport) => void, transport: OpenTransport) {
+  constructor(
+    options: NetOptions,
+    report: (report: NetReport | Reply<never>) => void,
+    transport: OpenTransport,
+  ) {
     this.#options = options;
     this.#reports = new Reports(report);
     this.#openTransport = transport;
@@ -165,10 +170,14 @@ export class NetNode {
 
   handle(command: NetCommand): void {
     switch (command.type) {
-      case "request":
-        void this.#requests.answer(command.request).then(
-          (value) => this.#reports.send({ type: "reply", id: command.id, value }),
-          (error: unknown) => this.#failWithBug(error),
+      case "call":
+        // These calls report expected failures in their results, so an error is a bug.
+        answerCall(
+          this.#requests,
+          command,
+          (reply) =>
+            "error" in reply ? this.#failWithBug(reply.error) : this.#reports.send(reply),
+          (error) => error,
         );
         break;
       case "trace":

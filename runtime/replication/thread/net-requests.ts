@@ -15,21 +15,17 @@ import type { JoinWatch } from "../../../core/wait/join-watch.ts";
 import type { WaitResult } from "../../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
-import { LiveQuestions } from "./peers/live-questions.ts";
+import { type LiveAnswers, LiveQuestions } from "./peers/live-questions.ts";
 import { LoopDelay } from "./monitoring/loop-delay.ts";
-import type {
-  ClusterRequest,
-  MigrateReply,
-  NetRequest,
-  NetStatus,
-  PlanReply,
-} from "../net-messages.ts";
+import type { MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
 import { netStatus, totals } from "./net-status.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Reports } from "./reports.ts";
 import { QuarantinedVersions } from "./quarantined-versions.ts";
 import { SchemaQuestions } from "./peers/schema-questions.ts";
 import { WaitHost } from "./wait-host.ts";
+import type { PeersWanted } from "../../service/node-service.ts";
+import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -42,8 +38,8 @@ export interface NodeParts {
 }
 
 const storeInfoKeptMs = 1000;
-/** How long a canary order waits for the other nodes to apply it. */
-const canaryKnownMs = 5000;
+/** How long an operator's command waits for the other nodes to apply it. */
+const awaitPeersMs = 5000;
 
 export class NetRequests {
   readonly loopDelay = new LoopDelay();
@@ -60,14 +56,15 @@ export class NetRequests {
   );
   snapshots: SnapshotExchange | null = null;
   readonly #parts: NodeParts;
-  readonly #rotate: (tls: TransportTls) => Promise<string | null>;
+  /** @returns why the new certificates were refused; null if they are in use */
+  readonly rotate: (tls: TransportTls) => Promise<string | null>;
   /** Null until the replica exists. */
   #waits: WaitHost | null = null;
   #info: { readonly at: number; readonly info: StoreInfo } | null = null;
 
   constructor(parts: NodeParts, rotate: (tls: TransportTls) => Promise<string | null>) {
     this.#parts = parts;
-    this.#rotate = rotate;
+    this.rotate = rotate;
   }
 
   start(host: ReplicaHost, join: JoinWatch): void {
@@ -83,39 +80,22 @@ export class NetRequests {
     this.#waits?.stop();
   }
 
-  answer(request: NetRequest): Promise<unknown> {
-    switch (request.type) {
-      case "waitApplied":
-        return this.#waitApplied(request.actor as ActorId, request.version, request.timeoutMs);
-      case "waitPeers":
-        return this.#waitPeers(request);
-      case "status":
-        return this.#status();
-      case "migrate":
-        return this.#migrate(request.schema);
-      case "planSchema":
-        return this.#planSchema(request.schema);
-      case "changeSchema":
-        return this.#changeSchema(request);
-      case "undoSchema":
-      case "adoptRows":
-        return this.#changeSchema(request);
-      case "orderCanary":
-        return this.#changeSchema(request);
-      case "check":
-        return this.#check();
-      case "rotate":
-        return this.#rotate(request.tls);
-      case "askSchema":
-        return this.schemas.ask(request.peer as Address);
-      case "hintSchema":
-        this.schemas.hint(request.peer as Address);
-        return Promise.resolve(null);
-      case "askLive":
-        return this.live.ask(this.#reachable(), request.names);
-      case "ping":
-        return Promise.resolve({ storeBusyMs: this.#parts.store?.busyMs ?? 0 });
-    }
+  /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
+  askSchema(peer: string): Promise<readonly string[] | null> {
+    return this.schemas.ask(peer as Address);
+  }
+
+  hintSchema(peer: string): void {
+    this.schemas.hint(peer as Address);
+  }
+
+  askLive(names: readonly string[]): Promise<LiveAnswers> {
+    return this.live.ask(this.#reachable(), names);
+  }
+
+  /** How long the writer process has been running its current command. */
+  writerBusyMs(): number {
+    return this.#parts.store?.busyMs ?? 0;
   }
 
   /** Handles a message on the `host` channel, outside the protocol. */
@@ -149,21 +129,22 @@ export class NetRequests {
     this.#waits?.moved(actor);
   }
 
-  async #waitApplied(actor: ActorId, version: number, timeoutMs: number): Promise<boolean> {
+  async waitApplied(author: string, version: number, timeoutMs: number): Promise<boolean> {
+    const actor = author as ActorId;
     return (await this.#waits?.wait({ actor, version, peers: null, timeoutMs }))?.applied === 1;
   }
 
-  async #waitPeers({
-    version,
-    peers,
-    timeoutMs,
-    author = this.#parts.host?.replica.actor,
-  }: Extract<NetRequest, { type: "waitPeers" }>): Promise<WaitResult> {
+  async waitPeers(
+    version: number,
+    peers: PeersWanted,
+    timeoutMs: number,
+    author: string | undefined = this.#parts.host?.replica.actor,
+  ): Promise<WaitResult> {
     const waited = this.#waits?.wait({ actor: author as ActorId, version, peers, timeoutMs });
     return (await waited) ?? { wanted: typeof peers === "number" ? peers : 1, applied: 0 };
   }
 
-  async #status(): Promise<NetStatus> {
+  async status(): Promise<NetStatus> {
     const info = await this.#storeInfo();
     const { host, store, transport } = this.#parts;
     return netStatus({
@@ -193,7 +174,7 @@ export class NetRequests {
     return this.#info?.info ?? null;
   }
 
-  async #migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
+  async migrate(schema: readonly SchemaSource[]): Promise<MigrateReply> {
     const answer = await this.#parts.store?.call({ type: "migrate", schema });
     if (answer?.type !== "migrated") return refused(answer);
     this.tookSchema(answer);
@@ -201,30 +182,29 @@ export class NetRequests {
     return { type: "migrated", schema: stored, changed, news };
   }
 
-  async #planSchema(schema: readonly SchemaSource[]): Promise<PlanReply> {
+  async planSchema(schema: readonly SchemaSource[]): Promise<PlanReply> {
     const answer = await this.#parts.store?.call({ type: "planSchema", schema });
     return answer?.type === "planned" ? answer : refused(answer);
   }
 
-  async #changeSchema(command: ClusterRequest): Promise<MigrateReply> {
+  async operate(command: OperatorCommand): Promise<MigrateReply> {
     const { store, host } = this.#parts;
-    const answer = await store?.call(command);
+    const answer = await store?.call({ type: "operate", command });
     if (answer?.type !== "schemaChanged") return refused(answer);
     this.tookSchema(answer);
     this.#info = null;
     for (const { chunks, summary } of answer.versions) host?.committed(chunks, summary);
     const { schema: stored, versions } = answer;
-    const known = command.type === "orderCanary" ? await this.#awaitPeersOfOrder(versions) : [];
+    const known = handlingOf[command.type].awaitsPeers ? await this.#awaitPeers(versions) : [];
     const news = [...answer.news, ...known];
     return { type: "migrated", schema: stored, changed: versions.length > 0, news };
   }
 
-  /** Waits for the other nodes to apply the order, and reports how many did, so that the operator can rely on it. */
-  async #awaitPeersOfOrder([order]: readonly CommittedVersion[]): Promise<readonly string[]> {
-    const version = order?.chunks[0]?.version;
+  /** Waits for the other nodes to apply a command, and reports how many did, so that the operator can rely on it. */
+  async #awaitPeers([first]: readonly CommittedVersion[]): Promise<readonly string[]> {
+    const version = first?.chunks[0]?.version;
     if (version === undefined) return [];
-    const request = { type: "waitPeers", version, peers: "all", author: undefined } as const;
-    const { wanted, applied } = await this.#waitPeers({ ...request, timeoutMs: canaryKnownMs });
+    const { wanted, applied } = await this.waitPeers(version, "all", awaitPeersMs);
     if (applied === wanted) return wanted === 0 ? [] : [`all ${wanted} other nodes know it`];
     return [
       `${applied} of ${wanted} other nodes know it; the rest follow once they can be reached`,
@@ -239,7 +219,7 @@ export class NetRequests {
     for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);
   }
 
-  async #check(): Promise<readonly { readonly where: string; readonly what: string }[]> {
+  async check(): Promise<readonly { readonly where: string; readonly what: string }[]> {
     const answer = await this.#parts.store?.call({ type: "check" });
     if (answer?.type === "checked") return answer.problems;
     const what = answer?.type === "failed" ? answer.why : "the store is closed";
@@ -248,8 +228,8 @@ export class NetRequests {
 }
 
 function refused(answer: StoreAnswer | undefined): Extract<MigrateReply, { type: "refused" }> {
-  const why = answer?.type === "failed" ? answer.why : "the store is closed";
-  return { type: "refused", why };
+  if (answer?.type !== "failed") return { type: "refused", why: "the store is closed" };
+  return { type: "refused", why: answer.why, mentions: answer.mentions ?? null };
 }
 
 function sealCounters(sealing: Sealing | null): Record<string, number> {

@@ -4,7 +4,7 @@ import { assert } from "../../../core/base/assert.ts";
 import { collect } from "../../process/idle-gc.ts";
 import { keepCodeOnceStarted } from "../../process/v8-options.ts";
 import { createTransport } from "../../transport/create-transport.ts";
-import type { NetCommand, NetOptions, NetReport } from "../net-messages.ts";
+import type { NetCommand, NetOptions } from "../net-messages.ts";
 import { NetNode } from "./net-node.ts";
 
 const port = parentPort;
@@ -14,7 +14,7 @@ assert(port !== null, "this file is the start of a worker thread");
 await collect();
 const node = new NetNode(
   workerData as NetOptions,
-  (report: NetReport) => port.postMessage(report),
+  (report) => port.postMessage(report),
   createTransport,
 );
 port.on("message", (command: NetCommand) => node.handle(command));

@@ -1,22 +1,23 @@
 /** Sends the network thread's reports to the main thread. Batches trace events and rate-limits log lines. */
 import type { LiveEvent } from "../../observe/live-trace.ts";
 import type { NetLogLevel, NetReport } from "../net-messages.ts";
+import type { Reply } from "../../process/rpc.ts";
 
 /** Rate limit per log message, so that unknown peers cannot fill the disk. */
 const rareEveryMs = 10_000;
 const rarePerWindow = 5;
 
 export class Reports {
-  readonly #report: (report: NetReport) => void;
+  readonly #report: (report: NetReport | Reply<never>) => void;
   #trace: LiveEvent[] = [];
   #scheduled = false;
   readonly #rare = new Map<string, { sinceMs: number; count: number }>();
 
-  constructor(report: (report: NetReport) => void) {
+  constructor(report: (report: NetReport | Reply<never>) => void) {
     this.#report = report;
   }
 
-  send(report: NetReport): void {
+  send(report: NetReport | Reply<never>): void {
     this.#flush();
     this.#report(report);
   }

@@ -3,6 +3,7 @@
  * bounded time.
  */
 import type { StoreAnswer, StoreCommand } from "../messages.ts";
+import { handlingOf } from "../../service/operator-command.ts";
 
 export type Lane = "remote" | "upkeep";
 
@@ -14,14 +15,7 @@ export interface Job {
 
 /** Whether the command may change the database. */
 export function changes(command: StoreCommand): boolean {
-  if (
-    command.type === "migrate" ||
-    command.type === "changeSchema" ||
-    command.type === "undoSchema" ||
-    command.type === "adoptRows" ||
-    command.type === "orderCanary"
-  )
-    return true;
+  if (command.type === "migrate" || command.type === "operate") return true;
   if (command.type !== "protocol") return false;
   const { type } = command.request;
   // A round of tombstone collection leaves upkeep to do.
@@ -38,8 +32,8 @@ export function afterBug(command: StoreCommand): "continue" | "restart" | "end" 
 }
 
 /** Whether the command is safe to resend after a crash of the store process, which may already have run it. */
-export function mayRepeat({ type }: StoreCommand): boolean {
-  return type !== "changeSchema" && type !== "undoSchema";
+export function mayRepeat(sent: StoreCommand): boolean {
+  return sent.type !== "operate" || handlingOf[sent.command.type].isRepeatable;
 }
 
 /** The longest that upkeep waits behind protocol requests. */

@@ -15,9 +15,7 @@ import {
 } from "../../store/merge/quarantine.ts";
 import { countLeftOut } from "../../store/engine/left-out-table.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
-import type { NotUndoable, Undoable } from "../../store/migration/undo-choice.ts";
-import type { OtherNode } from "../../store/migration/undo-sources.ts";
-import { nodePrefixOf } from "../../../core/node/region.ts";
+import type { Undoable } from "../../store/migration/undo-choice.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
 import type {
   CanaryOrder,
@@ -37,90 +35,14 @@ import {
   planSchema,
   refuseChange,
   schemaState,
-  stateDigits,
   tryOnEmptyCopy,
 } from "./schema-plan.ts";
 import { InvariantError } from "../../../core/base/assert.ts";
+import type { OperatorCommand } from "../../service/operator-command.ts";
+import { clusterDecides, destructiveChange, nothingToUndo, stalePlan } from "./command-refusals.ts";
 
-/** The node's schema files ask for something that the cluster's schema does not have. */
-export class ClusterDecidesError extends RangeError {
-  override name = "ClusterDecidesError";
-
-  constructor(asked: readonly string[]) {
-    super(
-      `the cluster's schema was set by patina schema apply, and these files ask for another one: ${asked.join("; ")}; to change it on all nodes, run patina schema apply FILE…`,
-    );
-  }
-}
-
-/** A change would drop data without permission. The operator may have left something out by mistake. */
-export class DestructiveError extends RangeError {
-  override name = "DestructiveError";
-
-  constructor(loses: readonly string[], by: "drop" | "change" | "undo") {
-    const list = loses.join("; ");
-    const messages = {
-      drop: `the schema leaves out what the cluster has, and this would be dropped: ${list}; put it back, or drop it with --allow-destructive`,
-      change: `this would drop or change data: ${list}; correct the rows or the schema, or go ahead with --allow-destructive`,
-      undo: `taking the change back would drop or change data: ${list}; other nodes may have more that has not arrived here; to go ahead, add --allow-destructive`,
-    };
-    super(messages[by]);
-  }
-}
-
-/** The change cannot be undone here. Dropped data is kept for a week, and only by nodes that were up at the time. */
-export class NothingToUndoError extends RangeError {
-  override name = "NothingToUndoError";
-
-  constructor(found: NotUndoable) {
-    super(notUndoableMessage(found));
-  }
-}
-
-const afterReseed =
-  " (a reseed brings no undo data for other regions than its first node's: a backup of this region from before the change has the values)";
-
-function notUndoableMessage(found: NotUndoable): string {
-  switch (found.why) {
-    case "none":
-      return "there is no change to take back: patina schema apply has changed nothing within seven days, or all of that is taken back";
-    case "elsewhere":
-      return `this node was not there when the schema was changed last, got several changes at once, or had no room to keep what went: ask ${nodeToAsk(found.ask)}`;
-    case "incomplete":
-      return `this node may lack rows of table ${found.table} that the change dropped: run patina schema undo on ${nodeToAsk(found.ask)}; if no node has them all, --allow-incomplete restores what this node has`;
-    case "another": {
-      const { next, isHere } = found;
-      const time = new Date(next.atMs).toISOString().slice(0, 16).replace("T", " ");
-      const way = `the last one that stands is of ${time} UTC: patina schema undo --change ${next.name}`;
-      if (isHere === null) return `that is not the change to take back next; ${way}`;
-      const where = isHere
-        ? "in this region, too"
-        : "and this node has no rows of it: ask another node of this region, if some are lacking";
-      return `the last change is taken back, ${where}${isHere ? "" : afterReseed}; ${way}`;
-    }
-  }
-}
-
-/** `NodeSchema` replaces the id with the member's name and address. */
-function nodeToAsk(node: OtherNode | null): string {
-  if (node === null) return "another node that was up when the change was made";
-  const name = node.name === "" ? "" : ` (${node.name})`;
-  return `the node with id ${nodePrefixOf(node.author)}${name}`;
-}
-
-/** Somebody has changed the schema, or the files, since the plan was made. */
-export class OtherStateError extends RangeError {
-  override name = "OtherStateError";
-
-  constructor(planned: string, now: string) {
-    const [was, is] = [planned, now].map((id) => id.slice(0, stateDigits));
-    super(
-      was === is
-        ? `the files are not those that plan ${planned} was made for: make a new plan, and check it`
-        : `the plan was made for schema ${was}, but the schema is ${is} by now: make a new plan, and check it`,
-    );
-  }
-}
+/** The result of a command: the new schema, and the versions that carry the change to other nodes. */
+type Operated = SchemaNews & { readonly versions: readonly CommittedVersion[] };
 
 /** Refuses an index that would hide rows. */
 const unfit = (why: Error): never => {
@@ -221,7 +143,7 @@ export class NodeStore {
     const before = JSON.stringify(this.schema());
     const unlike = this.sqlite.cluster.compare(schema);
     const asked = unlike.flatMap(({ what, asks }) => (asks ? [what] : []));
-    if (asked.length > 0) throw new ClusterDecidesError(asked);
+    if (asked.length > 0) throw clusterDecides(asked);
     const news = this.#runAndReport(
       () => void this.sqlite.migrate(Date.now(), schema, { unfit, checksPolicies: true }),
     );
@@ -233,15 +155,29 @@ export class NodeStore {
     return this.sqlite.schemaChanges.trial(() => planSchema(this.sqlite, schema));
   }
 
-  /** Changes the whole cluster to this schema. @throws SchemaRefusedError, OtherStateError, DestructiveError */
+  /** @throws SchemaRefusedError, CommandRefusedError */
+  operate(command: OperatorCommand): Operated {
+    switch (command.type) {
+      case "changeSchema":
+        return this.changeSchema(command.schema, command.options);
+      case "undoSchema":
+        return this.undoSchema(command.options);
+      case "adoptRows":
+        return this.adoptRows();
+      case "orderCanary":
+        return this.orderCanary(command.order);
+    }
+  }
+
+  /** Changes the whole cluster to this schema. */
   changeSchema(
     schema: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
-  ): SchemaNews & { readonly versions: readonly CommittedVersion[] } {
+  ): Operated {
     // The plan of an earlier release has the id of the schema alone.
     if (state !== null && state !== schemaState(this.sqlite)) {
       const now = planId(this.sqlite, schema);
-      if (state !== now) throw new OtherStateError(state, now);
+      if (state !== now) throw stalePlan(state, now);
     }
     const effects = this.sqlite.schemaChanges.trial(() => {
       refuseChange(this.sqlite, schema);
@@ -249,7 +185,7 @@ export class NodeStore {
     });
     if (effects.length > 0) {
       const onlyDrops = effects.every(({ kind }) => kind === "dropped");
-      throw new DestructiveError(
+      throw destructiveChange(
         effects.map(({ text }) => text),
         onlyDrops ? "drop" : "change",
       );
@@ -269,22 +205,20 @@ export class NodeStore {
     return { ...news, versions };
   }
 
-  /** Undoes the last change still in effect, whoever made it. @throws SchemaRefusedError, DestructiveError */
+  /** Undoes the last change still in effect, whoever made it. */
   undoSchema({
     destructive = false,
     change = null,
     incomplete = false,
-  }: Partial<SchemaUndoOptions> = {}): SchemaNews & {
-    readonly versions: readonly CommittedVersion[];
-  } {
+  }: Partial<SchemaUndoOptions> = {}): Operated {
     const wallMs = Date.now();
     const { schemaChanges } = this.sqlite;
     const found = schemaChanges.undoable(wallMs, change, incomplete);
-    if ("why" in found) throw new NothingToUndoError(found);
+    if ("why" in found) throw nothingToUndo(found);
     const lossesBy = (one: Undoable): string[] =>
       schemaChanges.trial(() => lossesByUndo(this.sqlite, one, destructive));
     const loses = lossesBy(found);
-    if (loses.length > 0) throw new DestructiveError(loses, "undo");
+    if (loses.length > 0) throw destructiveChange(loses, "undo");
     const versions: CommittedVersion[] = [];
     const lines: string[] = [];
     const news = this.#runAndReport(() => {
@@ -293,11 +227,11 @@ export class NodeStore {
       // Other regions may have undone several changes.
       while (found.schema === null) {
         const next = schemaChanges.undoable(wallMs, null, incomplete);
-        if ("why" in next && next.why === "incomplete") lines.push(notUndoableMessage(next));
+        if ("why" in next && next.why === "incomplete") lines.push(nothingToUndo(next).message);
         if ("why" in next || next.schema !== null) break;
         const more = lossesBy(next);
         if (more.length > 0) {
-          lines.push(new DestructiveError(more, "undo").message);
+          lines.push(destructiveChange(more, "undo").message);
           break;
         }
         const outcome = schemaChanges.undo(wallMs, next);
@@ -314,7 +248,7 @@ export class NodeStore {
   }
 
   /** Takes over the rows that wait for a node that rebuilt their table and is gone. */
-  adoptRows(): SchemaNews & { readonly versions: readonly CommittedVersion[] } {
+  adoptRows(): Operated {
     const { schemaChanges } = this.sqlite;
     const versions: CommittedVersion[] = [];
     const failures: string[] = [];
@@ -335,7 +269,7 @@ export class NodeStore {
   }
 
   /** Starts, releases or stops a canary rollout for tables. */
-  orderCanary(order: CanaryOrder): SchemaNews & { readonly versions: readonly CommittedVersion[] } {
+  orderCanary(order: CanaryOrder): Operated {
     const { ops, told } = carryOut(this.sqlite, order);
     const versions: CommittedVersion[] = [];
     const { news, ...rest } = this.#runAndReport(() => {

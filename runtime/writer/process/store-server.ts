@@ -26,13 +26,8 @@ import type {
   StoreCommand,
   TransactAnswer,
 } from "../messages.ts";
-import {
-  ClusterDecidesError,
-  DestructiveError,
-  NodeStore,
-  NothingToUndoError,
-  OtherStateError,
-} from "./node-store.ts";
+import { NodeStore } from "./node-store.ts";
+import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/engine/upgrade-copy.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
@@ -169,14 +164,8 @@ export class StoreServer {
         return { type: "migrated", ...node.migrate(command.schema) };
       case "planSchema":
         return { type: "planned", plan: node.planSchema(command.schema) };
-      case "undoSchema":
-        return { type: "schemaChanged", ...node.undoSchema(command.options) };
-      case "changeSchema":
-        return { type: "schemaChanged", ...node.changeSchema(command.schema, command.options) };
-      case "adoptRows":
-        return { type: "schemaChanged", ...node.adoptRows() };
-      case "orderCanary":
-        return { type: "schemaChanged", ...node.orderCanary(command.order) };
+      case "operate":
+        return { type: "schemaChanged", ...node.operate(command.command) };
       case "enterRegion": {
         // A previous process may have made the move and died before answering.
         const isThere = store.region === command.region;
@@ -368,15 +357,9 @@ function ownAbove(store: SqliteStore, actor: ActorId, after: number): readonly C
 
 function failed(error: unknown): FailedAnswer {
   const why = error instanceof Error ? error.message : String(error);
-  const ofSchema = [
-    SchemaRefusedError,
-    ClusterDecidesError,
-    DestructiveError,
-    NothingToUndoError,
-    OtherStateError,
-  ];
-  if (ofSchema.some((kind) => error instanceof kind))
-    return { type: "failed", why, code: "schema" };
+  if (error instanceof SchemaRefusedError) return { type: "failed", why, code: "schema" };
+  if (error instanceof CommandRefusedError)
+    return { type: "failed", why, code: "schema", mentions: error.mentions };
   if (error instanceof StoreOpenError) return { type: "failed", why, code: "open" };
   if (error instanceof StoreError) {
     return { type: "failed", why, code: error.damaged ? "damaged" : "disk" };

@@ -79,6 +79,7 @@ test.runIf(isThorough)(
     await expect.poll(rows, { timeout: 150_000, interval: 500 }).toEqual([["a"]]);
     await cluster.agree();
     expect(await metric(again, "patina_begun_anew_total")).toBe(1);
+    expect(await metric(again, "patina_rebuilds_total")).toBe(1);
   },
   300_000,
 );

@@ -33,6 +33,7 @@ import type { SchemaPlan } from "../../../runtime/service/node-service.ts";
 import type { SchemaSource } from "../../../runtime/store/sql/schema-source.ts";
 import { planSchema } from "../../../runtime/writer/process/schema-plan.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
+import type { OperatorCommand } from "../../../runtime/service/operator-command.ts";
 
 export const smallActor = "0123456789abcdef0123456789abcdef";
 const rowsInBatch = 64;
@@ -117,20 +118,8 @@ export class SmallNode implements NodeService {
     return Promise.resolve(planSchema(this.store, schema));
   }
 
-  changeSchema(schema: readonly SchemaSource[]): Promise<readonly string[]> {
-    this.store.changeSchema(Date.now(), schema);
-    return Promise.resolve([]);
-  }
-
-  undoSchema(): Promise<readonly string[]> {
-    return Promise.resolve([]);
-  }
-
-  adoptRows(): Promise<readonly string[]> {
-    return Promise.resolve([]);
-  }
-
-  orderCanary(): Promise<readonly string[]> {
+  operate(command: OperatorCommand): Promise<readonly string[]> {
+    if (command.type === "changeSchema") this.store.changeSchema(Date.now(), command.schema);
     return Promise.resolve([]);
   }
 

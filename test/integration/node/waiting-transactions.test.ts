@@ -132,7 +132,8 @@ test("a change of the schema that a store process was at when it ended is not ma
   const change = async (text: string): Promise<string> => {
     const schema = [{ name: "s.sql", text }];
     const options = { state: null, destructive: false };
-    return (await client.call({ type: "changeSchema", schema, options })).type;
+    const command = { type: "changeSchema", schema, options } as const;
+    return (await client.call({ type: "operate", command })).type;
   };
   const first = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY);";
   const second = "CREATE TABLE one (k TEXT NOT NULL PRIMARY KEY);";
@@ -140,8 +141,8 @@ test("a change of the schema that a store process was at when it ended is not ma
   expect(await change(first + second)).toBe("schemaChanged");
   expect(await change(first + second + third)).toBe("schemaChanged");
   const undone = client.call({
-    type: "undoSchema",
-    options: { destructive: true, change: null },
+    type: "operate",
+    command: { type: "undoSchema", options: { destructive: true, change: null } },
   });
   client.restart("for this test");
   expect(await undone).toMatchObject({ type: "failed", code: "schema" });

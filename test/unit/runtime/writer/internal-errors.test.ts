@@ -105,7 +105,10 @@ test("BK38: a change of the schema that meets one fails, and the store process i
   const text = "CREATE TABLE kv (k TEXT NOT NULL, v INTEGER NOT NULL, PRIMARY KEY (k, v))";
   const change = { destructive: true };
   const command = { type: "changeSchema", schema: [{ name: "s.sql", text }], options: change };
-  expect(await client.call(command as never)).toMatchObject({ type: "failed", code: "bug" });
+  expect(await client.call({ type: "operate", command } as never)).toMatchObject({
+    type: "failed",
+    code: "bug",
+  });
   expect(await client.call({ type: "info" })).toMatchObject({ type: "info" });
   expect([client.restarts, ended.mock.calls]).toEqual([1, []]);
   await client.close(60_000);

@@ -1,0 +1,22 @@
+/**
+ * `NodeService` as the package exports it. Programs call and implement one method per operator command, so those stay;
+ * new commands are reached through `Agent.node.operate`.
+ */
+import type {
+  CanaryOrder,
+  NodeService as Service,
+  SchemaChangeOptions,
+  SchemaUndoOptions,
+} from "../service/node-service.ts";
+import type { SchemaSource } from "../store/sql/schema-source.ts";
+
+/** The methods do what the `OperatorCommand` of the same name does, and return one line per change made. */
+export interface NodeService extends Omit<Service, "operate"> {
+  changeSchema(
+    schema: readonly SchemaSource[],
+    options: SchemaChangeOptions,
+  ): Promise<readonly string[]>;
+  undoSchema(options: SchemaUndoOptions): Promise<readonly string[]>;
+  adoptRows(): Promise<readonly string[]>;
+  orderCanary(order: CanaryOrder): Promise<readonly string[]>;
+}
