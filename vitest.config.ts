@@ -1,14 +1,13 @@
 import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { builtPrograms, compileCache } from "./test/built-programs.ts";
 import { depth } from "./test/depth.ts";
 import { LongestFirst } from "./test/longest-first.ts";
+import { type Suite, suiteOf } from "./test/suites.ts";
 
 const root = import.meta.dirname;
-// Where `.ci/run` wants the counts.
-const report = process.env["PATINA_TEST_REPORT"];
 
 const needsOwnProcess =
   /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv|CpuUsage\(|near-cost/;
@@ -39,18 +38,30 @@ const native = process.argv.includes("run")
 // The workers keep what they have stripped of types there too.
 process.env["NODE_COMPILE_CACHE"] = compileCache;
 
+const files = globSync("test/**/*.test.ts", { cwd: root });
+
+function projectsOf(suite: Suite): TestProjectInlineConfiguration[] {
+  const own = files.filter((file) => suiteOf(file) === suite);
+  const env = { PATINA_TEST_SUITE: suite };
+  const shared = own.filter((file) => together.includes(file));
+  const alone = own.filter((file) => !together.includes(file));
+  return [
+    { extends: true, test: { name: suite, env, include: shared, isolate: false } },
+    { extends: true, test: { name: `${suite}-alone`, env, include: alone } },
+  ];
+}
+
 export default defineConfig({
   plugins: [builtPrograms()],
   // The examples import the package by its name.
   resolve: { alias: { "patina/sim": join(root, "packaging/exports/sim.ts") } },
   test: {
-    projects: [
-      { extends: true, test: { name: "together", include: together, isolate: false } },
-      { extends: true, test: { name: "alone", include: ["test/**/*.test.ts"], exclude: together } },
-    ],
-    // Simulated clusters take seconds of CPU; the machines are shared, so no test is timed tightly.
-    testTimeout: 120_000 * Math.max(1, depth),
-    hookTimeout: 120_000,
+    projects: [...projectsOf("quick"), ...projectsOf("long")],
+    // Fixes the seed of every random test.
+    setupFiles: ["test/depth.ts"],
+    // These limits only end a test that hangs: a slow or busy machine must not reach them.
+    testTimeout: 300_000 * Math.max(1, depth),
+    hookTimeout: 300_000,
     // Nodes that are asked more often spend on that what they need for what is waited for.
     expect: { poll: { timeout: 30_000, interval: 100 } },
     server: { deps: { external: native.map((folder) => new RegExp(`^${RegExp.escape(folder)}`)) } },
@@ -58,6 +69,6 @@ export default defineConfig({
     // Nodes in processes of their own wait much: as many workers as cores would leave these idle.
     maxWorkers: availableParallelism() + 1,
     sequence: { sequencer: LongestFirst },
-    reporters: report === undefined ? ["default"] : ["default", ["json", { outputFile: report }]],
+    reporters: ["default", "./test/tally.ts"],
   },
 });

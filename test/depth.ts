@@ -1,20 +1,17 @@
 /**
- * How far tests look: PATINA_TEST_DEPTH=20 tries twenty times as many cases as a test names, and other ones
- * each time. The suite has ten minutes on two cores: it tries a third of them, and always the same, so that
- * what fails in it was changed.
+ * How many random cases a test tries, as a multiple of the number that it names: 0.35 in the quick suite and 1 in the
+ * long one, with a fixed seed, so that only a change makes a test fail. PATINA_TEST_DEPTH=20 tries twenty times as
+ * many, with a new seed each time. Depth never decides whether a test runs.
  */
 import fc from "fast-check";
 
 const asked = process.env["PATINA_TEST_DEPTH"];
 
-export const depth = asked === undefined ? 0.35 : Number(asked);
+export const depth = Number(asked ?? (process.env["PATINA_TEST_SUITE"] === "long" ? 1 : 0.35));
 
 if (asked === undefined) fc.configureGlobal({ seed: 1 });
 
-/** Long tests of what shorter ones and the searches check as well run only then. */
-export const isThorough = depth >= 1;
-
-/** How many of `few` cases are tried. */
+/** The number of cases to try where a test names `few`. */
 export function deep(few: number): number {
   return Math.ceil(few * depth);
 }

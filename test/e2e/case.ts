@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import type { BrowserContextOptions, Page } from "playwright-core";
 import { openPage, whenOpen, type World } from "./browser.ts";
-import { isThorough } from "../depth.ts";
 
 export type Here = () => World;
 
@@ -30,10 +29,4 @@ export function pageTest(
       await close();
     }
   });
-}
-
-/** A case that takes long, and runs only in a thorough run. */
-export function longPageTest(...args: Parameters<typeof pageTest>): void {
-  if (isThorough) pageTest(...args);
-  else test.skipIf(true)(args[1], () => {});
 }

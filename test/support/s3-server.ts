@@ -1,5 +1,5 @@
 /** A real S3 store on loopback: SeaweedFS, a single program (of conda-forge, `seaweedfs`), where it is in the PATH. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,12 +7,6 @@ import { AwsClient } from "aws4fetch";
 import { freePorts } from "../../runtime/cluster/free-ports.ts";
 
 const program = "weed";
-
-/** Null: it is there. */
-export function whyNoS3Server(): string | null {
-  const { status } = spawnSync(program, ["version"], { stdio: "ignore", timeout: 20_000 });
-  return status === 0 ? null : "needs SeaweedFS's weed in the PATH";
-}
 
 export interface S3Server {
   /** For `backup.target`. */

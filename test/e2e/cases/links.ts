@@ -2,7 +2,7 @@
 import { deflateRawSync } from "node:zlib";
 import { describe, expect } from "vitest";
 import { canvasesOf, linkOf, mostApart, openPage, settle, splitUrl, whenOpen } from "../browser.ts";
-import { eventually, type Here, longPageTest, pageTest } from "../case.ts";
+import { eventually, type Here, pageTest } from "../case.ts";
 
 /** More lanes than there is room for, and soon over. */
 const manyNodes = {
@@ -61,7 +61,7 @@ export function linkCases(here: Here): void {
       },
     );
 
-    longPageTest(
+    pageTest(
       here,
       "both futures of a fork come back, and the lanes where they were scrolled to",
       (world) =>

@@ -6,7 +6,6 @@ import { startReplayServer } from "../../../runtime/replay/server.ts";
 import { linkOf, openPage, settle, whenOpen } from "../browser.ts";
 import { eventually, type Here } from "../case.ts";
 import { applyOf, commitOf, startLiveServer } from "../live-server.ts";
-import { isThorough } from "../../depth.ts";
 
 const events = async (page: Page): Promise<number> =>
   Number(
@@ -85,60 +84,55 @@ export function liveCases(here: Here): void {
       await node.close();
     });
 
-    test.runIf(isThorough)(
-      "several nodes are shown as one cluster, their data beside each other",
-      async () => {
-        const names = ["east", "west"];
-        const nodes = await Promise.all(
-          names.map((name) =>
-            startLiveServer({
-              name,
-              peers: names.filter((other) => other !== name),
-              token: "secret",
-            }),
-          ),
-        );
-        const [east, west] = nodes as [(typeof nodes)[0], (typeof nodes)[0]];
-        const server = await startReplayServer({
-          assets: here().assets,
-          trace: null,
-          live: { urls: nodes.map(({ traceUrl }) => traceUrl), token: "secret" },
-          port: 0,
-          host: "127.0.0.1",
-        });
-        const { page, complaints, close } = await openPage(here(), server.url);
-        await whenOpen(page);
-        await page.keyboard.press("5");
-        await page.keyboard.press("End");
-        east.record(commitOf("east", 1, "one"), {
-          k: "send",
-          to: address("west"),
-          plane: "gossip",
-          msg: "push",
-          bytes: 90,
-        });
-        const summary = page.locator(".data-summary");
-        await eventually(() => summary.textContent()).toMatch(
-          /^1 of 2 nodes hold.+west is furthest/,
-        );
-        west.record(
-          { k: "recv", from: address("east"), plane: "gossip", msg: "push", bytes: 90 },
-          applyOf("east", 1),
-        );
-        await eventually(() => summary.textContent()).toMatch(/^Every node holds.+east, west/);
-        await eventually(() => page.locator(".trace-detail").textContent()).toBe("2 nodes");
-        await page.keyboard.press("1");
-        await page.keyboard.press(",");
-        await settle(page);
-        await eventually(() => page.locator(".inspector h2").textContent()).toBe(
-          "west receives push from east",
-        );
-        expect(complaints).toEqual([]);
-        await close();
-        await server.close();
-        await Promise.all(nodes.map((node) => node.close()));
-      },
-    );
+    test("several nodes are shown as one cluster, their data beside each other", async () => {
+      const names = ["east", "west"];
+      const nodes = await Promise.all(
+        names.map((name) =>
+          startLiveServer({
+            name,
+            peers: names.filter((other) => other !== name),
+            token: "secret",
+          }),
+        ),
+      );
+      const [east, west] = nodes as [(typeof nodes)[0], (typeof nodes)[0]];
+      const server = await startReplayServer({
+        assets: here().assets,
+        trace: null,
+        live: { urls: nodes.map(({ traceUrl }) => traceUrl), token: "secret" },
+        port: 0,
+        host: "127.0.0.1",
+      });
+      const { page, complaints, close } = await openPage(here(), server.url);
+      await whenOpen(page);
+      await page.keyboard.press("5");
+      await page.keyboard.press("End");
+      east.record(commitOf("east", 1, "one"), {
+        k: "send",
+        to: address("west"),
+        plane: "gossip",
+        msg: "push",
+        bytes: 90,
+      });
+      const summary = page.locator(".data-summary");
+      await eventually(() => summary.textContent()).toMatch(/^1 of 2 nodes hold.+west is furthest/);
+      west.record(
+        { k: "recv", from: address("east"), plane: "gossip", msg: "push", bytes: 90 },
+        applyOf("east", 1),
+      );
+      await eventually(() => summary.textContent()).toMatch(/^Every node holds.+east, west/);
+      await eventually(() => page.locator(".trace-detail").textContent()).toBe("2 nodes");
+      await page.keyboard.press("1");
+      await page.keyboard.press(",");
+      await settle(page);
+      await eventually(() => page.locator(".inspector h2").textContent()).toBe(
+        "west receives push from east",
+      );
+      expect(complaints).toEqual([]);
+      await close();
+      await server.close();
+      await Promise.all(nodes.map((node) => node.close()));
+    });
 
     test("only the last events are kept, and what is selected stays selected", async () => {
       const node = await startLiveServer({ name: "east", peers: ["west"] });

@@ -4,52 +4,48 @@ import { startReplayServer } from "../../../runtime/replay/server.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { coloursOf, linkOf, openPage, settle, whenOpen } from "../browser.ts";
 import { eventually, type Here } from "../case.ts";
-import { isThorough } from "../../depth.ts";
 
 export function nodeCases(here: Here): void {
   describe("a real cluster", () => {
-    test.runIf(isThorough)(
-      "the page of a node shows its writes, its members, and their loss as they happen",
-      async () => {
-        const cluster = await startedCluster();
-        const node = cluster.node(0);
-        const answer = await fetch(new URL("/ui/", node.api));
-        expect(answer.headers.get("content-security-policy")).toMatch(
-          /^default-src 'none'; script-src 'self'; style-src 'self';.*connect-src 'self';/,
-        );
-        const { page, complaints, close } = await openPage(here(), new URL("/ui/", node.api).href);
-        await whenOpen(page);
-        await eventually(() => page.locator(".live-badge").textContent()).toBe("live");
-        await eventually(() => page.locator(".trace-detail").textContent()).toBe("3 nodes");
+    test("the page of a node shows its writes, its members, and their loss as they happen", async () => {
+      const cluster = await startedCluster();
+      const node = cluster.node(0);
+      const answer = await fetch(new URL("/ui/", node.api));
+      expect(answer.headers.get("content-security-policy")).toMatch(
+        /^default-src 'none'; script-src 'self'; style-src 'self';.*connect-src 'self';/,
+      );
+      const { page, complaints, close } = await openPage(here(), new URL("/ui/", node.api).href);
+      await whenOpen(page);
+      await eventually(() => page.locator(".live-badge").textContent()).toBe("live");
+      await eventually(() => page.locator(".trace-detail").textContent()).toBe("3 nodes");
+      await page.keyboard.press("End");
+      await node.transact([["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]], "?wait=all");
+      await page.keyboard.press("5");
+      await eventually(() => page.locator(".data-shown").textContent()).toMatch(/^kv/);
+      await page.getByRole("button", { name: "only differing" }).click();
+      await page.locator("button.grid-cell").first().click();
+      await settle(page);
+      await page.locator(".columns tr button", { hasText: "v" }).click();
+      await eventually(() => page.locator(".explanation").textContent()).toMatch(
+        /n0 shows '1', written by n0:1: nothing else competes/,
+      );
+      await page.keyboard.press("Escape");
+      await page.keyboard.press("3");
+      await page.keyboard.press("End");
+      await settle(page);
+      await eventually(() => coloursOf(page, ".view-members")).toBeGreaterThan(4);
+      await cluster.node(2).end("SIGKILL");
+      // The events around the cursor are others a moment later.
+      await eventually(async () => {
         await page.keyboard.press("End");
-        await node.transact([["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]], "?wait=all");
-        await page.keyboard.press("5");
-        await eventually(() => page.locator(".data-shown").textContent()).toMatch(/^kv/);
-        await page.getByRole("button", { name: "only differing" }).click();
-        await page.locator("button.grid-cell").first().click();
-        await settle(page);
-        await page.locator(".columns tr button", { hasText: "v" }).click();
-        await eventually(() => page.locator(".explanation").textContent()).toMatch(
-          /n0 shows '1', written by n0:1: nothing else competes/,
-        );
-        await page.keyboard.press("Escape");
-        await page.keyboard.press("3");
-        await page.keyboard.press("End");
-        await settle(page);
-        await eventually(() => coloursOf(page, ".view-members")).toBeGreaterThan(4);
-        await cluster.node(2).end("SIGKILL");
-        // The events around the cursor are others a moment later.
-        await eventually(async () => {
-          await page.keyboard.press("End");
-          return await page.locator(".inspector").textContent();
-        }).toMatch(/not running now\s*n2 \((suspected|held to be down)\)/);
-        expect((await linkOf(page)).get("live")).toBe("../v1/trace");
-        expect(complaints).toEqual([]);
-        await close();
-      },
-    );
+        return await page.locator(".inspector").textContent();
+      }).toMatch(/not running now\s*n2 \((suspected|held to be down)\)/);
+      expect((await linkOf(page)).get("live")).toBe("../v1/trace");
+      expect(complaints).toEqual([]);
+      await close();
+    });
 
-    test.runIf(isThorough)("three nodes followed at once agree row by row", async () => {
+    test("three nodes followed at once agree row by row", async () => {
       const cluster = await startedCluster();
       const server = await startReplayServer({
         assets: here().assets,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { patina, printedJson } from "../../support/patina-process.ts";
 import { linkOf, openPage, settle, splitScenario, whenOpen } from "../browser.ts";
-import { eventually, type Here, longPageTest, pageTest } from "../case.ts";
+import { eventually, type Here, pageTest } from "../case.ts";
 
 const page = (world: ReturnType<Here>): string => world.server.url.replace(/\?.*/, "");
 
@@ -24,7 +24,7 @@ export function sourceCases(here: Here): void {
       },
     );
 
-    longPageTest(
+    pageTest(
       here,
       "files dropped on the page open; two of them are compared",
       page,

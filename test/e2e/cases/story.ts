@@ -2,7 +2,7 @@
 import { describe, expect } from "vitest";
 import { storySteps } from "../../../visualizer/ui/story-steps.ts";
 import { linkOf, settle, splitUrl } from "../browser.ts";
-import { eventually, type Here, longPageTest, pageTest } from "../case.ts";
+import { eventually, type Here, pageTest } from "../case.ts";
 
 export function storyCases(here: Here): void {
   describe("story", () => {
@@ -46,7 +46,7 @@ export function storyCases(here: Here): void {
       { empty: true },
     );
 
-    longPageTest(
+    pageTest(
       here,
       "puts back what was open, as it was shown",
       (world) => splitUrl(world, "view=data&t=2500000"),

@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { patina, printedJson, temporaryFolder } from "../../support/patina-process.ts";
-import { isThorough } from "../../depth.ts";
 
 const folder = temporaryFolder();
 afterAll(() => folder.remove());
@@ -25,41 +24,30 @@ test("the list names every experiment", async () => {
   for (const { cells } of list) expect(cells).toBeGreaterThan(0);
 });
 
-test.runIf(isThorough)(
-  "one thread, three threads and two shards give the same results",
-  async () => {
-    const one = printedJson(await patina([...quick, "--jobs", "1", "--json"]));
-    const three = printedJson(await patina([...quick, "--jobs", "3", "--json"]));
-    expect(timeless(three)).toEqual(timeless(one));
-    const out = folder.path("shards");
-    for (const i of [2, 1]) {
-      const shard = await patina([...quick, "--shard", `${i}/2`, "--jobs", "1", "--out", out]);
-      expect(shard).toMatchObject({ status: 0, stdout: "" });
-    }
-    const files = readdirSync(out).map((file) => join(out, file));
-    const merged = await patina(["experiment", "merge", ...files.toReversed(), "--json"]);
-    expect(merged.status).toBe(0);
-    expect(timeless(printedJson(merged))).toEqual(timeless(one));
+test("one thread, three threads and two shards give the same results", async () => {
+  const one = printedJson(await patina([...quick, "--jobs", "1", "--json"]));
+  const three = printedJson(await patina([...quick, "--jobs", "3", "--json"]));
+  expect(timeless(three)).toEqual(timeless(one));
+  const out = folder.path("shards");
+  for (const i of [2, 1]) {
+    const shard = await patina([...quick, "--shard", `${i}/2`, "--jobs", "1", "--out", out]);
+    expect(shard).toMatchObject({ status: 0, stdout: "" });
+  }
+  const files = readdirSync(out).map((file) => join(out, file));
+  const merged = await patina(["experiment", "merge", ...files.toReversed(), "--json"]);
+  expect(merged.status).toBe(0);
+  expect(timeless(printedJson(merged))).toEqual(timeless(one));
 
-    const missing = await patina(["experiment", "merge", ...files.slice(1)]);
-    expect(missing).toMatchObject({ status: 2, stdout: "" });
-    expect(missing.stderr).toContain("shard 1 of 2 is missing");
-    const changed = readFileSync(files[0] ?? "", "utf8").replace(
-      '"seed":"cli/1"',
-      '"seed":"cli/0"',
-    );
-    writeFileSync(folder.path("changed.json"), changed);
-    const other = await patina([
-      "experiment",
-      "merge",
-      folder.path("changed.json"),
-      files[1] ?? "",
-    ]);
-    expect(other.stderr).toContain("made by another version");
-    const twice = await patina(["experiment", "merge", ...files, files[0] ?? ""]);
-    expect(twice.stderr).toContain("shard 1 is in");
-  },
-);
+  const missing = await patina(["experiment", "merge", ...files.slice(1)]);
+  expect(missing).toMatchObject({ status: 2, stdout: "" });
+  expect(missing.stderr).toContain("shard 1 of 2 is missing");
+  const changed = readFileSync(files[0] ?? "", "utf8").replace('"seed":"cli/1"', '"seed":"cli/0"');
+  writeFileSync(folder.path("changed.json"), changed);
+  const other = await patina(["experiment", "merge", folder.path("changed.json"), files[1] ?? ""]);
+  expect(other.stderr).toContain("made by another version");
+  const twice = await patina(["experiment", "merge", ...files, files[0] ?? ""]);
+  expect(twice.stderr).toContain("shard 1 is in");
+});
 
 test("results are written to --out, and pages are made anew from them", async () => {
   const out = folder.path("out");

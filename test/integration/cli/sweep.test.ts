@@ -9,7 +9,6 @@ import {
   temporaryFolder,
 } from "../../support/patina-process.ts";
 import { readTrace } from "../../support/trace-reader.ts";
-import { isThorough } from "../../depth.ts";
 
 const folder = temporaryFolder();
 const small = folder.path("small.json");
@@ -30,7 +29,7 @@ async function sweep(...args: string[]): Promise<Record<string, unknown>> {
   return printedJson(await patina(["sim", ...args, "--json"]));
 }
 
-test.runIf(isThorough)("a sweep is the same with one thread and with three", async () => {
+test("a sweep is the same with one thread and with three", async () => {
   const args = ["random-nemesis", "--runs", "3", "--nodes", "3-5", "--seed", "threads"];
   const [one, three] = [await sweep(...args, "--jobs", "1"), await sweep(...args, "--jobs", "3")];
   expect(timeless(three)).toEqual(timeless(one));

@@ -20,6 +20,7 @@ import { freePorts } from "../../../runtime/cluster/free-ports.ts";
 import { examplesOf } from "../manual/examples.ts";
 import { startedCluster, type TestCluster } from "../../support/node-process.ts";
 import { main, patina } from "../../support/patina-process.ts";
+import { needs } from "../../support/needs.ts";
 
 const [nginxTemplate = "", haproxyTemplate = ""] = examplesOf("docs/templates.md")
   .filter(({ language }) => language === "liquid")
@@ -186,15 +187,6 @@ test("--once writes each file once; a broken one keeps its old text, its rights 
   expect((await once("good:x", "broken0:./x")).stderr).toContain("two templates write");
 });
 
-function hasProgram(name: string): boolean {
-  try {
-    execFileSync(name, ["-v"], { stdio: "ignore" });
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** A server that answers with its name. */
 async function backend(name: string): Promise<number> {
   const server = createServer((_, response) => response.end(name));
@@ -226,48 +218,43 @@ async function follows(port: number, write: (sql: string) => Promise<unknown>): 
 }
 
 describe("the templates of the manual", () => {
-  test.skipIf(!hasProgram("nginx"))(
-    "nginx sends requests where the rows say (where there is nginx)",
-    async () => {
-      const { cluster, at, text, write } = await oneNode();
-      const [port = 0] = await freePorts(1);
-      // web has no backend yet, and api only one of weight 0.
-      await write("INSERT INTO backends VALUES ('api', '::1', 9, 0, 1)");
-      const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-      writeFileSync(
-        at("nginx.conf"),
-        `${process.getuid?.() === 0 ? "user root root;" : ""} daemon off; pid ${at("nginx.pid")}; error_log ${at("nginx.log")};
+  test("nginx sends requests where the rows say", needs("nginx"), async () => {
+    const { cluster, at, text, write } = await oneNode();
+    const [port = 0] = await freePorts(1);
+    // web has no backend yet, and api only one of weight 0.
+    await write("INSERT INTO backends VALUES ('api', '::1', 9, 0, 1)");
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    writeFileSync(
+      at("nginx.conf"),
+      `${process.getuid?.() === 0 ? "user root root;" : ""} daemon off; pid ${at("nginx.pid")}; error_log ${at("nginx.log")};
       events {} http { access_log off; ${temporary.map((kind) => `${kind}_temp_path ${at("tmp")};`).join(" ")}
       include ${at("upstreams.conf")};
       server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } } }`,
-      );
-      writeFileSync(at("upstreams.liquid"), nginxTemplate);
-      execFileSync("sh", ["-c", checkScript], { cwd: cluster.dir });
-      const nginx = `nginx -e ${at("nginx.log")} -c ${at("nginx.conf")}`;
-      const { said } = templates(
-        cluster,
-        "--check=sh check-upstreams.sh",
-        `upstreams.liquid:upstreams.conf:${nginx} -t && if test -s nginx.pid; then ${nginx} -s reload; fi`,
-      );
-      await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
-      proxy("nginx", nginx.split(" ").slice(1));
-      await expect.poll(() => text("nginx.pid"), slow).not.toBe("");
-      await follows(port, write);
-      const good = text("upstreams.conf");
-      await write("INSERT INTO backends VALUES ('web', '127.0.0.1', 99999, 1, 1)");
-      await expect.poll(() => said.at(-1)?.error ?? "", slow).toContain("check of the new file");
-      expect(text("upstreams.conf")).toBe(good);
-    },
-  );
+    );
+    writeFileSync(at("upstreams.liquid"), nginxTemplate);
+    execFileSync("sh", ["-c", checkScript], { cwd: cluster.dir });
+    const nginx = `nginx -e ${at("nginx.log")} -c ${at("nginx.conf")}`;
+    const { said } = templates(
+      cluster,
+      "--check=sh check-upstreams.sh",
+      `upstreams.liquid:upstreams.conf:${nginx} -t && if test -s nginx.pid; then ${nginx} -s reload; fi`,
+    );
+    await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
+    proxy("nginx", nginx.split(" ").slice(1));
+    await expect.poll(() => text("nginx.pid"), slow).not.toBe("");
+    await follows(port, write);
+    const good = text("upstreams.conf");
+    await write("INSERT INTO backends VALUES ('web', '127.0.0.1', 99999, 1, 1)");
+    await expect.poll(() => said.at(-1)?.error ?? "", slow).toContain("check of the new file");
+    expect(text("upstreams.conf")).toBe(good);
+  });
 
-  test.skipIf(!hasProgram("haproxy"))(
-    "HAProxy sends requests where the rows say (where there is HAProxy)",
-    async () => {
-      const { cluster, at, write } = await oneNode();
-      const [port = 0] = await freePorts(1);
-      writeFileSync(
-        at("haproxy.cfg"),
-        `defaults
+  test("HAProxy sends requests where the rows say", needs("haproxy"), async () => {
+    const { cluster, at, write } = await oneNode();
+    const [port = 0] = await freePorts(1);
+    writeFileSync(
+      at("haproxy.cfg"),
+      `defaults
     mode http
     timeout connect 5s
     timeout client 5s
@@ -276,18 +263,17 @@ frontend in
     bind 127.0.0.1:${port}
     default_backend web
 `,
-      );
-      writeFileSync(at("backends.liquid"), haproxyTemplate);
-      const files = ["-f", at("haproxy.cfg"), "-f", at("backends.cfg")];
-      const reload = "if test -s haproxy.pid; then kill -USR2 $(cat haproxy.pid); fi";
-      const { said } = templates(
-        cluster,
-        `backends.liquid:backends.cfg:haproxy -c -q ${files.join(" ")} && ${reload}`,
-      );
-      await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
-      const { pid } = proxy("haproxy", ["-W", ...files]);
-      writeFileSync(at("haproxy.pid"), String(pid));
-      await follows(port, write);
-    },
-  );
+    );
+    writeFileSync(at("backends.liquid"), haproxyTemplate);
+    const files = ["-f", at("haproxy.cfg"), "-f", at("backends.cfg")];
+    const reload = "if test -s haproxy.pid; then kill -USR2 $(cat haproxy.pid); fi";
+    const { said } = templates(
+      cluster,
+      `backends.liquid:backends.cfg:haproxy -c -q ${files.join(" ")} && ${reload}`,
+    );
+    await expect.poll(() => said.at(0), slow).toMatchObject({ changed: true, error: null });
+    const { pid } = proxy("haproxy", ["-W", ...files]);
+    writeFileSync(at("haproxy.pid"), String(pid));
+    await follows(port, write);
+  });
 });

@@ -9,6 +9,7 @@ import { PatinaClient } from "../../../runtime/client/client.ts";
 import { createToken } from "../../../runtime/rights/token.ts";
 import { kv, type Served, server } from "../http/served.ts";
 import { main } from "../../support/patina-process.ts";
+import { needsLinux } from "../../support/needs.ts";
 
 /** What a running program has printed so far, and how it ended. */
 function watch(child: ChildProcess) {
@@ -75,27 +76,24 @@ describe("commands that ask a node", () => {
   });
 
   // What runs a program on a terminal takes other options elsewhere.
-  test.runIf(process.platform === "linux")(
-    "patina subscribe rewrites its table on a terminal",
-    async () => {
-      const served = await start();
-      const command = `exec '${process.execPath}' '${main}' subscribe 'SELECT k, v FROM kv ORDER BY k'`;
-      const sized = `stty rows 5 cols 60; ${command}`;
-      const child = spawn("script", ["-qec", sized, "/dev/null"], {
-        env: { ...envOf(served), TERM: "xterm", NO_COLOR: "1" },
-        detached: true,
-      });
-      const { out, ended } = watch(child);
-      const lines = () => stripVTControlCharacters(out()).split(/\r?\n/);
-      await expect.poll(lines, { timeout: 20_000 }).toEqual(["k  v", "0 rows", ""]);
-      await write(served, "INSERT INTO kv VALUES ('a', 1), ('b', 2), ('c', 3)");
-      const shown = ["k  v", "a  1", "b  2", "3 rows, the first 2 shown", ""];
-      await expect.poll(lines).toEqual(["k  v", "0 rows", ...shown]);
-      expect(out()).toContain("\u001b[2A");
-      child.stdin.write("\u0003");
-      expect(await ended).toBe(0);
-    },
-  );
+  test("patina subscribe rewrites its table on a terminal", needsLinux, async () => {
+    const served = await start();
+    const command = `exec '${process.execPath}' '${main}' subscribe 'SELECT k, v FROM kv ORDER BY k'`;
+    const sized = `stty rows 5 cols 60; ${command}`;
+    const child = spawn("script", ["-qec", sized, "/dev/null"], {
+      env: { ...envOf(served), TERM: "xterm", NO_COLOR: "1" },
+      detached: true,
+    });
+    const { out, ended } = watch(child);
+    const lines = () => stripVTControlCharacters(out()).split(/\r?\n/);
+    await expect.poll(lines, { timeout: 20_000 }).toEqual(["k  v", "0 rows", ""]);
+    await write(served, "INSERT INTO kv VALUES ('a', 1), ('b', 2), ('c', 3)");
+    const shown = ["k  v", "a  1", "b  2", "3 rows, the first 2 shown", ""];
+    await expect.poll(lines).toEqual(["k  v", "0 rows", ...shown]);
+    expect(out()).toContain("\u001b[2A");
+    child.stdin.write("\u0003");
+    expect(await ended).toBe(0);
+  });
 });
 
 describe("patina types", () => {

@@ -1,12 +1,12 @@
 /** The client runs in Node.js and, on machines that have them, in Deno and Bun. Browsers: test/e2e/client.test.ts. */
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { server } from "../http/served.ts";
+import { needs } from "../../support/needs.ts";
 
 const program = join(import.meta.dirname, "any-runtime.ts");
-const has = (name: string): boolean => spawnSync(name, ["--version"]).status === 0;
 
 describe("the client runs", () => {
   const start = server();
@@ -28,11 +28,11 @@ describe("the client runs", () => {
     expect(await run(process.execPath)).toEqual(expected);
   });
 
-  test.runIf(has("deno"))("in Deno", async () => {
+  test("in Deno", needs("deno"), async () => {
     expect(await run("deno", "run", "--allow-all", "--no-config")).toEqual(expected);
   });
 
-  test.runIf(has("bun"))("in Bun", async () => {
+  test("in Bun", needs("bun"), async () => {
     expect(await run("bun", "run")).toEqual(expected);
   });
 });

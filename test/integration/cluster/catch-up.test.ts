@@ -1,6 +1,6 @@
 /** A node that comes back after many versions of others. */
 import { expect, test } from "vitest";
-import { deep, isThorough } from "../../depth.ts";
+import { deep } from "../../depth.ts";
 import { startedCluster } from "../../support/node-process.ts";
 
 /** New rows, a version each: their clocks wait to be written, and nobody looks for any of them… */
@@ -20,30 +20,26 @@ function statementOf(i: number): [string, (string | number)[]] {
   return ["INSERT INTO kv VALUES (?, 'new')", [`key ${i}`]];
 }
 
-test.runIf(isThorough)(
-  "a node that missed thousands of one-row versions has them soon after its start",
-  async () => {
-    const cluster = await startedCluster({
-      nodes: 2,
-      schema,
-      settings: { "db.synchronous": "normal" },
-    });
-    const writer = cluster.node(0);
-    await cluster.node(1).end("SIGTERM");
-    let id = 0;
-    const write = async (): Promise<void> => {
-      while (id < versions) {
-        await writer.transact([statementOf(id++)]);
-      }
-    };
-    await Promise.all(Array.from({ length: writers }, write));
-    await cluster.start(1);
-    await cluster.agree(60_000);
-    const counted =
-      "SELECT (SELECT count(*) FROM n), (SELECT count(*) FROM n WHERE v = 'changed'), (SELECT count(*) FROM kv)";
-    expect(await cluster.node(1).rows(counted)).toEqual([[fresh, later, later]]);
-    const { heads } = await cluster.node(1).get<{ heads: Record<string, number> }>("/v1/status");
-    expect(heads[writer.actorId]).toBe(versions);
-  },
-  180_000,
-);
+test("a node that missed thousands of one-row versions has them soon after its start", async () => {
+  const cluster = await startedCluster({
+    nodes: 2,
+    schema,
+    settings: { "db.synchronous": "normal" },
+  });
+  const writer = cluster.node(0);
+  await cluster.node(1).end("SIGTERM");
+  let id = 0;
+  const write = async (): Promise<void> => {
+    while (id < versions) {
+      await writer.transact([statementOf(id++)]);
+    }
+  };
+  await Promise.all(Array.from({ length: writers }, write));
+  await cluster.start(1);
+  await cluster.agree(60_000);
+  const counted =
+    "SELECT (SELECT count(*) FROM n), (SELECT count(*) FROM n WHERE v = 'changed'), (SELECT count(*) FROM kv)";
+  expect(await cluster.node(1).rows(counted)).toEqual([[fresh, later, later]]);
+  const { heads } = await cluster.node(1).get<{ heads: Record<string, number> }>("/v1/status");
+  expect(heads[writer.actorId]).toBe(versions);
+}, 180_000);

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
-import { isThorough } from "../../depth.ts";
 
 const wide = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT DEFAULT 'nobody');";
 
@@ -71,37 +70,32 @@ async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess
     await expect.poll(keyOn(node), { timeout: 20_000 }).toEqual([["a", "k"]]);
 }
 
-test.runIf(isThorough)(
-  "SC11: what a node wrote before it heard of another key is there under that key, once the two meet",
-  async () => {
-    const cluster = await plannedCluster({ nodes: 2 });
-    const none = join(cluster.dir, "none.sql");
-    writeFileSync(none, "");
-    const start = (node: number) => cluster.start(node, ["--set", `db.schema_paths=${none}`]);
-    const [one, two] = await Promise.all([start(0), start(1)]);
-    await clientOf(one).applySchema([{ name: "s.sql", text: kvSchema }]);
-    await clientOf(one).execute("INSERT INTO kv VALUES ('a', 'x'), ('b', 'y')");
-    const rowsOn = (node: NodeProcess, sql: string) => () => node.rows(sql).catch(() => []);
-    await expect.poll(rowsOn(two, "SELECT count(*) FROM kv"), { timeout: 20_000 }).toEqual([[2]]);
-    await one.end("SIGTERM");
-    await clientOf(two).execute("INSERT INTO kv VALUES ('c', 'z')");
-    await clientOf(two).execute("UPDATE kv SET v = 'new' WHERE k = 'a'");
-    await clientOf(two).execute("DELETE FROM kv WHERE k = 'b'");
-    await two.end("SIGTERM");
-    const maker = await start(0);
-    const text = "CREATE TABLE kv (k TEXT, v TEXT PRIMARY KEY NOT NULL);";
-    await clientOf(maker).applySchema([{ name: "s.sql", text }], { allowDestructive: true });
-    const late = await start(1);
-    for (const node of [maker, late]) {
-      await expect
-        .poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v"), { timeout: 20_000 })
-        .toEqual([
-          ["new", "a"],
-          ["z", "c"],
-        ]);
-    }
-  },
-);
+test("SC11: what a node wrote before it heard of another key is there under that key, once the two meet", async () => {
+  const cluster = await plannedCluster({ nodes: 2 });
+  const none = join(cluster.dir, "none.sql");
+  writeFileSync(none, "");
+  const start = (node: number) => cluster.start(node, ["--set", `db.schema_paths=${none}`]);
+  const [one, two] = await Promise.all([start(0), start(1)]);
+  await clientOf(one).applySchema([{ name: "s.sql", text: kvSchema }]);
+  await clientOf(one).execute("INSERT INTO kv VALUES ('a', 'x'), ('b', 'y')");
+  const rowsOn = (node: NodeProcess, sql: string) => () => node.rows(sql).catch(() => []);
+  await expect.poll(rowsOn(two, "SELECT count(*) FROM kv"), { timeout: 20_000 }).toEqual([[2]]);
+  await one.end("SIGTERM");
+  await clientOf(two).execute("INSERT INTO kv VALUES ('c', 'z')");
+  await clientOf(two).execute("UPDATE kv SET v = 'new' WHERE k = 'a'");
+  await clientOf(two).execute("DELETE FROM kv WHERE k = 'b'");
+  await two.end("SIGTERM");
+  const maker = await start(0);
+  const text = "CREATE TABLE kv (k TEXT, v TEXT PRIMARY KEY NOT NULL);";
+  await clientOf(maker).applySchema([{ name: "s.sql", text }], { allowDestructive: true });
+  const late = await start(1);
+  for (const node of [maker, late]) {
+    await expect.poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v"), { timeout: 20_000 }).toEqual([
+      ["new", "a"],
+      ["z", "c"],
+    ]);
+  }
+});
 
 function clientOf(node: NodeProcess): PatinaClient {
   const client = new PatinaClient({ address: node.api });

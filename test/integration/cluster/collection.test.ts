@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { actorId } from "../../../core/base/ids.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
-import { isThorough } from "../../depth.ts";
 import { kvSchema, plannedCluster } from "../../support/node-process.ts";
 
 async function metric(node: NodeProcess, name: string): Promise<number> {
@@ -15,9 +14,7 @@ const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHE
   INSERT INTO kv SELECT 'k' || i, 'row' FROM s`;
 
 /** With TLS versions are signed, and the snapshot has to prove its rows. */
-const ways = isThorough ? [false, true] : [false];
-
-test.each(ways)(
+test.each([false, true])(
   "CT01, CT05, CT10: rows deleted are forgotten everywhere, and who joins later starts from a snapshot (plaintext: %s)",
   async (plaintext) => {
     const cluster = await plannedCluster({ plaintext });
@@ -64,22 +61,18 @@ function spoil(path: string): void {
   stray.close();
 }
 
-test.runIf(isThorough)(
-  "SY25: a node whose rows are not what its versions make heals itself",
-  async () => {
-    const cluster = await plannedCluster();
-    const [, , odd] = [await cluster.start(0), await cluster.start(1), await cluster.start(2)];
-    await odd.transact([["INSERT INTO kv VALUES ('a', 'b')", []]]);
-    await cluster.agree();
-    await odd.end("SIGTERM");
-    spoil(cluster.plans[2]?.dbPath as string);
-    const again = await cluster.start(2);
-    const rows = (): Promise<unknown> => again.rows("SELECT k FROM kv").catch(String);
-    expect(await rows()).toEqual([["a"], ["stray"]]);
-    await expect.poll(rows, { timeout: 150_000, interval: 500 }).toEqual([["a"]]);
-    await cluster.agree();
-    expect(await metric(again, "patina_begun_anew_total")).toBe(1);
-    expect(await metric(again, "patina_rebuilds_total")).toBe(1);
-  },
-  300_000,
-);
+test("SY25: a node whose rows are not what its versions make heals itself", async () => {
+  const cluster = await plannedCluster();
+  const [, , odd] = [await cluster.start(0), await cluster.start(1), await cluster.start(2)];
+  await odd.transact([["INSERT INTO kv VALUES ('a', 'b')", []]]);
+  await cluster.agree();
+  await odd.end("SIGTERM");
+  spoil(cluster.plans[2]?.dbPath as string);
+  const again = await cluster.start(2);
+  const rows = (): Promise<unknown> => again.rows("SELECT k FROM kv").catch(String);
+  expect(await rows()).toEqual([["a"], ["stray"]]);
+  await expect.poll(rows, { timeout: 150_000, interval: 500 }).toEqual([["a"]]);
+  await cluster.agree();
+  expect(await metric(again, "patina_begun_anew_total")).toBe(1);
+  expect(await metric(again, "patina_rebuilds_total")).toBe(1);
+});

@@ -4,7 +4,6 @@ import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { runningConfigOf } from "../../../runtime/cli/node/config-source.ts";
 import { checkReady } from "../../../runtime/cli/node/doctor-node.ts";
-import { isThorough } from "../../depth.ts";
 
 async function readyz(node: NodeProcess): Promise<{ status: number; why: string | undefined }> {
   const answer = await fetch(`${node.api}/readyz`);
@@ -20,28 +19,24 @@ async function untilReady(node: NodeProcess): Promise<void> {
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
   INSERT INTO kv SELECT ? || i, 'row' FROM s`;
 
-test.runIf(isThorough)(
-  "a seed that all name alone finds them again after an orderly restart, and one that joins is ready with all rows",
-  async () => {
-    const cluster = await plannedCluster({ plaintext: true });
-    const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
-    const first = await cluster.start(0, seed);
-    // Nobody is there to wait for.
-    await untilReady(first);
-    for (let i = 0; i < 20; i++) await first.transact([[fill, [`a${i}-`]]]);
-    const second = await cluster.start(1, seed);
-    await untilReady(second);
-    expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[40_000]]);
-    await first.end("SIGTERM");
-    await second.transact([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
-    const again = await cluster.start(0, seed);
-    await untilReady(again);
-    expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
-    await again.transact([["INSERT INTO kv VALUES ('after', '1')", []]]);
-    await cluster.agree();
-  },
-  180_000,
-);
+test("a seed that all name alone finds them again after an orderly restart, and one that joins is ready with all rows", async () => {
+  const cluster = await plannedCluster({ plaintext: true });
+  const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
+  const first = await cluster.start(0, seed);
+  // Nobody is there to wait for.
+  await untilReady(first);
+  for (let i = 0; i < 20; i++) await first.transact([[fill, [`a${i}-`]]]);
+  const second = await cluster.start(1, seed);
+  await untilReady(second);
+  expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[40_000]]);
+  await first.end("SIGTERM");
+  await second.transact([["INSERT INTO kv VALUES ('meanwhile', '1')", []]]);
+  const again = await cluster.start(0, seed);
+  await untilReady(again);
+  expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
+  await again.transact([["INSERT INTO kv VALUES ('after', '1')", []]]);
+  await cluster.agree();
+}, 180_000);
 
 test("a node that every seed turns away is not ready, and says why", async () => {
   const cluster = await plannedCluster();

@@ -2,7 +2,6 @@
  * Images of whole machines that run beside the original, or take its place. Here the database is copied,
  * and told of itself what the image of a machine would find: its own file, and another run of the system.
  */
-import { isThorough } from "../../depth.ts";
 import { copyFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -84,42 +83,34 @@ test("AU04: the image of a machine goes on as a fresh author, and no answered wr
   expect(cluster.log(2) + cluster.log(3)).toMatch(/goes on under a fresh id.*(cop|original)/);
 }, 400_000);
 
-test.runIf(isThorough)(
-  "AU01: a copy that only the others can tell from the original is found out at once",
-  async () => {
-    const cluster = await started({ plaintext: true });
-    await cluster.node(2).end("SIGTERM");
-    const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];
-    copyDatabase(original.dbPath, copy.dbPath);
-    looksLikeTheOriginal(copy.dbPath, readBootId(), copy.gossip);
-    const both = await Promise.all([cluster.start(2), cluster.start(3)]);
-    await bothWrite(cluster, both);
-    expect((await authorsOf(cluster.nodes)).size).toBe(4);
-    expect(cluster.log(2) + cluster.log(3)).toMatch(
-      /goes on under a fresh id.*a copy of this node was started at/,
-    );
-  },
-  400_000,
-);
+test("AU01: a copy that only the others can tell from the original is found out at once", async () => {
+  const cluster = await started({ plaintext: true });
+  await cluster.node(2).end("SIGTERM");
+  const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];
+  copyDatabase(original.dbPath, copy.dbPath);
+  looksLikeTheOriginal(copy.dbPath, readBootId(), copy.gossip);
+  const both = await Promise.all([cluster.start(2), cluster.start(3)]);
+  await bothWrite(cluster, both);
+  expect((await authorsOf(cluster.nodes)).size).toBe(4);
+  expect(cluster.log(2) + cluster.log(3)).toMatch(
+    /goes on under a fresh id.*a copy of this node was started at/,
+  );
+}, 400_000);
 
 // test/unit/sim/copied-disks.test.ts and author-watch.test.ts try the same in simulated time.
-test.runIf(isThorough)(
-  "AU02, AU03: a machine that is set back to an older image gives no number to another write",
-  async () => {
-    const cluster = await started({ plaintext: true });
-    const { dbPath, gossip } = planOf(cluster, 2);
-    await cluster.node(2).end("SIGTERM");
-    copyDatabase(dbPath, `${dbPath}.image`);
-    const later = await cluster.start(2);
-    for (let k = 0; k < 10; k++) await insert(later, `later-${k}`);
-    await cluster.agree();
-    await later.end("SIGTERM");
-    copyDatabase(`${dbPath}.image`, dbPath);
-    looksLikeTheOriginal(dbPath, "another-run", gossip);
-    const back = await cluster.start(2);
-    await bothWrite(cluster, [back]);
-    expect(await back.rows("SELECT count(*) FROM kv")).toEqual([[35]]);
-    expect(cluster.log(2)).toMatch(/goes on under a fresh id.*an older copy/);
-  },
-  400_000,
-);
+test("AU02, AU03: a machine that is set back to an older image gives no number to another write", async () => {
+  const cluster = await started({ plaintext: true });
+  const { dbPath, gossip } = planOf(cluster, 2);
+  await cluster.node(2).end("SIGTERM");
+  copyDatabase(dbPath, `${dbPath}.image`);
+  const later = await cluster.start(2);
+  for (let k = 0; k < 10; k++) await insert(later, `later-${k}`);
+  await cluster.agree();
+  await later.end("SIGTERM");
+  copyDatabase(`${dbPath}.image`, dbPath);
+  looksLikeTheOriginal(dbPath, "another-run", gossip);
+  const back = await cluster.start(2);
+  await bothWrite(cluster, [back]);
+  expect(await back.rows("SELECT count(*) FROM kv")).toEqual([[35]]);
+  expect(cluster.log(2)).toMatch(/goes on under a fresh id.*an older copy/);
+}, 400_000);

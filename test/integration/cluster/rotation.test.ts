@@ -7,7 +7,6 @@ import { expect, test } from "vitest";
 import { readCertificate } from "../../../runtime/security/certificate-info.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
-import { isThorough } from "../../depth.ts";
 
 test("a running node takes new certificates over, and goes on with its peers and its writes", async () => {
   const cluster = await startedCluster({ nodes: 2 });
@@ -41,49 +40,46 @@ test("a running node takes new certificates over, and goes on with its peers and
   expect(wrong.status).toBe(2);
 });
 
-test.runIf(isThorough)(
-  "under load, new certificates on all nodes cost no connection and no write",
-  async () => {
-    const cluster = await startedCluster();
-    for (const [i, node] of cluster.nodes.entries())
-      await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all");
-    const shaken = async (): Promise<number[]> =>
-      await Promise.all(cluster.nodes.map((node) => counterOf(node.api, "transport_handshakes")));
-    // Two that dialled each other at the same moment may still be settling which connection they keep.
-    let before = await shaken();
-    for (let calm = 0; calm < 6; ) {
-      await setTimeout(500);
-      const now = await shaken();
-      calm = now.join() === before.join() ? calm + 1 : 0;
-      before = now;
+test("under load, new certificates on all nodes cost no connection and no write", async () => {
+  const cluster = await startedCluster();
+  for (const [i, node] of cluster.nodes.entries())
+    await node.transact([["INSERT INTO kv VALUES (?, '1')", [`first/${i}`]]], "?wait=all");
+  const shaken = async (): Promise<number[]> =>
+    await Promise.all(cluster.nodes.map((node) => counterOf(node.api, "transport_handshakes")));
+  // Two that dialled each other at the same moment may still be settling which connection they keep.
+  let before = await shaken();
+  for (let calm = 0; calm < 6; ) {
+    await setTimeout(500);
+    const now = await shaken();
+    calm = now.join() === before.join() ? calm + 1 : 0;
+    before = now;
+  }
+  const load = { over: false };
+  const writers = cluster.nodes.map(async (node, i) => {
+    let n = 0;
+    for (; !load.over; n++) {
+      const insert = ["INSERT INTO kv VALUES (?, '1')", [`${i}/${n}`]];
+      const { version, peers } = await node.transact([insert], "?wait=all");
+      expect(version).toBeGreaterThan(n);
+      expect(peers).toEqual({ wanted: 2, applied: 2 });
     }
-    const load = { over: false };
-    const writers = cluster.nodes.map(async (node, i) => {
-      let n = 0;
-      for (; !load.over; n++) {
-        const insert = ["INSERT INTO kv VALUES (?, '1')", [`${i}/${n}`]];
-        const { version, peers } = await node.transact([insert], "?wait=all");
-        expect(version).toBeGreaterThan(n);
-        expect(peers).toEqual({ wanted: 2, applied: 2 });
-      }
-      return n;
-    });
-    for (const { name, configFile } of cluster.plans) {
-      const words = ["tls", "rotate", "--dir", cluster.dir, "--name", name, "-c", configFile];
-      const rotated = await patina(words);
-      expect([rotated.status, rotated.stderr]).toEqual([
-        0,
-        expect.stringContaining("has taken them over"),
-      ]);
-    }
-    load.over = true;
-    const written = (await Promise.all(writers)).reduce((sum, n) => sum + n, 3);
-    expect(written).toBeGreaterThan(10);
-    await cluster.agree();
-    expect(await cluster.node(2).rows("SELECT count(*) FROM kv")).toEqual([[written]]);
-    expect(await shaken()).toEqual(before);
-  },
-);
+    return n;
+  });
+  for (const { name, configFile } of cluster.plans) {
+    const words = ["tls", "rotate", "--dir", cluster.dir, "--name", name, "-c", configFile];
+    const rotated = await patina(words);
+    expect([rotated.status, rotated.stderr]).toEqual([
+      0,
+      expect.stringContaining("has taken them over"),
+    ]);
+  }
+  load.over = true;
+  const written = (await Promise.all(writers)).reduce((sum, n) => sum + n, 3);
+  expect(written).toBeGreaterThan(10);
+  await cluster.agree();
+  expect(await cluster.node(2).rows("SELECT count(*) FROM kv")).toEqual([[written]]);
+  expect(await shaken()).toEqual(before);
+});
 
 test("what keeps a node from taking new certificates over is told by the command", async () => {
   const cluster = await startedCluster({ nodes: 1 });

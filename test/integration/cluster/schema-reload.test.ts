@@ -7,7 +7,6 @@ import { createToken } from "../../../runtime/rights/token.ts";
 import type { NodePlan } from "../../../runtime/cluster/cluster-files.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { kvSchema, plannedCluster, startedCluster } from "../../support/node-process.ts";
-import { isThorough } from "../../depth.ts";
 
 const grown = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT);";
 const insert = JSON.stringify(["INSERT OR REPLACE INTO kv VALUES ('a', '1', 'x')"]);
@@ -69,77 +68,74 @@ test("a version counts as applied where its rows can be read, not where it waits
   expect(await behind.rows("SELECT more FROM kv WHERE k = 'b'")).toEqual([["2"]]);
 });
 
-test.runIf(isThorough)(
-  "nodes with different schema files name table and column in log, status and metric, and say when it is over",
-  async () => {
-    const cluster = await plannedCluster({ nodes: 2 });
-    const other = join(cluster.dir, "other.sql");
-    writeFileSync(other, grown);
-    const nodes = await Promise.all([
-      cluster.start(0),
-      cluster.start(1, ["--set", `db.schema_paths=${other}`]),
-    ]);
-    const told = async (node: NodeProcess): Promise<readonly unknown[]> => {
-      const metrics = await (await fetch(`${node.api}/metrics`)).text();
-      return [
-        (await statusOf(node)).schema_differences,
-        /^patina_schema_differing_peers (\d+)$/m.exec(metrics)?.[1],
-      ];
-    };
-    const timeout = 30_000;
-    await expect
-      .poll(() => told(nodes[0]), { timeout })
-      .toEqual([["n1: kv.owner: column there alone"], "1"]);
-    await expect
-      .poll(() => told(nodes[1]), { timeout })
-      .toEqual([["n0: kv.owner: column here alone"], "1"]);
-    const schemaLines = (i: number): string[] => {
-      return (
-        cluster.log(i).match(/(?:INFO|WARN|ERROR) .*?nodes have .*?schemas?\b(?: again)?/g) ?? []
-      );
-    };
-    const reload = async (i: number, file: string, schema: string): Promise<void> => {
-      writeFileSync(join(cluster.dir, file), schema);
-      expect((await nodes[i]?.post("/v1/reload", {}))?.status).toBe(200);
-    };
-    const over = async (): Promise<void> => {
-      for (const node of nodes)
-        await expect.poll(() => told(node), { timeout: 60_000 }).toEqual([[], "0"]);
-    };
-    // They were started with different files.
-    await expect
-      .poll(() => schemaLines(0), { timeout })
-      .toEqual(["WARN  [n0] nodes have different schemas"]);
-    await reload(0, "schema.sql", grown);
-    await over();
-    // New files reach one after the other.
-    const next = grown.replace("owner TEXT", "owner TEXT, more");
-    await reload(0, "schema.sql", next);
-    await expect
-      .poll(() => schemaLines(1).at(-1), { timeout })
-      .toBe("INFO  [n1] nodes have different schemas");
-    await reload(1, "other.sql", next);
-    await over();
-    for (const i of [0, 1]) {
-      const last = (): string | undefined => schemaLines(i).at(-1);
-      await expect.poll(last, { timeout }).toMatch(/nodes have the same schema again/);
-      const levels = schemaLines(i).map((line) => line.slice(0, 4));
-      expect([levels[0], levels.at(-1)]).toEqual(["WARN", "INFO"]);
-    }
-    // The hash of a schema says nothing of indexes.
-    const unique = `${next}; CREATE UNIQUE INDEX one_owner ON kv (owner)`;
-    await reload(0, "schema.sql", unique);
-    const index = "kv: UNIQUE index";
-    await expect
-      .poll(() => told(nodes[0]), { timeout })
-      .toEqual([[`n1: ${index} (owner) here, none there`], "1"]);
-    await expect
-      .poll(() => told(nodes[1]), { timeout })
-      .toEqual([[`n0: ${index} none here, (owner) there`], "1"]);
-    await reload(1, "other.sql", unique);
-    await over();
-  },
-);
+test("nodes with different schema files name table and column in log, status and metric, and say when it is over", async () => {
+  const cluster = await plannedCluster({ nodes: 2 });
+  const other = join(cluster.dir, "other.sql");
+  writeFileSync(other, grown);
+  const nodes = await Promise.all([
+    cluster.start(0),
+    cluster.start(1, ["--set", `db.schema_paths=${other}`]),
+  ]);
+  const told = async (node: NodeProcess): Promise<readonly unknown[]> => {
+    const metrics = await (await fetch(`${node.api}/metrics`)).text();
+    return [
+      (await statusOf(node)).schema_differences,
+      /^patina_schema_differing_peers (\d+)$/m.exec(metrics)?.[1],
+    ];
+  };
+  const timeout = 30_000;
+  await expect
+    .poll(() => told(nodes[0]), { timeout })
+    .toEqual([["n1: kv.owner: column there alone"], "1"]);
+  await expect
+    .poll(() => told(nodes[1]), { timeout })
+    .toEqual([["n0: kv.owner: column here alone"], "1"]);
+  const schemaLines = (i: number): string[] => {
+    return (
+      cluster.log(i).match(/(?:INFO|WARN|ERROR) .*?nodes have .*?schemas?\b(?: again)?/g) ?? []
+    );
+  };
+  const reload = async (i: number, file: string, schema: string): Promise<void> => {
+    writeFileSync(join(cluster.dir, file), schema);
+    expect((await nodes[i]?.post("/v1/reload", {}))?.status).toBe(200);
+  };
+  const over = async (): Promise<void> => {
+    for (const node of nodes)
+      await expect.poll(() => told(node), { timeout: 60_000 }).toEqual([[], "0"]);
+  };
+  // They were started with different files.
+  await expect
+    .poll(() => schemaLines(0), { timeout })
+    .toEqual(["WARN  [n0] nodes have different schemas"]);
+  await reload(0, "schema.sql", grown);
+  await over();
+  // New files reach one after the other.
+  const next = grown.replace("owner TEXT", "owner TEXT, more");
+  await reload(0, "schema.sql", next);
+  await expect
+    .poll(() => schemaLines(1).at(-1), { timeout })
+    .toBe("INFO  [n1] nodes have different schemas");
+  await reload(1, "other.sql", next);
+  await over();
+  for (const i of [0, 1]) {
+    const last = (): string | undefined => schemaLines(i).at(-1);
+    await expect.poll(last, { timeout }).toMatch(/nodes have the same schema again/);
+    const levels = schemaLines(i).map((line) => line.slice(0, 4));
+    expect([levels[0], levels.at(-1)]).toEqual(["WARN", "INFO"]);
+  }
+  // The hash of a schema says nothing of indexes.
+  const unique = `${next}; CREATE UNIQUE INDEX one_owner ON kv (owner)`;
+  await reload(0, "schema.sql", unique);
+  const index = "kv: UNIQUE index";
+  await expect
+    .poll(() => told(nodes[0]), { timeout })
+    .toEqual([[`n1: ${index} (owner) here, none there`], "1"]);
+  await expect
+    .poll(() => told(nodes[1]), { timeout })
+    .toEqual([[`n0: ${index} none here, (owner) there`], "1"]);
+  await reload(1, "other.sql", unique);
+  await over();
+});
 
 test("full-text search that comes by a reload finds what was there, and what other nodes write", async () => {
   const cluster = await startedCluster({ nodes: 2 });

@@ -3,24 +3,20 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { deep, isThorough } from "../../depth.ts";
+import { deep } from "../../depth.ts";
 import { runSoak } from "../../soak/soak.ts";
 
-test.runIf(isThorough)(
-  "no acknowledged write is lost, and all agree, through kills, pauses and restarts",
-  async () => {
-    const said: string[] = [];
-    const result = await runSoak({
-      seed: "suite",
-      nodes: 3,
-      network: "proxies",
-      ms: deep(6_000),
-      dir: mkdtempSync(join(tmpdir(), "patina-soak-")),
-      tell: (line) => said.push(line),
-    });
-    expect(result.wrong, said.join("\n")).toBeNull();
-    expect(result.acknowledged).toBeGreaterThan(20);
-    expect(Object.values(result.faults).reduce((sum, n) => sum + n, 0)).toBeGreaterThan(0);
-  },
-  300_000,
-);
+test("no acknowledged write is lost, and all agree, through kills, pauses and restarts", async () => {
+  const said: string[] = [];
+  const result = await runSoak({
+    seed: "suite",
+    nodes: 3,
+    network: "proxies",
+    ms: deep(6_000),
+    dir: mkdtempSync(join(tmpdir(), "patina-soak-")),
+    tell: (line) => said.push(line),
+  });
+  expect(result.wrong, said.join("\n")).toBeNull();
+  expect(result.acknowledged).toBeGreaterThan(20);
+  expect(Object.values(result.faults).reduce((sum, n) => sum + n, 0)).toBeGreaterThan(0);
+}, 300_000);

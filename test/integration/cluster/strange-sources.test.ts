@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { skipFor } from "../../support/needs.ts";
 
 /** Why it cannot be tried here; null: it can. */
 function whyNot(): string | null {
@@ -15,10 +16,9 @@ function whyNot(): string | null {
   }
 }
 
-const why = whyNot();
-
-test.skipIf(why !== null)(
-  `peers with link-local addresses work, and a packet from port 0 does no harm${why === null ? "" : ` (${why})`}`,
+test(
+  "peers with link-local addresses work, and a packet from port 0 does no harm",
+  skipFor(whyNot()),
   () => {
     const script = fileURLToPath(new URL("./strange-sources.ts", import.meta.url));
     const prepare =

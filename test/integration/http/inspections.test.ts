@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
 import { EasyStatements } from "../../../runtime/rights/prepare-cost.ts";
 import { Inspections } from "../../../runtime/rights/inspections.ts";
+import { needsLinux } from "../../support/needs.ts";
 
 const names = Array.from({ length: 10 }, (_, i) => `c${i}`);
 const columns = names.join(", ");
@@ -85,8 +86,9 @@ describe("inspections", () => {
     expect(error.inspection).toEqual({ type: "error", message: "no such column: x" });
   });
 
-  test.skipIf(process.platform !== "linux")(
-    "a statement is not to blame for a process that ends before it has begun with it (needs /proc)",
+  test(
+    "a statement is not to blame for a process that ends before it has begun with it",
+    needsLinux,
     async () => {
       const children = (): string[] =>
         readFileSync(`/proc/self/task/${process.pid}/children`, "latin1").trim().split(" ");

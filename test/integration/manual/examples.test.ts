@@ -14,7 +14,6 @@ import { main } from "../../support/patina-process.ts";
 import { commandLinesOf, type Example, examplesOf, pages, root, textOf } from "./examples.ts";
 import { cannotRun, given, givenTables } from "./exceptions.ts";
 import { ownHost, runExamples, shape, startNode } from "./shell-run.ts";
-import { isThorough } from "../../depth.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-manual-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -44,11 +43,7 @@ describe("commands and programs", () => {
   const commands = running.filter(
     (one) => one.language === "sh" || one.language === "ts" || isScenario(one),
   );
-  /** Their commands mostly run simulations, which other tests do too. */
-  const long = isThorough ? [] : ["docs/scenario.md", "docs/simulator.md"];
-  const shellPages = [...new Set(commands.map(({ page }) => page))].filter(
-    (page) => !long.includes(page),
-  );
+  const shellPages = [...new Set(commands.map(({ page }) => page))];
   const startsNodes = (page: string): boolean => / agent .*&$/ms.test(textOf(page));
   const givenHost = ownHost();
   /** Of the page of the client, which writes the row that the page of the API shows. */

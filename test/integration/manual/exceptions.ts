@@ -57,8 +57,7 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 /** By page and first line. Their `patina` commands are still held against the program. */
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci": installs,
-  "README.md: npm cit                  # from a fresh clone: install, types, lint, format, all tests":
-    searches,
+  "README.md: npm cit                  # from a fresh clone: install, then npm test": searches,
   "docs/getting-started.md: npm ci": installs,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,

@@ -6,7 +6,6 @@ import { expect, test } from "vitest";
 import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
-import { isThorough } from "../../depth.ts";
 
 const endless =
   "INSERT INTO kv SELECT 'never', max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x FROM c)";
@@ -130,7 +129,7 @@ test("what runs under an idempotency key runs once, killed or not", async () => 
   expect(await node.rows("SELECT count(*) FROM kv")).toEqual([[1]]);
 });
 
-test.runIf(isThorough)("a backup of a running node is a new node's beginning", async () => {
+test("a backup of a running node is a new node's beginning", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const node = await cluster.start(0);
   await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);

@@ -4,12 +4,13 @@ import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
 import { startedCluster } from "../../support/node-process.ts";
+import { needsLinux } from "../../support/needs.ts";
 
 /** The processes that a node has started to answer its clients. */
 const workersOf = (pid: number): number[] =>
   childrenOf(pid).filter((child) => commandOf(child).includes("runtime/workers/"));
 
-describe.runIf(process.platform === "linux")("a node with API workers", () => {
+describe("a node with API workers", needsLinux, () => {
   test("knows a new schema on each of them once the reload has answered, and ends with all of them", async () => {
     const cluster = await startedCluster({ nodes: 1, settings: { "api.workers": 2 } });
     const node = cluster.node(0);

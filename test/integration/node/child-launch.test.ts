@@ -4,11 +4,13 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../runtime/process/child.ts";
+import { needsLinux } from "../../support/needs.ts";
 
 const script = new URL("../../../runtime/writer/process/main.ts", import.meta.url);
 
-test.runIf(process.platform === "linux")(
+test(
   "a child starts where setpriv is not allowed what it does, as under a filter of system calls",
+  needsLinux,
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "patina-setpriv-"));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

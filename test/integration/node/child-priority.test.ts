@@ -4,6 +4,7 @@ import { getPriority } from "node:os";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Child } from "../../../runtime/process/child.ts";
 import type { StoreAnswer, StoreCommand } from "../../../runtime/writer/messages.ts";
+import { needsLinux, skipFor } from "../../support/needs.ts";
 
 const store = new URL("../../../runtime/writer/process/main.ts", import.meta.url);
 
@@ -48,7 +49,7 @@ async function answeringChild(): Promise<Child<StoreCommand, StoreAnswer>> {
   return child;
 }
 
-describe.runIf(process.platform === "linux")("a child", () => {
+describe("a child", needsLinux, () => {
   test("has in each thread less of a core than its parent where both want one", async () => {
     const child = await answeringChild();
     const own = getPriority();
@@ -63,13 +64,13 @@ describe.runIf(process.platform === "linux")("a child", () => {
     expect(sessionOf(process.pid)).not.toBe(child.pid);
   });
 
-  test.runIf(existsSync("/proc/self/autogroup"))(
+  test(
     "has a session that gives way where the cores are shared among sessions",
+    skipFor(existsSync("/proc/self/autogroup") ? null : "needs a kernel with autogroups"),
     async () => {
       const child = await answeringChild();
       const own = sessionNice("self");
       await vi.waitFor(() => expect(sessionNice(child.pid)).toBe(Math.min(own + 5, 19)), 10_000);
     },
-    20_000,
   );
 });

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
-import { startS3Server, whyNoS3Server } from "../../support/s3-server.ts";
+import { startS3Server } from "../../support/s3-server.ts";
+import { needs } from "../../support/needs.ts";
 
 const rows = 3000;
 const fill = `INSERT INTO kv SELECT i, hex(randomblob(100)) FROM (
@@ -70,10 +71,9 @@ test("a place that fails is told in the log and the metrics, and tried again", a
   expect(doctor.stdout).toMatch(/problem +backup +.*not-there: it is not there/);
 });
 
-const why = whyNoS3Server();
-
-test.skipIf(why !== null)(
-  `a node keeps backups in an S3 store, and a new one begins with them${why === null ? "" : ` (${why})`}`,
+test(
+  "a node keeps backups in an S3 store, and a new one begins with them",
+  needs("weed"),
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });
     const store = await startS3Server(join(cluster.dir, "s3"));

@@ -3,15 +3,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { measureMemory } from "../../../runtime/process/memory-use.ts";
 import { startedCluster } from "../../support/node-process.ts";
-import { isThorough } from "../../depth.ts";
+import { needsLinux } from "../../support/needs.ts";
 
 const megabyte = 2 ** 20;
 const limit = 320 * megabyte;
 /** Rows of a megabyte each, more than there is room for. */
 const rows = `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 900) SELECT x, zeroblob(1000000) AS v FROM c`;
 
-test.runIf(process.platform === "linux")(
+test(
   "heavy requests are ended at the limit of memory, and nothing else is lost",
+  needsLinux,
   async () => {
     const settings = { "limits.memory": "320MB", "db.synchronous": "normal" };
     const schema = "CREATE TABLE t (k INTEGER PRIMARY KEY NOT NULL, v TEXT);";
@@ -38,14 +39,12 @@ test.runIf(process.platform === "linux")(
       400,
       expect.stringContaining("limits.memory"),
     ]);
-    if (isThorough) {
-      // Many small rows take their time before they take memory.
-      const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
-      expect(await patiently("transactions", [many])).toEqual([
-        400,
-        expect.stringContaining("limits.memory"),
-      ]);
-    }
+    // Many small rows take their time before they take memory.
+    const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
+    expect(await patiently("transactions", [many])).toEqual([
+      400,
+      expect.stringContaining("limits.memory"),
+    ]);
     const long = "x".repeat(4 * megabyte);
     const answers = await Promise.all(
       Array.from({ length: 12 }, (_, k) =>
@@ -65,5 +64,4 @@ test.runIf(process.platform === "linux")(
       .poll(async () => (await post("queries", "SELECT count(*) FROM t"))[1], { timeout: 30_000 })
       .toContain(`[${taken}]`);
   },
-  240_000,
 );

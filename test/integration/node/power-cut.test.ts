@@ -11,9 +11,7 @@ import { cutPower, type PowerPlan } from "../../power/power-cuts.ts";
 import { RecordedDisk, whyNoRecordedDisk } from "../../power/recorded-disk.ts";
 import { kvSchema } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
-import { isThorough } from "../../depth.ts";
-
-const why = whyNoRecordedDisk();
+import { skipFor } from "../../support/needs.ts";
 
 function ownFolder(): string {
   const dir = mkdtempSync(join(tmpdir(), "patina-power-"));
@@ -21,7 +19,7 @@ function ownFolder(): string {
   return dir;
 }
 
-describe.skipIf(why !== null)(`a power cut (${why ?? "system calls are watched"})`, () => {
+describe("a power cut", skipFor(whyNoRecordedDisk()), () => {
   const plan = (more: Partial<PowerPlan> = {}): PowerPlan => {
     const dir = join(ownFolder(), "machine");
     return {
@@ -89,7 +87,7 @@ describe.skipIf(why !== null)(`a power cut (${why ?? "system calls are watched"}
     }
   });
 
-  test.runIf(isThorough)("takes nothing of what a command has written", async () => {
+  test("takes nothing of what a command has written", async () => {
     const disk = new RecordedDisk(join(ownFolder(), "machine"));
     const file = (name: string): string => join(disk.path, name);
     const [node] = await writeCluster({ dir: disk.path, names: ["n0"], schema: kvSchema });

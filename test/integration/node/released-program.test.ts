@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "vitest";
 import type { writeCluster as WriteCluster } from "../../../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { unpackRelease } from "../../releases/sources.ts";
+import { skipFor } from "../../support/needs.ts";
 
 const release = "3340753";
 const released = unpackRelease(release);
@@ -37,10 +38,11 @@ async function contents(node: NodeProcess): Promise<string> {
   return JSON.stringify(await Promise.all(rows));
 }
 
-const skipped = released === null ? ` (needs git, tar and the commit ${release})` : "";
+const needsRelease = skipFor(released === null ? `needs git, tar and the commit ${release}` : null);
 
-test.skipIf(released === null)(
-  `nodes of the release run beside those of today, and go on as such with all that they have${skipped}`,
+test(
+  "nodes of the release run beside those of today, and go on as such with all that they have",
+  needsRelease,
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-mixed-"));
     const names = ["a", "b", "c"];
@@ -116,5 +118,4 @@ test.skipIf(released === null)(
       rmSync(dir, { recursive: true, force: true });
     }
   },
-  300_000,
 );

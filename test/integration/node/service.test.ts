@@ -16,6 +16,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
+import { skipFor } from "../../support/needs.ts";
 
 test("is looked at, given certificates, backed up and restored from a shell that knows its file alone", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
@@ -88,8 +89,9 @@ const isolates =
   process.getuid?.() === 0 &&
   spawnSync("unshare", ["--mount", "setpriv", "--version"]).status === 0;
 
-test.skipIf(!isolates)(
+test(
   "is backed up by root to where its own user may not write, and has a /tmp of its own",
+  skipFor(isolates ? null : "needs root, unshare and setpriv"),
   async () => {
     const cluster = await plannedCluster({ nodes: 1 });
     const [plan] = cluster.plans;

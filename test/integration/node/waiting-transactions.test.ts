@@ -12,6 +12,7 @@ import {
   type StoreEnd,
 } from "../../../runtime/writer/client/store-client.ts";
 import { TransactionClient } from "../../../runtime/writer/client/transaction-client.ts";
+import { needsUnix } from "../../support/needs.ts";
 
 interface Opened {
   readonly client: StoreClient;
@@ -96,8 +97,9 @@ test("what waits is done before it closes; what comes later is refused; nothing 
   expect(opened.ends).toEqual([]);
 });
 
-test.skipIf(process.platform === "win32")(
-  "one that is withdrawn is not begun, whether it is with the process or waits for that (Windows stops no process)",
+test(
+  "one that is withdrawn is not begun, whether it is with the process or waits for that",
+  needsUnix,
   async () => {
     const opened = await open();
     const { client } = opened;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
+import { needsLinux } from "../../support/needs.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
 
 const watchful = { "watchdog.stuck_ms": 1000, "watchdog.restart": true };
@@ -46,8 +47,9 @@ test("a network thread that stands still ends the node, and its next start has e
   expect((await again.transact(["INSERT INTO kv VALUES ('b', '1')"])).version).toBe(2);
 });
 
-test.skipIf(process.platform !== "linux")(
-  "a store process that stands still ends the node; the next start is not kept out by it (found by /proc)",
+test(
+  "a store process that stands still ends the node; the next start is not kept out by it",
+  needsLinux,
   async () => {
     const cluster = await plannedCluster({ nodes: 1, settings: watchful });
     const node = await cluster.start(0);

@@ -13,9 +13,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { needs } from "../../support/needs.ts";
 
 const root = join(import.meta.dirname, "../../..");
-const hasPs = spawnSync("ps", ["-o", "ppid=,args=", "-p", "1"]).status === 0;
 
 /** As much of a clone as npm's scripts look at. It was built just now, so that nothing is to be built. */
 function builtClone(): string {
@@ -43,7 +43,7 @@ test("a clone that npm links keeps its package.json", () => {
   expect(readFileSync(join(clone, "package.json"), "utf8")).toBe(own);
 });
 
-test.skipIf(!hasPs)("the manifest of the package is not left in the clone", async () => {
+test("the manifest of the package is not left in the clone", needs("ps"), async () => {
   const clone = builtClone();
   const at = (name: string): string => join(clone, name);
   // In place of npm, which is at writing the package when it is killed.

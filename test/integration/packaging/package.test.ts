@@ -19,7 +19,6 @@ import type { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
 import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
-import { isThorough } from "../../depth.ts";
 import { kvSchema } from "../../support/node-process.ts";
 import { triedCommands } from "./package-commands.ts";
 
@@ -98,20 +97,16 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
   // The same program as in cli-demo.test.ts; whether the package has all of it, the next test finds.
-  test.runIf(isThorough)(
-    "a real cluster of installed nodes survives a kill",
-    async () => {
-      const where = ["--nodes", "2", "--seed", "other", "--dir", join(folder, "demo")];
-      const out = await node(program, "demo", "--once", "--json", "--quiet", ...where);
-      expect(JSON.parse(out)).toMatchObject({
-        ok: true,
-        nodes: 2,
-        seed: "other",
-        cluster: { agreed: true, acknowledged: 80, nodes: [{ rows: 80 }, { rows: 80 }] },
-      });
-    },
-    300_000,
-  );
+  test("a real cluster of installed nodes survives a kill", async () => {
+    const where = ["--nodes", "2", "--seed", "other", "--dir", join(folder, "demo")];
+    const out = await node(program, "demo", "--once", "--json", "--quiet", ...where);
+    expect(JSON.parse(out)).toMatchObject({
+      ok: true,
+      nodes: 2,
+      seed: "other",
+      cluster: { agreed: true, acknowledged: 80, nodes: [{ rows: 80 }, { rows: 80 }] },
+    });
+  }, 300_000);
 
   test("every command does its work", async () => {
     const at = (name: string): string => join(folder, "place", name);

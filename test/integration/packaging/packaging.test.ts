@@ -7,6 +7,7 @@ import { validate } from "dockerfile-utils";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { type LoadedConfig, loadConfig } from "../../../runtime/config/load-config.ts";
+import { needs } from "../../support/needs.ts";
 
 const folder = join(import.meta.dirname, "../../../packaging");
 const file = (name: string): string => readFileSync(join(folder, name), "utf8");
@@ -109,12 +110,10 @@ describe("the compose file", () => {
   });
 });
 
-const hasSystemd = runs("systemd-analyze", "--version");
-
 describe("the unit", () => {
   const unit = file("patina.service");
 
-  test.skipIf(!hasSystemd)("systemd finds nothing wrong with it (where there is systemd)", () => {
+  test("systemd finds nothing wrong with it", needs("systemd-analyze"), () => {
     const { stdout, stderr } = spawnSync(
       "systemd-analyze",
       ["verify", join(folder, "patina.service")],
@@ -159,12 +158,3 @@ describe("the unit", () => {
     expect(filters.at(-1)?.split(" ")).toEqual(["setpriority", "capset"]);
   });
 });
-
-function runs(program: string, ...args: readonly string[]): boolean {
-  try {
-    execFileSync(program, args, { stdio: "ignore" });
-    return true;
-  } catch {
-    return false;
-  }
-}

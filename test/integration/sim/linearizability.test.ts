@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { defineModule, parseScenario, runScenario } from "../../../packaging/exports/sim.ts";
 import type { Client, Steps } from "../../../sim/module/api.ts";
+import { skipFor } from "../../support/needs.ts";
 
 const cwd = join(import.meta.dirname, "../../porcupine");
 
@@ -118,9 +119,7 @@ function linearizable(byRow: object[][]): boolean[] {
   return verdicts.map((verdict) => verdict === "true");
 }
 
-const why = whyNoPorcupine();
-
-describe.skipIf(why !== null)(`porcupine (${why ?? "is there"})`, () => {
+describe("porcupine", skipFor(whyNoPorcupine()), () => {
   test("a row that is written and read at its home node is linearizable", () => {
     const byRow = histories(register(true));
     expect(byRow.flat().length).toBeGreaterThan(300);

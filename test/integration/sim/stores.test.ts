@@ -2,25 +2,12 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { sqliteStores } from "../../../runtime/store/sqlite-disk.ts";
-import { isThorough } from "../../depth.ts";
 import { createRun } from "../../../sim/run.ts";
 import { buildScenario, builtIns } from "../../../sim/scenarios/built-in.ts";
 import type { StoreFactory } from "../../../sim/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
 
-/** Those that try the stores themselves; PATINA_ALL_SCENARIOS=1 runs all, which takes minutes. */
-const quick = [
-  ...(isThorough
-    ? ["bit-rot", "crash-lost", "crash-torn", "hostile-peer", "large-transaction"]
-    : []),
-  "random-nemesis",
-  "schema-changes",
-];
-const chosen = builtIns.filter(
-  ({ name }) => process.env["PATINA_ALL_SCENARIOS"] === "1" || quick.includes(name),
-);
-
-test.each(chosen.map((builtIn) => [builtIn.name, builtIn] as const))(
+test.each(builtIns.map((builtIn) => [builtIn.name, builtIn] as const))(
   "SI15: %s",
   (_name, builtIn) => {
     // In which order tombstones are forgotten is each store's own affair, and changes show it.

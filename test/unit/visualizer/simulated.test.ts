@@ -12,7 +12,6 @@ import { statusAt } from "../../../visualizer/model/timeline.ts";
 import { buildIndex, type TraceIndex } from "../../../visualizer/model/trace-index.ts";
 import { runInPage } from "../../../visualizer/worker/run.ts";
 import { readTrace } from "./read.ts";
-import { isThorough } from "../../depth.ts";
 
 function scenarioOf(name: string): Scenario {
   const builtIn = findBuiltIn(name);
@@ -54,7 +53,8 @@ describe("simulated traces", () => {
     "split-heal",
     "crash-torn",
     "crash-lost",
-    ...(isThorough ? ["delete-reinsert-storm", "hot-row"] : []),
+    "delete-reinsert-storm",
+    "hot-row",
     "random-nemesis",
     "forgotten-rows",
   ])("of %s: nothing unknown, and every running node shows the rows that it ended with", (name) => {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { orOfRunningNode } from "../../../../runtime/cli/node/running-settings.ts";
 import { stoppedConfigOf } from "../../../../runtime/cli/node/restore-command.ts";
+import { needsLinux, skipFor } from "../../../support/needs.ts";
 
 const isLinux = process.platform === "linux";
 const isolates =
@@ -40,7 +41,7 @@ function place(): Place {
   };
 }
 
-test.skipIf(!isLinux)("are those of its environment, unless two nodes have the file", async () => {
+test("are those of its environment, unless two nodes have the file", needsLinux, async () => {
   const { file, run, found } = place();
   expect(found()).toBeUndefined();
   run("/one.db");
@@ -52,8 +53,9 @@ test.skipIf(!isLinux)("are those of its environment, unless two nodes have the f
   await vi.waitFor(() => expect(found()).toBeUndefined(), 10_000);
 });
 
-test.skipIf(!isolates)(
+test(
   "are not those of a container that has another file under that name",
+  skipFor(isolates ? null : "needs unshare and user namespaces"),
   async () => {
     const { file, run, found } = place();
     const script = `mount --bind ${file.replace("node.toml", "other.toml")} ${file} && exec "$@"`;

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type ServiceManager, serviceManager } from "../../../../runtime/node/service-manager.ts";
+import { needsUnix } from "../../../support/needs.ts";
 
 interface Told {
   readonly env: NodeJS.ProcessEnv;
@@ -39,7 +40,7 @@ function systemd(env: NodeJS.ProcessEnv): Told {
 
 const long = { timeout: 10_000 };
 
-describe.skipIf(process.platform === "win32")("where systemd waits for news", () => {
+describe("where systemd waits for news", needsUnix, () => {
   test("it hears that the node is ready, reloads and stops, one after the other", async () => {
     const { env, manager, said } = systemd({});
     const expected = [

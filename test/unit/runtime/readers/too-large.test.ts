@@ -4,6 +4,7 @@ import { signal } from "../../../../runtime/process/child.ts";
 import { measureMemory } from "../../../../runtime/process/memory-use.ts";
 import { RemoteNode } from "../../../../runtime/workers/remote-node.ts";
 import { storeFiles } from "../store/files.ts";
+import { needsLinux } from "../../../support/needs.ts";
 
 const files = storeFiles(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]);
 const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SELECT max(x) FROM c";
@@ -11,8 +12,9 @@ const endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x FROM c) SEL
 const readerPids = (): number[] =>
   (measureMemory()?.parts ?? []).filter(({ part }) => part === "readers").map(({ pid }) => pid);
 
-test.runIf(process.platform === "linux")(
+test(
   "an API worker refuses the query of a reader that is killed for its memory",
+  needsLinux,
   async () => {
     files.open("a", { synchronous: "off" });
     const node = new RemoteNode(files.path("state.db"), () => {});

@@ -1,0 +1,13 @@
+/** Real nodes behind proxies that cut the network in two. */
+import { expect, test } from "vitest";
+import { UdpNetwork } from "../../../experiments/framework/udp-network.ts";
+import { loadSchema } from "../../chaos/load.ts";
+import { startedCluster } from "../../support/node-process.ts";
+import { allIsWell, cutAndStorm } from "./under-load.ts";
+
+test("four nodes accept writes on both sides of a partition, and converge despite lost and delayed packets", async () => {
+  const network = await UdpNetwork.open(4, "suite");
+  const cluster = await startedCluster({ nodes: 4, schema: loadSchema, network });
+  await allIsWell(cluster, await cutAndStorm(cluster, network));
+  expect(network.dropped).toBeGreaterThan(0);
+});

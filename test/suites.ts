@@ -1,0 +1,42 @@
+/**
+ * Every test file is in exactly one suite: the quick one (`npm test`) or the long one (`npm run test:all`).
+ * Its folder decides, unless it is listed as an exception.
+ */
+export type Suite = "quick" | "long";
+
+/** Real processes, browsers and whole simulations. All other folders are quick. */
+const longFolders = ["integration", "e2e", "seeds"];
+
+/** By path in `test/`, without `.test.ts`. */
+export const exceptions: Readonly<Record<string, Suite>> = {
+  // A sample of real nodes and a real browser.
+  "e2e/client": "quick",
+  "integration/client/failover": "quick",
+  "integration/cluster/agent": "quick",
+  "integration/cluster/joining": "quick",
+  "integration/cluster/partition": "quick",
+  "integration/http/real-nodes": "quick",
+  "integration/live/live-queries": "quick",
+  // Each takes more than about ten seconds of CPU.
+  "property/live-queries": "long",
+  "property/random-schemas": "long",
+  "property/schema-plans": "long",
+  "property/thresholds": "long",
+  "property/verified-snapshots": "long",
+  "unit/runtime/live/neighbours": "long",
+  "unit/runtime/store/merge/forgotten-rows": "long",
+  "unit/runtime/store/merge/large-merges": "long",
+  "unit/runtime/store/migration/copied-rows": "long",
+  "unit/runtime/store/migration/whole-undo": "long",
+  "unit/runtime/store/schema/many-tables": "long",
+  "unit/runtime/writer/returning-nodes": "long",
+  "unit/visualizer/milestones": "long",
+  "unit/visualizer/simulated": "long",
+};
+
+/** @param file such as `test/unit/sim/run.test.ts` */
+export function suiteOf(file: string): Suite {
+  const path = file.replaceAll("\\", "/").replace(/^test\/|\.test\.ts$/g, "");
+  const isLong = longFolders.some((folder) => path.startsWith(`${folder}/`));
+  return exceptions[path] ?? (isLong ? "long" : "quick");
+}
