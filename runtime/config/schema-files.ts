@@ -5,8 +5,15 @@ import type { SchemaSource } from "../store/sql/schema-source.ts";
 import { ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 
-/** Reads the paths in the order given, and a folder's `.sql` files in name order. @throws ConfigError */
-export function readSchemaFiles(paths: readonly string[]): SchemaSource[] {
+/**
+ * Reads the paths in the order given, and a folder's `.sql` files in name order.
+ * @param origin the start of an error message: where the paths were given
+ * @throws ConfigError
+ */
+export function readSchemaFiles(
+  paths: readonly string[],
+  origin = "db.schema_paths: ",
+): SchemaSource[] {
   return paths.flatMap((path) => {
     try {
       if (!statSync(path).isDirectory()) return [source(path)];
@@ -18,7 +25,7 @@ export function readSchemaFiles(paths: readonly string[]): SchemaSource[] {
       if (error instanceof ConfigError) throw error;
       const { code } = error as NodeJS.ErrnoException;
       const why = code === "ENOENT" ? "there is no such file or folder" : `cannot be read: ${code}`;
-      throw new ConfigError(`db.schema_paths: ${path}: ${why}`);
+      throw new ConfigError(`${origin}${path}: ${why}`);
     }
   });
 }

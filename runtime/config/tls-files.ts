@@ -25,13 +25,8 @@ export function checkedTls(files: TlsFiles): TransportTls {
     return new Credentials(tls, Date.now()).tls;
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    const { message } = error;
-    const which = message.startsWith("the authority")
-      ? `ca_file: ${files.caFile}`
-      : message.startsWith("the node's key")
-        ? `key_file: ${files.keyFile}`
-        : `cert_file: ${files.certFile}`;
-    throw new ConfigError(`gossip.tls.${which}: ${message}`);
+    const { message, file } = error;
+    throw new ConfigError(`gossip.tls.${file}_file: ${files[`${file}File`]}: ${message}`);
   }
 }
 

@@ -5,6 +5,13 @@ import { isIP } from "node:net";
 /** A certificate or key that is not usable; the message says what is wrong with it, and names no file. */
 export class CertificateError extends Error {
   override name = "CertificateError";
+  /** Which of a node's three files is at fault. */
+  readonly file: "ca" | "cert" | "key";
+
+  constructor(message: string, file: CertificateError["file"] = "cert") {
+    super(message);
+    this.file = file;
+  }
 }
 
 export interface CertificateInfo {

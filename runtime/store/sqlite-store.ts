@@ -58,7 +58,7 @@ import { storedSchema, storedStatements } from "./file/stored-statements.ts";
 import type { SchemaSource } from "./sql/schema-source.ts";
 import { serveVersions } from "./merge/serve.ts";
 import { parseStatement } from "./local/statement-form.ts";
-import { InconsistencyError, storeError } from "./file/store-error.ts";
+import { afterDamage, InconsistencyError, storeError } from "./file/store-error.ts";
 import type { ChangeListener } from "./tables/change-feed.ts";
 import { TableChanges } from "./migration/table-changes.ts";
 import { readTable } from "./local/table-rows.ts";
@@ -173,7 +173,7 @@ export class SqliteStore implements Store {
       const [problem] = checkTail(engine);
       if (problem !== undefined) {
         throw new StoreOpenError(
-          `${this.#path} does not fit together after the last stop: ${problem.where}: ${problem.what}; restore a backup, or move it away to begin empty and be filled by the peers`,
+          `${this.#path} does not fit together after the last stop: ${problem.where}: ${problem.what}; ${afterDamage}`,
         );
       }
     }

@@ -17,7 +17,7 @@
 import { compareIds } from "../../core/base/ids.ts";
 import type { Address } from "../../core/base/ids.ts";
 import type { Control, Intent, Introduction } from "./control.ts";
-import { protocolVersion } from "./control.ts";
+import { otherClusterReason, protocolVersion } from "./control.ts";
 import { addressRefusal } from "./credentials.ts";
 import type { Dial } from "./dial.ts";
 import { describeCertificate } from "../security/certificate-info.ts";
@@ -25,7 +25,7 @@ import type { PeerState, Peers } from "./peers.ts";
 import { succeeded } from "./peers.ts";
 import { closeCodes } from "./pipe.ts";
 import type { Session } from "./session.ts";
-import type { Peer } from "./transport.ts";
+import type { Cause, Peer } from "./transport.ts";
 
 export interface ArbitrationOwner {
   readonly peers: Peers;
@@ -37,7 +37,7 @@ export interface ArbitrationOwner {
   /** Dials the peer, to send what is queued for it. */
   connect(peer: PeerState, intent: Intent): void;
   /** One side or the other refused the dial, for this reason. */
-  dialRefused(session: Session, why: string): void;
+  dialRefused(session: Session, why: string, cause: Cause): void;
 }
 
 export class ConnectionArbitration {
@@ -116,7 +116,11 @@ export class ConnectionArbitration {
       who.instance === self.instance ? "it is this very node" : this.#refusal(session, who);
     if (refusal !== null) {
       if (who.instance !== self.instance) this.#owner.turnedAway(session, refusal);
-      this.#owner.dialRefused(session, refusal);
+      this.#owner.dialRefused(
+        session,
+        refusal,
+        who.instance === self.instance ? "other" : "refusedHere",
+      );
       session.abort(closeCodes.refused, refusal);
       return;
     }
@@ -169,6 +173,7 @@ export class ConnectionArbitration {
       this.#owner.dialRefused(
         session,
         `it turned this node away, saying ${JSON.stringify(refusal.reason)}`,
+        refusal.code === "self" ? "other" : "refusedByPeer",
       );
       session.abort(closeCodes.done, "refused");
       return;
@@ -185,7 +190,7 @@ export class ConnectionArbitration {
     if (unproven !== null) {
       // A peer must not redirect its queued messages to an address that its certificate does not cover.
       this.#owner.turnedAway(session, unproven);
-      this.#owner.dialRefused(session, unproven);
+      this.#owner.dialRefused(session, unproven, "refusedHere");
       session.abort(closeCodes.refused, unproven);
       return;
     }
@@ -246,7 +251,7 @@ export class ConnectionArbitration {
       return `it speaks version ${who.version} of the protocol, this node ${protocolVersion}`;
     }
     if (who.clusterId !== self.clusterId) {
-      return `it belongs to the cluster with id ${who.clusterId}, this node to ${self.clusterId}`;
+      return otherClusterReason(who.clusterId, self.clusterId);
     }
     const { certificate } = session.pipe;
     return certificate === null ? null : addressRefusal(certificate, who.address);

@@ -58,6 +58,17 @@ const refusalCodes: readonly RefusalCode[] = ["turnedAway", "duplicate", "self"]
 const maxReasonBytes = 1000;
 const maxTokenBytes = 64;
 
+/** Part of the wire format: a refusal has no field for cluster ids, so every release reads them from this text. */
+export function otherClusterReason(refused: number, refusing: number): string {
+  return `it belongs to the cluster with id ${refused}, this node to ${refusing}`;
+}
+
+/** The ids in a text that quotes `otherClusterReason`; null for any other text. */
+export function clusterIdsIn(text: string): readonly [refused: number, refusing: number] | null {
+  const match = /it belongs to the cluster with id (\d+), this node to (\d+)/.exec(text);
+  return match === null ? null : [Number(match[1]), Number(match[2])];
+}
+
 export function encodeControl(control: Control): Uint8Array {
   const writer = new Writer();
   writer.u8(kinds[control.type]);

@@ -20,11 +20,11 @@ export class Credentials {
 
   /** @throws CertificateError if CA, certificate and key do not match, or peers would reject them at `nowMs`. */
   constructor(tls: TransportTls, nowMs: number) {
-    this.authorities = named("the authority's certificate", () => parseCertificates(tls.ca));
+    this.authorities = named("ca", () => parseCertificates(tls.ca));
     // Re-encode the CA bundle. We can parse PEM files joined without a newline, but not every library can.
     this.tls = { ...tls, ca: this.authorities.map((one) => one.toString()).join("") };
-    this.certificate = named("the node's certificate", () => parseCertificate(tls.cert));
-    const key = named("the node's key", () => {
+    this.certificate = named("cert", () => parseCertificate(tls.cert));
+    const key = named("key", () => {
       try {
         return createPrivateKey(tls.key);
       } catch {
@@ -32,7 +32,7 @@ export class Credentials {
       }
     });
     if (!this.certificate.checkPrivateKey(key)) {
-      throw new CertificateError("the node's key does not belong to its certificate");
+      throw new CertificateError("the node's key does not belong to its certificate", "key");
     }
     const refusal = refusalOf(this.certificate, this.authorities, nowMs);
     if (refusal !== null) throw new CertificateError(`no peer would accept this node: ${refusal}`);
@@ -59,12 +59,18 @@ export function addressRefusal(certificate: X509Certificate, address: string): s
   return `it calls itself ${address}, but its certificate (${name}) covers ${hosts.join(", ")} only`;
 }
 
-function named<T>(what: string, parse: () => T): T {
+const fileNames = {
+  ca: "the authority's certificate",
+  cert: "the node's certificate",
+  key: "the node's key",
+};
+
+function named<T>(file: CertificateError["file"], parse: () => T): T {
   try {
     return parse();
   } catch (error) {
     if (error instanceof CertificateError) {
-      throw new CertificateError(`${what}: ${error.message}`);
+      throw new CertificateError(`${fileNames[file]}: ${error.message}`, file);
     }
     throw error;
   }

@@ -13,6 +13,7 @@ import type { Carrier } from "./pipe.ts";
 import type { Resolver } from "./resolver.ts";
 import { Session } from "./session.ts";
 import type { SessionOwner } from "./session.ts";
+import type { Cause } from "./transport.ts";
 
 export interface DialOwner extends SessionOwner {
   readonly resolver: Resolver;
@@ -20,7 +21,7 @@ export interface DialOwner extends SessionOwner {
   forbidden(ip: string): string | null;
   began(session: Session, dial: Dial): void;
   /** Called once if the dial fails. Not called after `won` or `giveUp`. */
-  dialFailed(dial: Dial, why: string): void;
+  dialFailed(dial: Dial, why: string, cause: Cause): void;
 }
 
 export class Dial {
@@ -36,7 +37,8 @@ export class Dial {
   #waiting = 0;
   #over = false;
   #why = "no answer";
-  #refusal: string | null = null;
+  #cause: Cause = "other";
+  #refusal: readonly [why: string, cause: Cause] | null = null;
 
   constructor(owner: DialOwner, to: Address, carriers: readonly Carrier[], intent: Intent) {
     this.#owner = owner;
@@ -81,14 +83,15 @@ export class Dial {
   }
 
   /** Records why either side refused. That reason is reported instead of the less specific errors that follow. */
-  refused(why: string): void {
-    this.#refusal ??= why;
+  refused(why: string, cause: Cause): void {
+    this.#refusal ??= [why, cause];
   }
 
   /** A session of this dial ended before it was welcomed. */
-  lost(session: Session, why: string): void {
+  lost(session: Session, why: string, cause: Cause = "other"): void {
     this.#sessions.delete(session);
     this.#why = why;
+    this.#cause = cause;
     this.#failIfExhausted();
   }
 
@@ -140,6 +143,7 @@ export class Dial {
     const forbidden = this.#owner.forbidden(ip);
     if (forbidden !== null) {
       this.#why = forbidden;
+      this.#cause = "other";
       return;
     }
     const session = new Session(this.#owner, this.to);
@@ -163,7 +167,7 @@ export class Dial {
     const sessions = [...this.#sessions.keys()];
     this.#sessions.clear();
     for (const session of sessions) session.abort(closeCodes.broken, why);
-    this.#owner.dialFailed(this, this.#refusal ?? why);
+    this.#owner.dialFailed(this, ...(this.#refusal ?? [why, this.#cause]));
   }
 
   #after(delayMs: number, then: () => void): void {

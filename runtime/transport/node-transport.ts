@@ -28,6 +28,7 @@ import { Resolver } from "./resolver.ts";
 import { Session } from "./session.ts";
 import { TransportCounters, transportStats } from "./counters.ts";
 import type {
+  Cause,
   Channel,
   Transport,
   TransportEvents,
@@ -186,7 +187,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     if (peer.address === this.self.address) {
       this.#drop(peer, "it is this very node");
     } else if (now < peer.retryAtMs) {
-      this.#drop(peer, peer.why);
+      this.#drop(peer, peer.why, peer.cause);
     } else if (this.#sessions.size >= maxConnections) {
       this.#drop(peer, "this node has too many connections");
     } else {
@@ -196,18 +197,23 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   /** Drops the messages queued for a peer, and reports their channels as unreachable. */
-  #drop(peer: PeerState, why: string, more: Iterable<Channel> = []): void {
-    this.#reportUnreachable(peer, new Set([...peer.outbox.clear(), ...more]), why);
+  #drop(peer: PeerState, why: string, cause: Cause = "other", more: Iterable<Channel> = []): void {
+    this.#reportUnreachable(peer, new Set([...peer.outbox.clear(), ...more]), why, cause);
   }
 
   /** Deferred, so that no event fires before `send` has returned. */
-  #reportUnreachable(peer: PeerState, about: Iterable<Channel>, why: string): void {
+  #reportUnreachable(
+    peer: PeerState,
+    about: Iterable<Channel>,
+    why: string,
+    cause: Cause = "other",
+  ): void {
     const told = [...about];
     if (told.length === 0) return;
     const names = this.peers.namesOf(peer);
     setImmediate(() => {
       for (const name of names) {
-        for (const channel of told) this.#events.unreachable(name, channel, why);
+        for (const channel of told) this.#events.unreachable(name, channel, why, cause);
       }
     });
   }
@@ -276,7 +282,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
           : this.#credentials.refusal(certificate, Date.now());
       if (refusal !== null) {
         this.turnedAway(session, refusal);
-        if (session.dialled) this.dialRefused(session, refusal);
+        if (session.dialled) this.dialRefused(session, refusal, "refusedHere");
         session.abort(closeCodes.refused, refusal);
         return;
       }
@@ -340,14 +346,14 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     this.#reportDatagramBytes();
   }
 
-  dialRefused(session: Session, why: string): void {
+  dialRefused(session: Session, why: string, cause: Cause): void {
     const dial = this.#dials.get(session);
     if (dial === undefined) return;
-    dial.refused(why);
-    this.#events.refused?.(dial.to, why);
+    dial.refused(why, cause);
+    this.#events.refused?.(dial.to, why, cause);
   }
 
-  dialFailed(dial: Dial, why: string): void {
+  dialFailed(dial: Dial, why: string, cause: Cause): void {
     const peer = this.peers.known(dial.to);
     if (peer === undefined) return;
     if (this.#migration.failed(peer, dial, performance.now())) {
@@ -358,15 +364,15 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     if (peer.dial !== dial) return;
     peer.dial = null;
     if (this.#arbitration.admitHeld(peer)) return;
-    failed(peer, performance.now(), why);
-    this.#drop(peer, why);
+    failed(peer, performance.now(), why, cause);
+    this.#drop(peer, why, cause);
   }
 
-  closed(session: Session, clean: boolean, why: string): void {
+  closed(session: Session, clean: boolean, why: string, cause?: Cause): void {
     this.#sessions.delete(session);
     const dial = this.#dials.get(session);
     this.#dials.delete(session);
-    dial?.lost(session, why);
+    dial?.lost(session, why, cause);
     const peer = session.peer === null ? undefined : this.peers.known(session.peer.address);
     if (peer !== undefined && peer.session === session) {
       peer.session = null;
@@ -376,7 +382,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       } else if (clean) {
         if (!peer.outbox.empty) this.connect(peer, "meet");
       } else {
-        this.#drop(peer, why, new Set([...session.used, ...cut]));
+        this.#drop(peer, why, "other", new Set([...session.used, ...cut]));
       }
       this.#reportDatagramBytes();
     }

@@ -5,7 +5,7 @@ import { maxBackoffMs, minBackoffMs } from "./limits.ts";
 import { SendQueue } from "./send-queue.ts";
 import type { Introduction } from "./control.ts";
 import type { Session } from "./session.ts";
-import type { Channel } from "./transport.ts";
+import type { Cause, Channel } from "./transport.ts";
 
 export interface PeerState {
   readonly address: Address;
@@ -26,6 +26,7 @@ export interface PeerState {
   failures: number;
   retryAtMs: number;
   why: string;
+  cause: Cause;
   /** Channels whose current queue overflow has already been reported. */
   readonly overflowing: Set<Channel>;
   /** With kind `auto`: until when TCP is tried first. */
@@ -54,6 +55,7 @@ export class Peers {
         failures: 0,
         retryAtMs: 0,
         why: "",
+        cause: "other",
         overflowing: new Set(),
         tcpUntilMs: 0,
       };
@@ -102,10 +104,11 @@ export class Peers {
   }
 }
 
-export function failed(peer: PeerState, nowMs: number, why: string): void {
+export function failed(peer: PeerState, nowMs: number, why: string, cause: Cause = "other"): void {
   peer.retryAtMs = nowMs + Math.min(minBackoffMs * 2 ** peer.failures, maxBackoffMs);
   peer.failures = Math.min(peer.failures + 1, 16);
   peer.why = why;
+  peer.cause = cause;
 }
 
 export function succeeded(peer: PeerState): void {

@@ -3,7 +3,7 @@
  * lanes, plus datagrams. The session interprets the bytes.
  */
 import type { X509Certificate } from "node:crypto";
-import type { Channel } from "./transport.ts";
+import type { Cause, Channel } from "./transport.ts";
 
 /** The control lane carries the sessions' own protocol. Each other lane carries one channel. */
 export const controlLane = 0;
@@ -57,7 +57,7 @@ export interface PipeEvents {
   /** More can be written, or `wake` was called. */
   writable(): void;
   /** The last event: the other side closed it (`code`), or it broke (null). */
-  closed(code: number | null, reason: string): void;
+  closed(code: number | null, reason: string, cause?: Cause): void;
 }
 
 /** Why a connection was closed. */

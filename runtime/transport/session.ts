@@ -23,7 +23,7 @@ import type { SendQueue } from "./send-queue.ts";
 import { channels, closeCodes, controlLane, laneCount } from "./pipe.ts";
 import type { CloseCode, Pipe, PipeEvents } from "./pipe.ts";
 import { Keepalive } from "./keepalive.ts";
-import type { Channel, Peer } from "./transport.ts";
+import type { Cause, Channel, Peer } from "./transport.ts";
 
 /**
  * `opening`: the carrier's handshake. `meeting`: the hello exchange. `ready`: messages flow. `ending`: no new messages
@@ -44,7 +44,7 @@ export interface SessionOwner {
   drained(session: Session): void;
   message(session: Session, channel: Channel, bytes: Uint8Array): void;
   /** The last event. `clean`: everything that either side sent has arrived. */
-  closed(session: Session, clean: boolean, why: string): void;
+  closed(session: Session, clean: boolean, why: string, cause?: Cause): void;
   /** The peer violated the protocol, and the connection is closed for it. */
   violation(session: Session, why: string): void;
 }
@@ -255,11 +255,11 @@ export class Session implements PipeEvents {
     if (this.state !== "closed") this.#pump();
   }
 
-  closed(code: number | null, reason: string): void {
+  closed(code: number | null, reason: string, cause?: Cause): void {
     if (this.state === "closed") return;
     // The code `done` means that the peer has received everything, and knows that this side has too.
     const clean = code === closeCodes.done && this.#byeSent && this.#doneSent;
-    this.#finish(clean, reason);
+    this.#finish(clean, reason, code === closeCodes.refused ? "refusedByPeer" : cause);
   }
 
   // Frames
@@ -430,9 +430,9 @@ export class Session implements PipeEvents {
     this.abort(closeCodes.refused, why);
   }
 
-  #finish(clean: boolean, why: string): void {
+  #finish(clean: boolean, why: string, cause?: Cause): void {
     this.state = "closed";
     this.#early = null;
-    this.#owner.closed(this, clean, why);
+    this.#owner.closed(this, clean, why, cause);
   }
 }

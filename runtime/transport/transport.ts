@@ -19,16 +19,22 @@ export interface Peer {
   readonly name: string | null;
 }
 
+/**
+ * Why a peer was not reached, for decisions; the `why` beside it is for people. `closed`: no process listens on the
+ * port. `refusedByPeer`, `refusedHere`: the peer was reached, and one side rejected the other.
+ */
+export type Cause = "closed" | "refusedByPeer" | "refusedHere" | "other";
+
 export interface TransportEvents {
   /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
-  refused?(to: Address, why: string): void;
+  refused?(to: Address, why: string, cause: Cause): void;
   /** `bytes` belong to the receiver. */
   message(from: Peer, channel: Channel, bytes: Uint8Array): void;
   /**
    * A reliable message to `to` was not delivered: refused, broken or timed out. Reported once per connection and
    * channel.
    */
-  unreachable(to: Address, channel: Channel, why: string): void;
+  unreachable(to: Address, channel: Channel, why: string, cause: Cause): void;
   rtt(peer: Address, rttMs: number): void;
   /** Reports the largest datagram size known to reach every connected peer. */
   datagramBytes(bytes: number): void;

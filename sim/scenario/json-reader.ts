@@ -6,9 +6,12 @@ import { nearest } from "../../core/base/nearest.ts";
 
 export class ScenarioError extends Error {
   override name = "ScenarioError";
+  /** Where the mistake is, such as `faults[0].groups`. */
+  readonly path?: string;
 
   constructor(path: string, problem: string) {
     super(path === "" ? problem : `${path}: ${problem}`);
+    this.path = path;
   }
 }
 

@@ -335,7 +335,7 @@ class SimTransport implements Transport {
   /** Later, so that nobody is told before `send` has returned. */
   #tell(to: Address, about: readonly Channel[], why: string): void {
     setImmediate(() => {
-      for (const channel of about) this.#events.unreachable(to, channel, why);
+      for (const channel of about) this.#events.unreachable(to, channel, why, "other");
     });
   }
 }

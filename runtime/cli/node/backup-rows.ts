@@ -4,6 +4,7 @@ import { useAnother } from "../../store/engine/backup.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { afterDamage } from "../../store/file/store-error.ts";
 
 /**
  * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.
@@ -26,10 +27,7 @@ export function checkRows(backup: string, name: string): void {
     );
   } catch (error) {
     // The store's advice is meant for a node's own database.
-    const message = (error as Error).message.replace(
-      /(stop the node and )?restore a backup, or move.*/,
-      useAnother,
-    );
+    const message = (error as Error).message.replace(afterDamage, useAnother);
     if (error instanceof StoreOpenError) throw new StoreOpenError(message.replace(path, name));
     throw error;
   } finally {

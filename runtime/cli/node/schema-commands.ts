@@ -109,9 +109,9 @@ export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal):
 
 function filesOf(paths: readonly string[]): readonly SchemaSource[] {
   try {
-    return readSchemaFiles(paths);
+    return readSchemaFiles(paths, "");
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    throw new CliError(exitCodes.usage, error.message.replace(/^db\.schema_paths: /, ""));
+    throw new CliError(exitCodes.usage, error.message);
   }
 }

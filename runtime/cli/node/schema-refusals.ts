@@ -58,17 +58,15 @@ class Without {
   }
 
   /** Whether the refusal only says that an object removed earlier is missing. */
-  explains({ why }: SchemaRefusal): boolean {
-    const missing =
-      /no such (?:table|column|view): (?:main\.)?(.+)$/.exec(why)?.[1] ??
-      /its content (.+) is no table of the schema/.exec(why)?.[1];
+  explains({ why, needs }: SchemaRefusal): boolean {
+    // The text is SQLite's.
+    const missing = needs ?? /no such (?:table|column|view): (?:main\.)?(.+)$/.exec(why)?.[1];
     return missing !== undefined && this.#removed.has(foldCase(missing));
   }
 
   /** Removes the refused statement, or restores its stored form. @returns false if the statement is not found. */
-  take({ source: name, line, why }: SchemaRefusal): boolean {
-    const gone = /^table (.+) is gone from the schema/.exec(why)?.[1];
-    if (gone !== undefined) return this.#restoreStored(gone);
+  take({ source: name, line, omitted }: SchemaRefusal): boolean {
+    if (omitted !== undefined) return this.#restoreStored(omitted);
     const at = this.sources.findIndex((source) => source.name === name);
     const source = this.sources[at];
     if (source === undefined) return false;

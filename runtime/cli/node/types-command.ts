@@ -54,10 +54,10 @@ function ofFiles(paths: readonly string[]): Rows {
 
 function schemaOf(paths: readonly string[]): SchemaSource[] {
   try {
-    return readSchemaFiles(paths);
+    return readSchemaFiles(paths, "");
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    throw new CliError(exitCodes.usage, error.message.replace(/^db\.schema_paths: /, ""));
+    throw new CliError(exitCodes.usage, error.message);
   }
 }
 

@@ -125,7 +125,8 @@ function changed(base: ScenarioBase, changes: Changes): Scenario {
     const { nodes, ...others } = changes;
     const isAlone = typeof nodes === "number" && Object.keys(others).length === 0;
     const what = isAlone ? `--nodes ${nodes}` : cellText(changes);
-    const mend = /groups.*no node/.test(error.message) ? "; groups may be shares: [0.5, 0.5]" : "";
+    const mend =
+      error.path?.includes(".groups[") === true ? "; groups may be shares: [0.5, 0.5]" : "";
     throw usageError(`${what} does not fit: ${error.message}${mend}`);
   }
 }

@@ -32,7 +32,7 @@ import { Reports } from "./reports.ts";
 import { ofPeers, StoreFailures } from "../store-failures.ts";
 import { StoreUpkeep } from "./store-upkeep.ts";
 import { Unreached } from "./peers/unreached.ts";
-import { explainRefusal, isRefusal } from "./peers/other-cluster.ts";
+import { explainRefusal } from "./peers/other-cluster.ts";
 import { answerCall, type Reply } from "../../process/rpc.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
@@ -309,15 +309,13 @@ export class NetNode {
           parts.host?.message(from.address, channel, bytes);
         }
       },
-      unreachable: (to, channel, why) => {
+      unreachable: (to, channel, why, cause) => {
         const alone = (parts.host?.replica.membership.size ?? 1) === 1;
-        this.#unreached.note(performance.now(), to, why, alone);
-        this.#joining?.unreached(to, why);
+        this.#unreached.note(performance.now(), to, why, cause, alone);
+        this.#joining?.unreached(to, why, cause);
         if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
       },
-      refused: (to, why) => {
-        if (isRefusal(why)) this.#unreached.note(performance.now(), to, why, false);
-      },
+      refused: (to, why, cause) => this.#unreached.note(performance.now(), to, why, cause, false),
       rtt: (peer, rttMs) => {
         this.#rtts.set(peer, rttMs);
         this.#freshRtts.set(peer, rttMs);
@@ -333,7 +331,7 @@ export class NetNode {
         this.#requests.rejectedDoors++;
         this.#reports.rareLog("warn", "a stranger was turned away", {
           from,
-          why: explainRefusal(why),
+          why: explainRefusal(why, "refusedHere"),
         });
       },
       fault: (from, error) => {

@@ -242,6 +242,7 @@ export function lockDatabase(path: string): Db {
     if ((error as { code?: string }).code !== "SQLITE_BUSY") throw toOpenError(path, error);
     throw new StoreOpenError(
       `${path} is open in another process; stop that one, or give this node a file of its own`,
+      "SQLITE_BUSY",
     );
   }
 }

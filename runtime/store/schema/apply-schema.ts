@@ -51,6 +51,7 @@ import { SearchTables } from "../tables/search-tables.ts";
 import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import { storedSchema, storedStatements } from "../file/stored-statements.ts";
 import { halfOf, VirtualTriggers } from "../sql/virtual-triggers.ts";
+import { readVirtual } from "../sql/virtual-table.ts";
 
 /** Tables to recreate empty. */
 export interface Emptied {
@@ -347,6 +348,7 @@ class Applying {
           source: this.#objects[0]?.source ?? "schema",
           line: 1,
           why,
+          omitted: stored.name,
         });
       }
       if (stored.kind === "virtual" && object.sql !== stored.sql) {
@@ -360,7 +362,13 @@ class Applying {
     }
     for (const object of this.#objects) {
       const why = object.kind === "virtual" ? this.#search.whyNotKept(object) : null;
-      if (why !== null) refuseObject(object, `virtual table ${object.name}: ${why}`);
+      if (why === null) continue;
+      const { content } = readVirtual(object);
+      refuseObject(
+        object,
+        `virtual table ${object.name}: ${why}`,
+        content === null ? {} : { needs: content },
+      );
     }
     const now = [...this.#engine.plans.values()].map(({ schema }) => schema);
     for (const schema of now) {

@@ -13,8 +13,12 @@ export class SchemaRefusedError extends RangeError {
   }
 }
 
-export function refuseObject({ source, line, name }: SchemaObject, why: string): never {
-  throw new SchemaRefusedError({ source, line, name, why });
+export function refuseObject(
+  { source, line, name }: SchemaObject,
+  why: string,
+  more: Pick<SchemaRefusal, "needs"> = {},
+): never {
+  throw new SchemaRefusedError({ source, line, name, why, ...more });
 }
 
 /** Runs a change, and refuses the object with SQLite's error if it fails. */

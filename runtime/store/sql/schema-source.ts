@@ -44,6 +44,10 @@ export interface SchemaRefusal {
   readonly line: number;
   /** One line: what is wrong and what to write instead. */
   readonly why: string;
+  /** The table that the object needs, if the refusal is that the schema lacks it. */
+  readonly needs?: string;
+  /** The stored table, if the refusal is that the schema leaves it out. */
+  readonly omitted?: string;
 }
 
 export type SplitSchema =

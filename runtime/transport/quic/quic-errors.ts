@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { QuicheConnection } from "./quic-config.ts";
+import type { Cause } from "../transport.ts";
 
 interface ConnectionError {
   readonly isApp: boolean;
@@ -35,11 +36,13 @@ export function describeError(error: ConnectionError, whose: "ours" | "theirs"):
 }
 
 /** How a closed connection ended: the close code, if the peer's session closed it, and the reason. */
-export function endOf(connection: QuicheConnection): [code: number | null, why: string] {
+export function endOf(
+  connection: QuicheConnection,
+): [code: number | null, why: string, cause?: Cause] {
   const theirs = connection.peerError();
   if (theirs?.isApp) return [theirs.errorCode, Buffer.from(theirs.reason).toString()];
-  if (theirs !== null) return [null, describeError(theirs, "theirs")];
+  if (theirs !== null) return [null, describeError(theirs, "theirs"), "refusedByPeer"];
   const ours = connection.localError();
-  if (ours !== null) return [null, describeError(ours, "ours")];
+  if (ours !== null) return [null, describeError(ours, "ours"), "refusedHere"];
   return [null, connection.isTimedOut() ? "no answer" : "the connection ended"];
 }

@@ -21,6 +21,7 @@ import { PathLength } from "./path-length.ts";
 import type { QuicheConnection } from "./quic-config.ts";
 import { describeError, endOf } from "./quic-errors.ts";
 import { ownLanes } from "./streams.ts";
+import type { Cause } from "../transport.ts";
 
 /** What a pipe needs of its carrier. */
 export interface QuicPipeOwner {
@@ -410,12 +411,12 @@ export class QuicPipe implements Pipe {
     this.#owner.handshakeFailed(this, describeError(local, "ours"));
   }
 
-  #finish(code: number | null, reason: string): void {
+  #finish(code: number | null, reason: string, cause?: Cause): void {
     if (this.over) return;
     this.#end();
     const { events } = this;
     this.events = null;
-    events?.closed(code, reason);
+    events?.closed(code, reason, cause);
   }
 
   #end(): void {

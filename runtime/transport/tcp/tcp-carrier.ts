@@ -11,7 +11,7 @@ import { dialTimeoutMs, helloTimeoutMs, maxConnections, maxHandshakes } from "..
 import type { RotatingCarrier } from "../node-transport.ts";
 import type { CarrierOwner, PipeEvents } from "../pipe.ts";
 import { Reading } from "./reading.ts";
-import { reasonOf, turnedAway, wentAway } from "./tcp-errors.ts";
+import { causeOf, reasonOf, wentAway } from "./tcp-errors.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
 
 /** The protocol's name in the TLS handshake (ALPN). */
@@ -50,8 +50,9 @@ export class TcpCarrier implements RotatingCarrier {
       );
       this.#server.on("tlsClientError", (error: Error, socket: TLSSocket) =>
         this.#guard(socket, () => {
-          const why = refusalOf(socket) ?? reasonOf(error);
-          if (!wentAway(why)) this.#owner.handshakeRefused(remoteOf(underlyingSocket(socket)), why);
+          const failure = refusalOf(socket) ?? error;
+          if (wentAway(failure)) return;
+          this.#owner.handshakeRefused(remoteOf(underlyingSocket(socket)), reasonOf(failure));
         }),
       );
     }
@@ -109,8 +110,8 @@ export class TcpCarrier implements RotatingCarrier {
           });
     const pipe = this.#pipe(socket, { ip, port }, events);
     socket.once("error", (error) => {
-      const why = reasonOf(error);
-      if (turnedAway(why)) this.#owner.handshakeRefused(pipe.remote, why);
+      if (causeOf(error) === "refusedHere")
+        this.#owner.handshakeRefused(pipe.remote, reasonOf(error));
     });
     const late = setTimeout(() => pipe.finish("no answer"), dialTimeoutMs);
     socket.once("close", () => clearTimeout(late));
@@ -231,10 +232,10 @@ function serverOptions(credentials: Credentials): TlsOptions {
  * Why the client's certificate was rejected. The error that Node.js gives the server only says that the connection
  * broke.
  */
-function refusalOf({ authorizationError }: TLSSocket): string | null {
+function refusalOf({ authorizationError }: TLSSocket): Error | null {
   // Typed as an Error, but really an error code.
   const code: unknown = authorizationError;
-  return typeof code === "string" ? reasonOf(Object.assign(new Error(code), { code })) : null;
+  return typeof code === "string" ? Object.assign(new Error(code), { code }) : null;
 }
 
 /** The TCP socket under TLS, which still knows its remote address after closing. Undocumented, so it may be missing. */

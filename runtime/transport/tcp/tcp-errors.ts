@@ -1,4 +1,5 @@
 /** Readable messages for socket and TLS errors. */
+import type { Cause } from "../transport.ts";
 
 const ours = "turned away: ";
 const theirs = "it turned this node away: ";
@@ -32,24 +33,25 @@ const verification: Readonly<Partial<Record<string, string>>> = {
 export function reasonOf(error: Error): string {
   const { code } = error as NodeJS.ErrnoException;
   if (code === undefined) return error.message;
-  // Alerts that the other side sent: ERR_SSL_TLSV1_ALERT_UNKNOWN_CA and the like.
-  if (code.startsWith("ERR_SSL_TLSV1") || code.startsWith("ERR_SSL_SSLV3")) {
+  const cause = causeOf(error);
+  if (cause === "refusedByPeer") {
     if (code.endsWith("UNKNOWN_CA")) return `${theirs}the certificate is not of its authority`;
     if (code.endsWith("EXPIRED")) return `${theirs}the certificate has expired or is not valid yet`;
     if (code.endsWith("CERTIFICATE_REQUIRED")) return `${theirs}there is no certificate`;
     return theirs + code;
   }
-  const verified = verification[code];
-  if (verified !== undefined) return ours + verified;
-  return code.startsWith("ERR_SSL") ? ours + code : (system[code] ?? `${code}: ${error.message}`);
+  if (cause === "refusedHere") return ours + (verification[code] ?? code);
+  return system[code] ?? `${code}: ${error.message}`;
+}
+
+export function causeOf({ code = "" }: NodeJS.ErrnoException): Cause {
+  // Alerts that the other side sent: ERR_SSL_TLSV1_ALERT_UNKNOWN_CA and the like.
+  if (code.startsWith("ERR_SSL_TLSV1") || code.startsWith("ERR_SSL_SSLV3")) return "refusedByPeer";
+  if (code.startsWith("ERR_SSL") || code in verification) return "refusedHere";
+  return code === "ECONNREFUSED" ? "closed" : "other";
 }
 
 /** Whether the peer just disconnected, as a dialling node does when another connection wins or it times out. */
-export function wentAway(reason: string): boolean {
-  return reason === broke;
-}
-
-/** Whether it was this side that refused the other. */
-export function turnedAway(reason: string): boolean {
-  return reason.startsWith(ours);
+export function wentAway({ code }: NodeJS.ErrnoException): boolean {
+  return code === "ECONNRESET" || code === "EPIPE";
 }

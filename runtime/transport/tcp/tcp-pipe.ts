@@ -12,7 +12,7 @@ import { controlLane } from "../pipe.ts";
 import type { CloseCode, Pipe, PipeEvents, Traffic } from "../pipe.ts";
 import { Backlog } from "./backlog.ts";
 import type { Reading, ReadingPipe } from "./reading.ts";
-import { reasonOf } from "./tcp-errors.ts";
+import { causeOf, reasonOf } from "./tcp-errors.ts";
 import {
   datagramLane,
   maxTcpDatagramBytes,
@@ -20,6 +20,7 @@ import {
   recordHeaderBytes,
   RecordReader,
 } from "./records.ts";
+import type { Cause } from "../transport.ts";
 
 /** Bytes that a socket buffers before lanes must wait: enough to fill the path, few enough not to delay datagrams. */
 const highWaterBytes = 256 * 1024;
@@ -76,7 +77,9 @@ export class TcpPipe implements Pipe, ReadingPipe {
     socket.setNoDelay(true);
     socket.on("data", (bytes: Buffer) => this.#guard(() => this.#onData(bytes)));
     socket.on("drain", () => this.#guard(() => this.#writable()));
-    socket.on("error", (error) => this.#guard(() => this.#onDisconnect(reasonOf(error))));
+    socket.on("error", (error) =>
+      this.#guard(() => this.#onDisconnect(reasonOf(error), causeOf(error))),
+    );
     socket.on("close", () => this.#guard(() => this.#onDisconnect("the connection was closed")));
   }
 
@@ -169,14 +172,14 @@ export class TcpPipe implements Pipe, ReadingPipe {
     this.#socket.once("close", () => clearTimeout(cut));
   }
 
-  finish(reason: string): void {
+  finish(reason: string, cause?: Cause): void {
     if (this.over) return;
     this.#socket.destroy();
     this.#end();
     const { events } = this;
     this.events = null;
     // A graceful close never gets here, because the peer's `done` is read first.
-    events?.closed(null, reason);
+    events?.closed(null, reason, cause);
   }
 
   #end(): void {
@@ -202,9 +205,9 @@ export class TcpPipe implements Pipe, ReadingPipe {
   }
 
   /** Delivers everything that was received, then ends the pipe. */
-  #onDisconnect(reason: string): void {
+  #onDisconnect(reason: string, cause?: Cause): void {
     if (!this.over) this.handOn(Number.POSITIVE_INFINITY);
-    this.finish(reason);
+    this.finish(reason, cause);
   }
 
   /** Batches the writes of one event loop turn. */

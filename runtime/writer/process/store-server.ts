@@ -33,6 +33,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SqliteStoreOptions } from "../../store/store-options.ts";
 import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../process/thresholds.ts";
+import { classOfCode } from "../../store/file/error-class.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -315,7 +316,7 @@ function retryWhileLocked<T>(open: () => T, waitMs: number): T {
     try {
       return open();
     } catch (error) {
-      const locked = error instanceof StoreOpenError && error.message.includes("another process");
+      const locked = error instanceof StoreOpenError && classOfCode(error.sqlite) === "locked";
       if (!locked || machineMs() >= untilMs) throw error;
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lockPollMs);
     }

@@ -7,6 +7,7 @@ import { unreachedOf } from "./other-cluster.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { Reports } from "../reports.ts";
 import { SeedWatch } from "./seed-watch.ts";
+import type { Cause } from "../../../transport/transport.ts";
 
 export interface JoiningOptions {
   readonly net: NetOptions;
@@ -93,8 +94,8 @@ export class Joining {
     if (this.#timer !== null) this.#poll();
   }
 
-  unreached(to: Address, why: string): void {
-    this.watch.readiness.unreached(to, unreachedOf(why));
+  unreached(to: Address, why: string, cause: Cause): void {
+    this.watch.readiness.unreached(to, unreachedOf(why, cause));
   }
 
   async stop(): Promise<void> {

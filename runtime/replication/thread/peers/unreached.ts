@@ -4,6 +4,7 @@
  */
 import type { Address } from "../../../../core/base/ids.ts";
 import { explainRefusal } from "./other-cluster.ts";
+import type { Cause } from "../../../transport/transport.ts";
 
 const againMs = 300_000;
 /** Most addresses remembered. Past that all are forgotten, and may be logged again. */
@@ -21,8 +22,8 @@ export class Unreached {
    * Records an undelivered message or a refused connection.
    * @param alone whether no other member is known to be alive
    */
-  note(nowMs: number, to: Address, why: string, alone: boolean): void {
-    if (!alone && !why.startsWith("it turned this node away")) return;
+  note(nowMs: number, to: Address, why: string, cause: Cause, alone: boolean): void {
+    if (!alone && cause !== "refusedByPeer") return;
     const told = this.#logged.get(to);
     if (told?.why === why && nowMs - told.atMs < againMs) return;
     if (this.#logged.size >= maxTold) this.#logged.clear();
@@ -30,6 +31,6 @@ export class Unreached {
     const message = alone
       ? "a node to join through is not reached"
       : "a peer does not let this node in";
-    this.#log(message, { to, why: explainRefusal(why) });
+    this.#log(message, { to, why: explainRefusal(why, cause) });
   }
 }

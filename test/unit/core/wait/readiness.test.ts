@@ -2,10 +2,8 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { Readiness, type Surroundings } from "../../../../core/wait/readiness.ts";
-import {
-  isRefusal,
-  unreachedOf,
-} from "../../../../runtime/replication/thread/peers/other-cluster.ts";
+import { unreachedOf } from "../../../../runtime/replication/thread/peers/other-cluster.ts";
+import type { Cause } from "../../../../runtime/transport/transport.ts";
 
 const [a, b] = ["10.0.0.1:1", "10.0.0.2:1"] as Address[] as [Address, Address];
 const alone: Surroundings = {
@@ -23,18 +21,18 @@ const alone: Surroundings = {
 /** When it is ready, in seconds from its start, looked at every tenth; null: not within five minutes. */
 function readyAt(
   around: Surroundings,
-  unreached: Readonly<Record<string, string>> = {},
+  unreached: Readonly<Record<string, Cause>> = {},
 ): number | null {
   const readiness = new Readiness(0);
-  for (const [seed, why] of Object.entries(unreached))
-    readiness.unreached(seed as Address, unreachedOf(why));
+  for (const [seed, cause] of Object.entries(unreached))
+    readiness.unreached(seed as Address, unreachedOf("why", cause));
   for (let ms = 0; ms <= 300_000; ms += 100) {
     if (readiness.look(ms, around, 0) === null) return ms / 1000;
   }
   return null;
 }
 
-const gone = { [a]: "nobody listens there", [b]: "nobody listens there" };
+const gone = { [a]: "closed", [b]: "closed" } as const;
 
 describe("alone", () => {
   test("RD02: a node with nobody to join through is the first, and ready at once", () => {
@@ -56,20 +54,14 @@ describe("alone", () => {
   test("RD03: who is turned away is not ready, whatever it holds, and says by whom and why", () => {
     const why =
       'it turned this node away, saying "it belongs to the cluster with id 2, this node to 1"';
-    expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: why })).toBeNull();
+    expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: "refusedByPeer" })).toBeNull();
     const readiness = new Readiness(0);
-    readiness.unreached(b, unreachedOf(why));
+    readiness.unreached(b, unreachedOf(why, "refusedByPeer"));
     expect(readiness.look(60_000, alone, 0)).toBe(
       `no node lets it join: ${b}: the peer is in the cluster with id 1, but this node has id 2; check gossip.cluster_id and gossip.bootstrap`,
     );
     readiness.unreached(b, { kind: "closed" });
     expect(readiness.look(60_000, alone, 0)).toBeNull();
-  });
-
-  test("RD03: a name of its own that it dials is no refusal", () => {
-    expect(isRefusal('it turned this node away, saying "10.0.0.1:1 is this very node"')).toBe(
-      false,
-    );
   });
 });
 

@@ -14,26 +14,31 @@ function told(...notes: readonly Parameters<Unreached["note"]>[]): string[] {
   return lines;
 }
 
-test("a node that is alone says whom it does not reach and why: once, and again after minutes", () => {
+test("a node without peers logs each unreachable address once, and again after five minutes", () => {
   const lines = told(
-    [0, a, "nobody listens there", true],
-    [1000, a, "nobody listens there", true],
-    [2000, b, "nobody listens there", true],
-    [3000, a, turnedAway, true],
-    [304_000, a, turnedAway, true],
+    [0, a, "nobody listens there", "closed", true],
+    [1000, a, "nobody listens there", "closed", true],
+    [2000, b, "nobody listens there", "closed", true],
+    [3000, a, turnedAway, "refusedByPeer", true],
+    [304_000, a, turnedAway, "refusedByPeer", true],
   );
   expect(lines).toHaveLength(4);
   expect(lines[0]).toContain('not reached {"to":"10.0.0.1:1","why":"nobody listens there"}');
   expect(lines[2]).toContain("saying");
 });
 
-test("in company only those are told that do not let it in", () => {
-  const lines = told([0, a, "the connection broke", false], [0, b, turnedAway, false]);
+test("a node that has peers logs only refusals by a peer", () => {
+  const lines = told(
+    [0, a, "the connection broke", "other", false],
+    [0, b, turnedAway, "refusedByPeer", false],
+  );
   expect(lines).toEqual([expect.stringContaining("a peer does not let this node in")]);
 });
 
 test("a node that missed a reseed is told how to rejoin", () => {
   const why =
     'it turned this node away, saying "it belongs to the cluster with id 0, this node to 3141592653"';
-  expect(told([0, a, why, false])[0]).toMatch(/this node has id 0; .*reseed --join 3141592653/);
+  expect(told([0, a, why, "refusedByPeer", false])[0]).toMatch(
+    /this node has id 0; .*reseed --join 3141592653/,
+  );
 });
