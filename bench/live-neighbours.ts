@@ -12,7 +12,7 @@ CREATE INDEX big_knob ON big (knob);`;
 
 const bigRows = 50_000;
 
-/** The first two run in the process that all subscriptions share, the last in a reader. */
+/** The first runs in the process that all subscriptions share, the others in a reader. */
 const cheap = [
   "SELECT n FROM probe WHERE id = 1",
   "SELECT max(n) FROM probe",

@@ -1,5 +1,5 @@
 /**
- * Runs queries that are certain to be short (`bounded-query.ts`) directly on the main thread, without starting or
+ * Runs queries that are certain to be short (`../analysis/bounded-query.ts`) directly on the main thread, without starting or
  * waiting for a process. Any other query, and any that fails here, goes to a reader process.
  *
  * Queries of one batch (`http/routes/query-batch.ts`) share a snapshot, so that its locks are taken once. The snapshot ends
@@ -10,10 +10,11 @@ import type { Statement } from "../store/file/db.ts";
 import { storedStatements } from "../store/file/stored-statements.ts";
 import { fromSqlExact } from "../store/file/sql-value.ts";
 import { batchBytes, batchRows, type Row } from "./messages.ts";
-import { PlanRisks } from "./plan-risks.ts";
+import { PlanRisks } from "../analysis/plan-risks.ts";
 import { bound, refuseWrites, sizeOf } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
-import { type Instruction, lengthOf, type ProgramLength } from "./bounded-query.ts";
+import { explain, type Program } from "../analysis/bytecode.ts";
+import { lengthOf, type ProgramLength } from "../analysis/bounded-query.ts";
 
 /** The size of the statement cache. It is cleared when full. */
 const maxKnown = 256;
@@ -27,8 +28,8 @@ interface Known {
   readonly statement: Statement;
   readonly columns: readonly string[];
   readonly length: ProgramLength;
-  /** The EXPLAIN statement, if the plan may depend on parameter values; null if it is always the same. */
-  readonly explain: Statement | null;
+  /** Gets the program, if the plan may depend on parameter values; null if it is always the same. */
+  readonly programFor: ((values: unknown) => Program) | null;
   overflows: number;
 }
 
@@ -134,8 +135,8 @@ export class InlineReader {
     refuseWrites(sql);
     const statement = this.#connection.prepare(sql);
     if (!statement.readonly || !statement.reader) return null;
-    const explain = this.#connection.prepare(`EXPLAIN ${sql}`);
-    const length = lengthOf(explain.all(bound(parameters)) as Instruction[]);
+    const programFor = explain(this.#connection, sql);
+    const length = lengthOf(programFor(bound(parameters)));
     this.#risks ??= new PlanRisks(this.#connection);
     const mayChange = this.#risks.mayChange(sql);
     if (length === "long" && !mayChange) return null;
@@ -144,7 +145,7 @@ export class InlineReader {
       statement: statement.raw().safeIntegers(),
       columns,
       length,
-      explain: mayChange ? explain : null,
+      programFor: mayChange ? programFor : null,
       overflows: 0,
     };
   }
@@ -153,8 +154,7 @@ export class InlineReader {
     const { statement, columns } = known;
     const values = bound(parameters);
     const rows: Row[] = [];
-    const length =
-      known.explain === null ? known.length : lengthOf(known.explain.all(values) as Instruction[]);
+    const length = known.programFor === null ? known.length : lengthOf(known.programFor(values));
     if (length === "long") return null;
     if (length === "row") {
       for (const row of statement.all(values) as unknown[][]) rows.push(row.map(fromSqlExact));

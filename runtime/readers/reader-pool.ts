@@ -90,11 +90,6 @@ export class ReaderPool implements QueryOwner {
     }
   }
 
-  /** Starts another reader before one is needed, if the limit allows. */
-  startSpare(): void {
-    if (!this.#closed && this.#mayStart()) this.#start();
-  }
-
   /** Stops idle readers to free memory. They are restarted when needed. */
   endIdle(): void {
     for (const reader of this.#readers) if (reader.idle) reader.kill();

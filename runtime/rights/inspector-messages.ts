@@ -13,6 +13,6 @@ export interface Inspected {
   readonly inspection: Inspection;
   /** Whether SQLite prepared it quickly, and so will again. */
   readonly prompt: boolean;
-  /** The variables stored in or compared with TEXT columns (`text-variables.ts`), if requested. */
+  /** The variables stored in or compared with TEXT columns (`../analysis/text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;
 }

@@ -6,6 +6,7 @@
  */
 import { upperCase } from "../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
+import type { Definition } from "../analysis/opened-tables.ts";
 import { eachPart } from "../store/sql/sql-text.ts";
 
 /** Names, terms and values are not counted; only the length limits them. */
@@ -19,15 +20,6 @@ const maxWindowedLength = 1000;
 /** Keywords that end a list of tables. */
 const endsTables = new Set(["WHERE", "GROUP", "ORDER", "HAVING", "LIMIT", "SET", "VALUES"]);
 const writes = new Set(["INSERT", "REPLACE", "UPDATE", "DELETE"]);
-
-/** A view or a trigger. */
-export interface Definition {
-  readonly type: string;
-  readonly name: string;
-  /** The table that a trigger is on. */
-  readonly table: string;
-  readonly sql: string;
-}
 
 /** Counts of the constructs that are slow to plan. */
 interface Size {

@@ -10,17 +10,18 @@ import { upperCase } from "../../core/crdt/sql-tokens.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import BetterSqlite from "better-sqlite3";
 import { assert } from "../../core/base/assert.ts";
-import type { Definition } from "./prepare-cost.ts";
-import { OpenedTables, withoutExplain } from "./opened-tables.ts";
+import { explain } from "../analysis/bytecode.ts";
+import { type Definition, OpenedTables, withoutExplain } from "../analysis/opened-tables.ts";
 import { addAsides, addConflicts, addCorrosionViews, namesAside, namesOwn } from "./own-tables.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import { leftOutTable, removesLeftOut } from "../store/sql/left-out-columns.ts";
 import { ownPrefix, splitSchema } from "../store/sql/schema-source.ts";
 import { eachPart, firstWord } from "../store/sql/sql-text.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../store/sql/read-only-pragmas.ts";
+import { refusalOf, schemaHint, type StatementRefusal } from "../store/sql/refused-statements.ts";
 import { VirtualTriggers } from "../store/sql/virtual-triggers.ts";
 import { addMissingFunctions, needsJsonbReplaced, withoutJsonb } from "./stand-ins.ts";
-import { type ProgramLine, textVariables } from "./text-variables.ts";
+import { textVariables } from "../analysis/text-variables.ts";
 import { withoutTargets } from "./upsert-targets.ts";
 
 export type Inspection =
@@ -68,7 +69,6 @@ const schemaTables = new Set(["sqlite_master", "sqlite_temp_master", "sqlite_tem
 const pragmaHint = "leave it out: the node sets SQLite up itself; see docs/configuration.md";
 const foreignKeysHint =
   "foreign keys are always on; to check one at the commit, declare it DEFERRABLE INITIALLY DEFERRED";
-const schemaHint = "tables, indexes, views and triggers come from schema files; see docs/schema.md";
 
 export class SqlInspector {
   readonly #schema: () => readonly string[];
@@ -133,10 +133,8 @@ export class SqlInspector {
     const copy = this.#copyFor(sql);
     this.#probe = new Probe();
     try {
-      const program = copy.prepare(`EXPLAIN ${withoutExplain(this.#spelled(sql))}`).all();
-      return textVariables(program as unknown as readonly ProgramLine[], (table) =>
-        storedTypes(copy, table),
-      );
+      const program = explain(copy, withoutExplain(this.#spelled(sql)))();
+      return textVariables(program, (table) => storedTypes(copy, table));
     } catch {
       return [];
     }
@@ -151,8 +149,9 @@ export class SqlInspector {
 
   #analyze(sql: string): Inspection {
     const verb = firstWord(sql);
-    const refusal = refusedVerbs[verb];
-    if (refusal !== undefined) {
+    // SQLite does not ask the authorizer about all of these. It does tell ROLLBACK from ROLLBACK TO.
+    const refusal = verb === "ROLLBACK" ? null : refusalOf(verb);
+    if (refusal !== null) {
       return { type: "refused", ...(isTemporary(sql) ? temporaryRefusal : refusal) };
     }
     if (removesLeftOut(sql)) {
@@ -393,7 +392,7 @@ function definitionsOf(copy: DatabaseSync): readonly Definition[] {
 }
 
 /** Pragmas are also tables (`SELECT * FROM pragma_optimize`), and some of them have side effects. */
-function pragmaRefusal(table: string): Refusal | null {
+function pragmaRefusal(table: string): StatementRefusal | null {
   const name = /^pragma_(.+)/.exec(table)?.[1];
   if (name === undefined || pragmaTells(name, false) || pragmaTells(name, true)) return null;
   return { why: `${table} is not for clients`, hint: pragmaHint };
@@ -427,11 +426,6 @@ function ownTables(sql: string, why: string): Inspection {
   return { type: "opaque", readonly: true, own: true, why };
 }
 
-interface Refusal {
-  readonly why: string;
-  readonly hint: string | null;
-}
-
 /** Collects the authorizer's callbacks while SQLite prepares one statement. */
 class Probe {
   readonly reads = new Set<string>();
@@ -443,7 +437,7 @@ class Probe {
   changes = false;
   savepoint = false;
   isPragma = false;
-  refusal: Refusal | null = null;
+  refusal: StatementRefusal | null = null;
   #references = 0;
 
   /** @returns false to refuse. */
@@ -457,7 +451,8 @@ class Probe {
         this.savepoint = true;
         return true;
       case constants.SQLITE_TRANSACTION:
-        return this.#refuse(transactionRefusal.why, transactionRefusal.hint);
+        this.refusal ??= refusalOf(upperCase(a ?? ""));
+        return false;
       case constants.SQLITE_READ:
         this.#read(foldCase(a ?? ""));
         return this.#countReference();
@@ -527,19 +522,10 @@ class Probe {
   }
 }
 
-const transactionRefusal: Refusal = {
-  why: "transactions are begun and ended by the node",
-  hint: "send all statements of a transaction in one request to /v1/transactions",
-};
-const schemaRefusal: Refusal = {
-  why: "the schema is not changed by statements",
-  hint: schemaHint,
-};
-const temporaryRefusal: Refusal = {
+const temporaryRefusal: StatementRefusal = {
   why: "there are no temporary tables",
   hint: "put the rows in front of the statement: WITH t AS MATERIALIZED (SELECT …) SELECT … FROM t; INSERT, UPDATE and DELETE take it as well",
 };
-const fileRefusal: Refusal = { why: "other databases cannot be attached", hint: null };
 
 /** CREATE TEMP …, or TEMPORARY. */
 function isTemporary(sql: string): boolean {
@@ -547,21 +533,3 @@ function isTemporary(sql: string): boolean {
   eachPart(sql, (text) => words.length < 2 && words.push(upperCase(text)));
   return words[0] === "CREATE" && /^TEMP(?:ORARY)?$/.test(words[1] ?? "");
 }
-
-/** Refused by first keyword, because SQLite does not ask the authorizer about all of them. */
-const refusedVerbs: Readonly<Record<string, Refusal | undefined>> = {
-  BEGIN: transactionRefusal,
-  COMMIT: transactionRefusal,
-  END: transactionRefusal,
-  CREATE: schemaRefusal,
-  ALTER: schemaRefusal,
-  DROP: schemaRefusal,
-  ATTACH: fileRefusal,
-  DETACH: fileRefusal,
-  VACUUM: {
-    why: "the file is vacuumed by the node itself",
-    hint: "patina backup writes a compact copy",
-  },
-  REINDEX: { why: "indexes are kept by the node", hint: null },
-  ANALYZE: { why: "statistics are kept by the node", hint: null },
-};

@@ -2,6 +2,7 @@
  * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
  * front end parses a request, calls this service and writes the answer.
  */
+import { pragmaInTransaction } from "../store/sql/refused-statements.ts";
 import { rm } from "node:fs/promises";
 import { whyNotListen } from "../config/listen-guard.ts";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
@@ -407,9 +408,7 @@ export class ClientService {
 /** A transaction runs no pragmas, not even read-only ones. */
 function refusePragma({ sql }: Statement): void {
   if (!/^\s*pragma\b/i.test(sql)) return;
-  throw new ServiceError("refused", "PRAGMA is no statement of a transaction", {
-    hint: "those that only tell something are answered by /v1/queries",
-  });
+  throw new ServiceError("refused", pragmaInTransaction.why, { hint: pragmaInTransaction.hint });
 }
 
 /** Reports the store's SQLITE_AUTH errors with the same code as this service's own refusals. */

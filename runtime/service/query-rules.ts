@@ -2,6 +2,7 @@
 import type { Value } from "../../core/crdt/value.ts";
 import type { Parameters, Statement } from "./node-service.ts";
 import { checkRead } from "../store/local/reader.ts";
+import { isWriteVerb } from "../store/sql/refused-statements.ts";
 import { firstWord } from "../store/sql/sql-text.ts";
 import { type SqlValue, toSqlExact } from "../store/file/sql-value.ts";
 import { withoutPrefixes } from "./result.ts";
@@ -11,12 +12,9 @@ export const notReadonly: Error & { readonly notReadonly?: true } = Object.assig
   { notReadonly: true as const },
 );
 
-const writing =
-  /^\s*(?:INSERT|UPDATE|DELETE|REPLACE|CREATE|DROP|ALTER|BEGIN|COMMIT|END|SAVEPOINT|RELEASE|ROLLBACK|REINDEX|ANALYZE)\b/i;
-
 /** @throws Error if the statement writes or accesses other files */
 export function refuseWrites(sql: string): void {
-  if (writing.test(sql)) throw notReadonly;
+  if (isWriteVerb(firstWord(sql))) throw notReadonly;
   checkRead(sql);
 }
 

@@ -1,6 +1,6 @@
 /** The floors of `runtime/` hold, and no files import each other in a circle. */
 import { describe, expect, test } from "vitest";
-import { circlesOf, floorRule } from "./floors.ts";
+import { bytecodeRule, circlesOf, floorRule } from "./floors.ts";
 import { codeFiles, sourceFile } from "./source-tree.ts";
 
 const files = codeFiles();
@@ -27,6 +27,21 @@ describe("floors", () => {
     ["runtime/store/file/x.ts", 'import { a } from "../../../core/base/assert.ts";'],
   ])("in %s it passes %s", (path, text) => {
     expect(floorRule(sourceFile(path, text))).toEqual([]);
+  });
+});
+
+describe("bytecode", () => {
+  test("only runtime/analysis reads it", () => {
+    expect(files.flatMap(bytecodeRule)).toEqual([]);
+  });
+
+  test.each([
+    ["runtime/live/x.ts", "const a = program.some(({ opcode }) => b);", 1],
+    ["runtime/live/x.ts", "db.prepare(`EXPLAIN ${sql}`);", 1],
+    ["runtime/live/x.ts", 'db.prepare(`EXPLAIN QUERY PLAN ${sql}`); verb === "EXPLAIN";', 0],
+    ["runtime/analysis/x.ts", "db.prepare(`EXPLAIN ${sql}`).get().opcode;", 0],
+  ])("in %s, %s has %d problems", (path, text, count) => {
+    expect(bytecodeRule(sourceFile(path, text))).toHaveLength(count);
   });
 });
 

@@ -16,6 +16,7 @@ export const floors: readonly (readonly string[])[] = [
   ["observe", "readers", "writer"],
   ["service"],
   ["rights"],
+  ["analysis"],
   ["config", "cluster"],
   ["transport", "store"],
   ["store/plan"],
@@ -54,6 +55,14 @@ export const floorRule: Rule = (file) => {
     problems.push(`${file.path}:${line} imports ${target}: ${other} is not below ${folder}`);
   }
   return problems;
+};
+
+/** Bytecode may change with any version of SQLite, so one folder holds all code that asks for it or reads it. */
+export const bytecodeRule: Rule = ({ path, tokens }) => {
+  if (!path.startsWith("runtime/") || path.startsWith("runtime/analysis/")) return [];
+  return tokens
+    .filter(({ text }) => text === "opcode" || /^EXPLAIN (?!QUERY PLAN)/i.test(text))
+    .map(({ line }) => `${path}:${line} reads SQLite's bytecode; move that to runtime/analysis/`);
 };
 
 /** Circles of files that import each other by value, each as the files on its way round. */

@@ -9,6 +9,7 @@ import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type InsertForm, insertFormOf } from "./plain-insert.ts";
 import { removesLeftOut } from "../sql/left-out-columns.ts";
 import { pragmaTells } from "../sql/read-only-pragmas.ts";
+import { pragmaInTransaction, refusalOf } from "../sql/refused-statements.ts";
 import { ownName, ownPrefix } from "../sql/schema-source.ts";
 
 export type StatementKind =
@@ -27,19 +28,6 @@ export type StatementKind =
   | { readonly type: "rollbackTo"; readonly name: string };
 
 const ordinary = ["SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE", "EXPLAIN"];
-
-const refusals: Readonly<Record<string, string>> = {
-  BEGIN: "a transaction is under way already; leave BEGIN out",
-  COMMIT: "the transaction is committed after its last statement; leave COMMIT out",
-  END: "the transaction is committed after its last statement; leave END out",
-  CREATE: "tables, indexes, views and triggers are made by schema files",
-  ALTER: "tables are changed by schema files",
-  DROP: "what is to go is left out of the schema files",
-  PRAGMA: "pragmas belong into the node's configuration",
-  ATTACH: "other databases cannot be attached",
-  DETACH: "other databases cannot be attached",
-  VACUUM: "a node's file is vacuumed while the node stands still",
-};
 
 export interface ClassifiedStatement {
   readonly kind: StatementKind;
@@ -69,9 +57,7 @@ export function classify(sql: string): ClassifiedStatement {
     return { sql, tokens, insert, kind: { type: "release", name } };
   }
   if (verb === "ROLLBACK") return { sql, tokens, insert, kind: rollback(tokens) };
-  if (!ordinary.includes(verb)) {
-    throw refused(refusals[verb] ?? `${verb || "this"} is no statement of a transaction`);
-  }
+  if (!ordinary.includes(verb)) throw notInTransaction(verb);
   if (!removesLeftOut(sql))
     for (let i = 0; i < tokens.length; i++) refuseInternalName(tokens, i, verb);
   const mayFail = tokens.some((token) => isWord(token, "FAIL"));
@@ -122,9 +108,7 @@ export function tokensOf(sql: string): Token[] {
 function rollback(tokens: readonly Token[]): StatementKind {
   let at = 1;
   if (isWord(tokens[at], "TRANSACTION")) at++;
-  if (!isWord(tokens[at], "TO")) {
-    throw refused("a transaction is rolled back by failing it; leave ROLLBACK out");
-  }
+  if (!isWord(tokens[at], "TO")) throw notInTransaction("ROLLBACK");
   at++;
   if (isWord(tokens[at], "SAVEPOINT") && tokens[at + 1] !== undefined) at++;
   return { type: "rollbackTo", name: nameAt(tokens, at) };
@@ -148,6 +132,12 @@ function refuseInternalName(tokens: readonly Token[], i: number, verb: string): 
   const reads = verb === "SELECT" || verb === "VALUES" || verb === "EXPLAIN";
   if (reads && !isPunctuation(tokens[i + 1], "(")) return;
   throw refused(`${own}: names that begin with ${ownPrefix} are the node's own`);
+}
+
+function notInTransaction(verb: string): OpError {
+  const refusal = verb === "PRAGMA" ? pragmaInTransaction : refusalOf(verb);
+  if (refusal !== null) return refused(`${refusal.why}: ${refusal.hint}`);
+  return refused(`${verb || "this statement"} is not allowed in a transaction`);
 }
 
 function refused(why: string): OpError {

@@ -43,13 +43,14 @@ async function write(node: NodeProcess, ...statements: string[]): Promise<void> 
   expect(response.status).toBe(200);
 }
 
-/** The process that keeps them, by what it was started with. */
+/** The process that keeps them, by its script: in the sources, or in the bundle. */
 function liveProcess(node: NodeProcess): number {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
       const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
       const parent = /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-      if (words.includes("runtime/live/main.") && Number(parent) === node.pid) return Number(pid);
+      if (/runtime\/live\/(?:process\/)?main\./.test(words) && Number(parent) === node.pid)
+        return Number(pid);
     } catch {
       // It has just ended.
     }

@@ -14,9 +14,13 @@ import { SchemaError, type Token, tokenize, upperCase } from "../../../../core/c
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Parameters, Statement } from "../../../service/node-service.ts";
 import { isPunctuation, isWord, quoteName } from "../../../store/sql/quoting.ts";
-import { callsFunctions, visitFunction, widthFunction } from "./inline-limit.ts";
 import type { LiveSchema, LiveTable } from "./live-schema.ts";
-import type { Instruction } from "./nondeterminism.ts";
+import { callsFunctions, hasAggregates, type Program } from "../../../analysis/bytecode.ts";
+
+/** The SQL function that is called for each table row visited. It throws after too many. */
+export const visitFunction = "patina_visit";
+/** The SQL function that is given the length of each value before any other function gets the value. It throws too. */
+export const widthFunction = "patina_width";
 
 export interface KeyedSource {
   /** In lower case. */
@@ -39,6 +43,8 @@ export interface Constant {
 export interface KeyedQuery {
   /** The query with extra columns at the end: the sort expressions, then the keys of all its tables. */
   readonly full: string;
+  /** The same as `full`, but it counts the rows that it visits, so that it can be stopped. */
+  readonly counted: string;
   readonly sources: readonly KeyedSource[];
   /** The sort order. Null if only SQLite can determine it, by running the full query. */
   readonly sort: readonly SortTerm[] | null;
@@ -71,7 +77,7 @@ interface Asked {
   /** The names of the result columns. */
   readonly columns: readonly string[];
   /** SQLite's bytecode for the query. */
-  readonly program: readonly Instruction[];
+  readonly program: Program;
 }
 
 /** Returns null if the query cannot be re-run by key. */
@@ -79,7 +85,7 @@ export function keyedQuery(
   { statement: { sql: asked, parameters }, reads, columns, program }: Asked,
   schema: LiveSchema,
 ): KeyedQuery | null {
-  if (program.some(({ opcode }) => /^(?:Agg|Count$)/.test(opcode))) return null;
+  if (hasAggregates(program)) return null;
   let tokens: readonly Token[];
   try {
     tokens = tokenize(asked).filter(({ kind }) => kind !== "directive");
@@ -122,15 +128,18 @@ export function keyedQuery(
   const used = callsFunctions(program) ? tokens : [];
   const cteOf = (table: LiveTable, isAsked: boolean): string =>
     shadowCte(table, [isAsked ? keyTerm(table) : visitTerm(table), ...widthTerms(table, used)]);
+  const shadowed = (written: LiveTable | null): string =>
+    `WITH ${found.map(({ known }) => cteOf(known, known === written)).join(", ")} ${full}`;
   return {
     full,
+    counted: shadowed(null),
     sort: sorting?.terms ?? null,
     width: columns.length,
     more: sorted.length,
     sources: found.map(({ known, name }) => ({
       table: foldCase(known.name),
       keyWidth: known.keyColumns.length,
-      byKey: `WITH ${found.map((one) => cteOf(one.known, one.known === known)).join(", ")} ${full}`,
+      byKey: shadowed(known),
       constant: constantOf(clauses, known, found.length === 1 ? null : name, parameters),
     })),
   };

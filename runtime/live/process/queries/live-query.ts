@@ -8,8 +8,10 @@ import { beginWork } from "../../../process/clock.ts";
 import type { LiveInfo, LiveRequest } from "../../../service/live.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import { isExplaining } from "../../../service/query-rules.ts";
-import { callsFunctions, countsVisits, mostRowsInline } from "./inline-limit.ts";
-import { type KeyedQuery, type KeyedSource, keyedQuery } from "./keyed-query.ts";
+import { lengthOf } from "../../../analysis/bounded-query.ts";
+import { callsFunctions, type Program } from "../../../analysis/bytecode.ts";
+import { isStoppable } from "../../../analysis/stoppable-query.ts";
+import { type KeyedQuery, type KeyedSource, keyedQuery, visitFunction } from "./keyed-query.ts";
 import type { FreshRow, KeyedRows } from "../results/keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
@@ -19,7 +21,6 @@ import {
   type PreparedQuery,
   tooMuch,
 } from "../scheduling/query-runner.ts";
-import { planOf, unknownPlan } from "./query-plan.ts";
 import {
   areSortable,
   freshRow,
@@ -32,9 +33,8 @@ import { ResultList } from "../results/result-list.ts";
 import { bytesOfRow } from "../results/row-bytes.ts";
 import type { Run } from "../results/run-memory.ts";
 import { mapped, type Steps } from "../../steps.ts";
-import { type Instruction, findNondeterminism } from "./nondeterminism.ts";
+import { findNondeterminism } from "../../../analysis/nondeterminism.ts";
 import { refuseUnreported, refuseUnwatchable } from "./unwatchable.ts";
-import { bytesOfRound } from "./value-sizes.ts";
 import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
 
 /** The timeout of the first run. */
@@ -43,9 +43,7 @@ const firstMs = 15_000;
 const firstWaitMs = 30_000;
 /** The timeout of later runs. */
 const againMs = 60_000;
-/** A query whose last full run took more CPU time than this no longer runs inline, where it blocks others. */
-const quickMs = 5;
-/** The same for a re-run by key. Its limits are meant to keep it far below this. */
+/** A query whose inline run takes more CPU time than this moves to readers. Its limits should keep it far below. */
 const blockingMs = 200;
 /** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
 const mostInstructions = 2000;
@@ -77,28 +75,22 @@ export class LiveQuery implements QueryDependencies {
   ranAll = true;
   /** The CPU time of the last full run; null before the first. */
   #fullRunMs: number | null = null;
-  #isQuick = true;
-  /** Whether its last run found more than an inline run may. */
-  #isLarge = false;
   /** Where its last run was, or its current one is. */
   place: LiveInfo["runs"] = "shared";
   /** Since when a reader has been on its current run; null if none is. */
   readingSinceMs: number | null = null;
-  /** See `mostRowsInline`. */
-  #mostRowsInline: number | null = null;
+  /** The SQL for a full run in this process; null if a full run needs a reader. */
+  #inlineSql: string | null = null;
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
   #callsFunctions = true;
   /** The length of its bytecode, if this process prepares it. */
   instructions = 0;
-  /** See `bytesOfRound`. */
-  #roundBytes = 0;
   /** The schema version that these were worked out for. */
   #boundUnder = -1;
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
   #schemas = 0;
   #isRecursive = false;
-  #plan = unknownPlan;
   /** Whether anybody waits for its runs. */
   isWanted = (): boolean => true;
   /** Whether the query once blocked the whole process. */
@@ -151,7 +143,7 @@ export class LiveQuery implements QueryDependencies {
   }
 
   /** Works out how the query can be re-run. @param program null if it may not be prepared in this process. */
-  #analyze(program: readonly Instruction[] | null, schema: LiveSchema): void {
+  #analyze(program: Program | null, schema: LiveSchema): void {
     this.schemaText = schema.text;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
     this.keyed = program === null ? null : this.#keyedBy(program, schema);
@@ -159,26 +151,31 @@ export class LiveQuery implements QueryDependencies {
   }
 
   /** Works out where it may run. That depends on SQLite's plan, which changes with the statistics. */
-  #boundWork(program: readonly Instruction[] | null): void {
+  #boundWork(program: Program | null): void {
     this.#boundUnder = this.#runner.schemaVersion;
+    this.#ready = null;
     const { parameters } = this.request.statement;
     this.instructions = program?.length ?? 0;
-    this.#plan = planOf(program, this.request.reads, this.#isRecursive);
     this.#callsFunctions = program === null || callsFunctions(program);
-    this.#mostRowsInline =
-      program === null || this.#isRecursive ? null : mostRowsInline(program, parameters);
-    this.#roundBytes = program === null ? 0 : bytesOfRound(program, parameters);
-    const isSafe = ({ byKey, keyWidth }: KeyedSource): boolean => {
+    const { keyed } = this;
+    const canStop = (sql: string, keyWidth = 0): boolean => {
       const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
-      const forKey = this.#runner.programOf({ sql: byKey, parameters }, anyKey);
-      return forKey !== null && countsVisits(forKey, parameters);
+      const found = this.#runner.programOf({ sql, parameters }, anyKey);
+      return found !== null && isStoppable(found, visitFunction);
     };
     const isAlone = this.#runner.readers === null;
-    this.#areKeysSafe = this.keyed?.sources.every((one) => isAlone || isSafe(one)) === true;
+    this.#areKeysSafe =
+      keyed?.sources.every(({ byKey, keyWidth }) => isAlone || canStop(byKey, keyWidth)) === true;
     if (!this.#areKeysSafe) this.#written = null;
+    if (program !== null && lengthOf(program) !== "long") this.#inlineSql = this.#fullSql;
+    else this.#inlineSql = keyed !== null && canStop(keyed.counted) ? keyed.counted : null;
   }
 
-  #keyedBy(program: readonly Instruction[], schema: LiveSchema): KeyedQuery | null {
+  get #fullSql(): string {
+    return this.keyed?.full ?? this.request.statement.sql;
+  }
+
+  #keyedBy(program: Program, schema: LiveSchema): KeyedQuery | null {
     const { statement, reads } = this.request;
     const columns = this.#runner.columns(statement);
     const keyed = keyedQuery({ statement, reads, columns, program }, schema);
@@ -256,9 +253,7 @@ export class LiveQuery implements QueryDependencies {
     if (this.isSlow || !this.request.prompt) return false;
     if (this.#boundUnder !== this.#runner.schemaVersion)
       this.#boundWork(this.#runner.programOf(this.request.statement));
-    if (!this.asksAll && this.result.byKey !== null) return true;
-    const most = this.#mostRowsInline;
-    return this.#isQuick && most !== null && this.#runner.haveAtMost(this.request.reads, most);
+    return this.#inlineSql !== null || (!this.asksAll && this.result.byKey !== null);
   }
 
   /** Call within a snapshot. @returns null if another run is needed to get a result. @throws ServiceError */
@@ -271,7 +266,7 @@ export class LiveQuery implements QueryDependencies {
     const isFull = written === null || keyed === null || byKey === null;
     this.ranAll = false;
     this.place = "shared";
-    this.#runner.beginRun(this.#roundBytes);
+    this.#runner.beginRun();
     try {
       if (!isFull) return this.#runKeys(keyed, byKey, written, run);
       const replacing = this.#runAll(run);
@@ -280,12 +275,12 @@ export class LiveQuery implements QueryDependencies {
     } catch (error) {
       if (error !== tooMuch) throw error;
       this.#written = null;
-      this.#isQuick = false;
-      this.#isLarge = true;
+      // The next full run would very likely be stopped again.
+      if (isFull) this.#inlineSql = null;
       return null;
     } finally {
       this.tookMs = workedMs();
-      if (!isFull && this.tookMs > blockingMs && this.#runner.readers !== null) this.isSlow = true;
+      if (this.tookMs > blockingMs && this.#runner.readers !== null) this.isSlow = true;
       if (this.#written === null) this.#keyedRun = null;
       this.#runner.memory.end(run);
     }
@@ -294,14 +289,13 @@ export class LiveQuery implements QueryDependencies {
   #ranInFull(tookMs: number): void {
     this.tookMs = this.#fullRunMs = tookMs;
     this.ranAll = true;
-    this.#isQuick = tookMs <= quickMs;
     this.#keyedRun = null;
   }
 
   #runAll(run: Run): Replacing {
     const { statement } = this.request;
     const before = this.#ready;
-    this.#ready = this.#runner.prepare(this.keyed?.full ?? statement.sql, before);
+    this.#ready = this.#runner.prepare(this.#inlineSql ?? this.#fullSql, before);
     if (this.#ready !== before || this.columns.length === 0) {
       this.#checkColumns(this.#runner.columns(statement));
     }
@@ -388,10 +382,9 @@ export class LiveQuery implements QueryDependencies {
       timeoutMs,
       maxRowBytes: memory.rowLimit,
       lastMs: this.#fullRunMs,
-      isLarge: this.#isLarge,
-      plan: this.#plan,
+      isScan: this.#areKeysSafe && keyed?.sources.length === 1,
+      tables: request.reads,
       givesUp: () => this.#givesUp(untilMs),
-      isRepeated: !this.#areKeysSafe,
       reads: (isReading) => {
         this.place = isReading ? "reader" : "queued";
         this.readingSinceMs = isReading ? performance.now() : null;
@@ -419,9 +412,6 @@ export class LiveQuery implements QueryDependencies {
       return null;
     }
     this.#ranInFull(tookMs);
-    const { rowsOfRun, bytesOfRun } = this.#runner.pace;
-    this.#isLarge = rows.length > rowsOfRun || run.bytes > bytesOfRun;
-    if (this.#isLarge) this.#isQuick = false;
     // The added sort and key columns are not for the client.
     this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
     return this.#replaceRead(rows, run);

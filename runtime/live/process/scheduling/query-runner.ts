@@ -11,20 +11,16 @@ import { rowText } from "../../../service/value-text.ts";
 import type { Statement as Prepared } from "../../../store/file/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../../store/file/sql-value.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { visitFunction, widthFunction } from "../queries/inline-limit.ts";
+import { visitFunction, widthFunction } from "../queries/keyed-query.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "../queries/live-schema.ts";
-import type { Instruction } from "../queries/nondeterminism.ts";
+import { explain, explainSql, instructionOf, type Program } from "../../../analysis/bytecode.ts";
 import { type Pace, usualPace } from "../limits.ts";
-import { unknownPlan } from "../queries/query-plan.ts";
 import { RunMemory } from "../results/run-memory.ts";
-import { TableSizes } from "../queries/table-sizes.ts";
 
 const cacheKiB = 8192;
 /** A byte that is passed to a function counts as this many that are only returned. */
 const functionCost = 8;
-/** The limits of `Pace` are for queries that work on at most this many bytes for a row. They shrink for others. */
-const usualRoundBytes = 2048;
 
 /** Stops an inline run that does more than `Pace` allows. */
 export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
@@ -49,14 +45,12 @@ export class QueryRunner {
   /** Null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
   readonly #connection: ReadConnection;
-  readonly #sizes: TableSizes;
   #schema: LiveSchema | null = null;
   #depth = 0;
   /** How many more table rows the running join may visit. */
   #visitsLeft = Infinity;
   /** How many more bytes of values the running query may return, or pass to functions. */
   #bytesLeft = Infinity;
-  #functionCost = functionCost;
 
   /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
   constructor(path: string, readers: number, resultBytes = Infinity, pace = usualPace) {
@@ -69,12 +63,11 @@ export class QueryRunner {
         return 1;
       });
       db.function(widthFunction, (bytes: unknown) => {
-        this.#bytesLeft -= this.#functionCost * Number(bytes);
+        this.#bytesLeft -= functionCost * Number(bytes);
         if (this.#bytesLeft < 0) throw tooMuch;
         return 1;
       });
     });
-    this.#sizes = new TableSizes(this.#connection);
   }
 
   /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
@@ -87,7 +80,6 @@ export class QueryRunner {
   end(): void {
     if (--this.#depth > 0) return;
     this.#connection.end();
-    this.#sizes.forget();
   }
 
   /** The last commit in the current snapshot, numbered as in `NodeService.onChange`. */
@@ -121,23 +113,11 @@ export class QueryRunner {
     }
   }
 
-  /** Whether these are plain tables with at most so many rows each. Call within a snapshot. */
-  haveAtMost(tables: readonly string[] | null, rows: number): boolean {
-    if (rows === Infinity) return true;
-    const isSmall = (name: string): boolean => {
-      const table = this.schema.table(name);
-      return table !== null && this.#sizes.of(table) <= rows;
-    };
-    return tables?.every(isSmall) === true;
-  }
-
-  /** Call before an inline run. @param roundBytes see `bytesOfRound`. */
-  beginRun(roundBytes: number): void {
+  /** Call before an inline run. */
+  beginRun(): void {
     if (this.readers === null) return;
-    const times = Math.max(1, roundBytes / usualRoundBytes);
-    this.#visitsLeft = this.pace.visitsOfRun / times;
+    this.#visitsLeft = this.pace.visitsOfRun;
     this.#bytesLeft = this.pace.bytesOfRun;
-    this.#functionCost = functionCost * times;
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
@@ -201,29 +181,24 @@ export class QueryRunner {
     { sql, parameters }: Statement,
     isPrompt: boolean,
     givesUp: () => ServiceError | null,
-  ): Promise<readonly Instruction[]> {
-    const explain = `EXPLAIN ${sql}`;
+  ): Promise<Program> {
     if (!isPrompt && this.readers !== null) {
       const { rows } = await this.readers.read({
-        statement: { sql: explain, parameters },
+        statement: { sql: explainSql(sql), parameters },
         timeoutMs: null,
         lastMs: null,
-        plan: unknownPlan,
+        isScan: false,
+        tables: null,
         givesUp,
-        isRepeated: false,
-        isLarge: false,
         maxRowBytes: Infinity,
-        begin:
-          () =>
-          ([, opcode, p1, p2, p3, p4]) =>
-            ({ opcode, p1, p2, p3, p4 }) as Instruction,
+        begin: () => instructionOf,
       });
       return rows;
     }
     this.begin();
     try {
       refuseWrites(sql);
-      return this.#program(explain, parameters);
+      return explain(this.#connection, sql)(bound(parameters));
     } catch (error) {
       throw failureOf(error);
     } finally {
@@ -231,22 +206,10 @@ export class QueryRunner {
     }
   }
 
-  #program(
-    explain: string,
-    parameters: Parameters,
-    named: NamedValues = {},
-  ): readonly Instruction[] {
-    const statement = this.#connection.prepare(explain).raw(false).safeIntegers(false);
-    return statement.all(...boundWith(parameters, named)) as Instruction[];
-  }
-
   /** Call within a snapshot. Returns null if the statement can no longer be prepared. */
-  programOf(
-    { sql, parameters }: Statement,
-    named: NamedValues = {},
-  ): readonly Instruction[] | null {
+  programOf({ sql, parameters }: Statement, named: NamedValues = {}): Program | null {
     try {
-      return this.#program(`EXPLAIN ${sql}`, parameters, named);
+      return explain(this.#connection, sql)(...boundWith(parameters, named));
     } catch {
       return null;
     }

@@ -3,7 +3,7 @@
  * commits have been reported. Slow queries pause between runs, and crowds of queries take turns with the others.
  */
 import type { TableChange } from "../../../service/node-service.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { RoundRobin } from "../../../process/round-robin.ts";
 import type { LiveQuery } from "../queries/live-query.ts";
 import type { QueryRunner } from "./query-runner.ts";
 import { Relevance } from "../queries/relevance.ts";
@@ -41,7 +41,9 @@ export class Turns {
     if (live !== undefined) this.mark(live);
   });
   readonly #options: TurnsOptions;
-  readonly #stale = new FairQueue<Subscription>();
+  readonly #stale = new Set<Subscription>();
+  /** The order in which stale queries run. Entries that are no longer stale are skipped. */
+  readonly #queue = new RoundRobin<Subscription>();
   /** Stale only because the schema has changed. Their rows are probably the same, so they run last. */
   readonly #outdated = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */
@@ -95,7 +97,7 @@ export class Turns {
   /** Marks a query as stale. Without listeners, it is not re-run until one returns. */
   mark(live: Subscription): void {
     live.staleMs ??= performance.now();
-    if (live.listeners.size > 0) this.#stale.add(live, groupOf);
+    if (live.listeners.size > 0) this.#enqueue(live);
   }
 
   /** Schedules a full run under a new schema. */
@@ -108,14 +110,14 @@ export class Turns {
   /** Schedules a run without a pause, because a client is waiting for it. */
   hurry(live: Subscription): void {
     live.restsUntilMs = 0;
-    this.#stale.add(live, groupOf);
+    this.#enqueue(live);
     this.soon();
   }
 
   /** Schedules a retry of a run that could not be done this time. */
   again(live: Subscription): void {
     live.restsUntilMs = performance.now() + retryMs;
-    this.#stale.add(live, groupOf);
+    this.#enqueue(live);
     this.#scheduleAt(live.restsUntilMs);
   }
 
@@ -131,6 +133,12 @@ export class Turns {
     this.#unschedule(live);
     this.relevance.remove(live.query);
     this.relevance.setChanging(live.query, false);
+  }
+
+  #enqueue(live: Subscription): void {
+    if (this.#stale.has(live)) return;
+    this.#stale.add(live);
+    this.#queue.push(live, groupOf(live));
   }
 
   #unschedule(live: Subscription): void {
@@ -211,7 +219,11 @@ export class Turns {
   }
 
   *#due(): Iterable<Subscription> {
-    yield* this.#stale;
+    // Counted first, so that a query that is marked again by its own run cannot keep the turn going.
+    for (let left = this.#queue.size; left > 0; left--) {
+      const live = this.#queue.shift() as Subscription;
+      if (this.#stale.has(live)) yield live;
+    }
     yield* this.#outdated;
   }
 
@@ -220,15 +232,19 @@ export class Turns {
     const beganMs = performance.now();
     let nextMs = Infinity;
     this.relevance.settle(runner);
-    const { added } = this.#stale;
+    const postponed = new Set<Subscription>();
     for (const live of this.#due()) {
-      if (live.busy) continue;
+      if (live.busy) {
+        if (this.#stale.has(live)) postponed.add(live);
+        continue;
+      }
       if (live.listeners.size === 0) {
         this.#unschedule(live);
         continue;
       }
       if (live.restsUntilMs > beganMs && live.query.asksAll) {
         nextMs = Math.min(nextMs, live.restsUntilMs);
+        if (this.#stale.has(live)) postponed.add(live);
         continue;
       }
       this.#unschedule(live);
@@ -238,9 +254,11 @@ export class Turns {
         break;
       }
     }
+    if (this.#queue.size > 0) nextMs = 0;
+    for (const live of postponed) this.#queue.push(live, groupOf(live));
     runner.end();
     ended();
-    if (nextMs === 0 || this.#stale.added > added) this.soon();
+    if (nextMs === 0) this.soon();
     else if (nextMs < Infinity) this.#scheduleAt(nextMs);
   }
 }

@@ -1,4 +1,4 @@
-/** Where recursive live queries run, and what the list of subscriptions shows meanwhile. */
+/** Where live queries run, and what the list of subscriptions shows meanwhile. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
 import { QueryRunner } from "../../../../runtime/live/process/scheduling/query-runner.ts";
@@ -33,7 +33,17 @@ describe("a live query", () => {
     [walk, false],
     ["SELECT count(*) FROM v", false],
     ["WITH c AS (SELECT p FROM e) SELECT * FROM c", true],
-  ])("%s may run in the shared process: %s", (sql, isQuick) => {
+    ["SELECT p FROM e ORDER BY id DESC LIMIT 9", true],
+    ["SELECT lower(p) FROM e WHERE p LIKE '%a%' ORDER BY 1", true],
+    ["SELECT printf('%5d', p), replace(p, 'a', 'b'), instr(p, 'a') FROM e WHERE id = 1", true],
+    ["SELECT count(*) FROM e", false],
+    ["SELECT id FROM e ORDER BY p LIMIT 9", false],
+    ["SELECT value FROM e, json_each(p)", false],
+    ["SELECT zeroblob(p) FROM e", false],
+    ["SELECT printf(p, 1) FROM e", false],
+    ["SELECT replace(p, 'a', p) FROM e", false],
+    ["SELECT id FROM e WHERE 'abc' LIKE p", false],
+  ])("LQ07: %s may run in the shared process: %s", (sql, isQuick) => {
     expect(queryOf(sql).mayRunInline()).toBe(isQuick);
   });
 

@@ -3,9 +3,9 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
 import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
-import { LiveReaders } from "../../../../runtime/live/process/scheduling/live-readers.ts";
 import { type Pace, usualPace } from "../../../../runtime/live/process/limits.ts";
 import { PooledReader } from "../../../../runtime/readers/pooled-reader.ts";
+import { ReaderPool } from "../../../../runtime/readers/reader-pool.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { ChangeListeners, listenTo } from "../../../../runtime/writer/change-listeners.ts";
 import { Subscriber } from "../../../live/subscriber.ts";
@@ -104,67 +104,62 @@ describe("live queries", () => {
     }
   });
 
-  test("LQ07: go on, and begin, before a flood of endless queries has been tried", async () => {
-    const { write, follow } = started();
-    write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
-    write("INSERT INTO probe VALUES (1, 99999)");
-    const inReader = await follow("SELECT n FROM probe, json_each('[1]')");
-    // It takes a tenth of a second.
-    const slow = await follow(
-      "SELECT count(*) FROM probe, big a, big b WHERE a.id < 200 AND a.v + b.v > n",
-    );
-    for (let i = 0; i < 40; i++) await follow(endless(i));
+  const endless = (i: number): string =>
+    `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c WHERE a.v + b.v + c.v < knob.n`;
+
+  // The endless runs never end, so anything that waited for one would wait until the test fails.
+  test("LQ08: by key, writes and plain queries go on while endless queries fill their readers", async () => {
+    const { live, write, follow } = started();
+    write(`INSERT INTO big ${upTo(30_000)} SELECT x, x, x FROM c`);
+    const byKey = await follow("SELECT n FROM probe WHERE id = 1");
+    for (let i = 0; i < 6; i++) await follow(endless(i));
     const kills = vi.spyOn(PooledReader.prototype, "kill");
     onTestFinished(() => kills.mockRestore());
     write("INSERT INTO knob VALUES (1, 0)");
-    for (let i = 40; i < 80; i++) follow(endless(i)).catch(() => {});
-    // The long pool is full by then.
-    await expect.poll(() => kills.mock.calls.length).toBeGreaterThan(5);
-    write("UPDATE probe SET n = 1");
-    await expect.poll(() => cellsOf(inReader)).toEqual(["[1]"]);
-    await follow("SELECT n + 1 FROM probe, json_each('[1]')");
-    await expect.poll(() => cellsOf(slow)).toEqual(["[1990000]"]);
-    expect(kills.mock.calls.length).toBeLessThan(60);
+    // Each has stalled a quick reader. Four then run in the slow lane, and two wait for it.
+    await expect.poll(() => kills.mock.calls.length).toBeGreaterThanOrEqual(6);
+    write("INSERT INTO probe VALUES (1, 7)");
+    await expect.poll(() => cellsOf(byKey)).toEqual(["[7]"]);
+
+    const join = await follow("SELECT lower(v) FROM probe JOIN big ON knob = n ORDER BY v");
+    // Too many rows to visit in the shared process.
+    const scan = await follow("SELECT id FROM big WHERE v = 9");
+    expect([cellsOf(join), cellsOf(scan)]).toEqual([['["7"]'], ["[9]"]]);
+    write("UPDATE big SET v = v + 1");
+    await expect.poll(() => [cellsOf(join), cellsOf(scan)]).toEqual([['["8"]'], ["[8]"]]);
+
+    const plain = new ReaderPool({
+      path: files.path("state.db"),
+      maxReaders: 1,
+      idleMs: 0,
+      lastIdleMs: 1000,
+    });
+    onTestFinished(() => plain.close());
+    const { batches } = await plain.query({
+      sql: "SELECT count(*) FROM big",
+      parameters: [],
+      timeoutMs: null,
+    });
+    for await (const rows of batches) expect(rows).toEqual([[30_000]]);
+    const behind = (await live.list()).filter(
+      ({ asks, lagSeconds }) => asks === "all" && lagSeconds > 0,
+    );
+    expect(behind).toHaveLength(6);
   });
 
-  const endless = (i: number, more = ""): string =>
-    `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c ${more} WHERE a.v + b.v + c.v < knob.n`;
-
   test.each([
-    ["one shape", () => ""],
-    ["many shapes", (i: number) => "CROSS JOIN probe ".repeat(i)],
-  ])(
-    "LQ08: go on before the endless queries of %s on their table have been tried",
-    async (_, more) => {
-      const { write, follow } = started();
-      write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
-      write("INSERT INTO probe VALUES (1, 0)");
-      const flood = (from: number) =>
-        Promise.all(
-          Array.from({ length: 12 }, (_none, i) => follow(endless(from + i, more(from + i)))),
-        );
-      await flood(0);
-      const cheap = await follow("SELECT knob.n FROM knob, json_each('[1]')");
-      await flood(12);
-      const kills = vi.spyOn(PooledReader.prototype, "kill");
-      onTestFinished(() => kills.mockRestore());
-      write("INSERT INTO knob VALUES (1, 0)");
-      await expect.poll(() => cellsOf(cheap), { interval: 5 }).toEqual(["[0]"]);
-      expect(kills.mock.calls.length).toBeLessThan(8);
-    },
-  );
-
-  test.each([
-    ["in the shared process", "big", "SELECT n FROM probe"],
-    ["in readers", "big, json_each('[1]')", "SELECT n FROM probe, json_each('[1]')"],
+    ["in the shared process", "id, v + # FROM big LIMIT 1500", "SELECT n FROM probe"],
+    ["in readers", "sum(v) + # FROM big", "SELECT n FROM probe, json_each('[1]')"],
   ])(
     "LQ08: are told of a write before a crowd on another table has run %s",
-    async (_, from, sql) => {
+    async (_, select, sql) => {
       const { write, follow } = started();
       write(`INSERT INTO big ${upTo(3000)} SELECT x, x, x FROM c`);
       const client = await follow(sql);
       const crowd = await Promise.all(
-        Array.from({ length: 100 }, (_none, i) => follow(`SELECT sum(v) + ${i} FROM ${from}`)),
+        Array.from({ length: 100 }, (_none, i) =>
+          follow(`SELECT ${select.replace("#", String(i))}`),
+        ),
       );
       const told = () => crowd.filter(({ change }) => change !== 0).length;
       let before = 0;
@@ -182,31 +177,6 @@ describe("live queries", () => {
     },
   );
 
-  test("LQ08: whose results have grown large take the quick readers one at a time", async () => {
-    const { write, follow } = started();
-    const crowd = await Promise.all(
-      Array.from({ length: 6 }, (_none, i) => follow(`SELECT v + ${i} FROM big`)),
-    );
-    const reading = new Set<string>();
-    let most = 0;
-    const read = Reflect.get(LiveReaders.prototype, "read");
-    const reads = vi.spyOn(LiveReaders.prototype, "read").mockImplementation(function (
-      this: LiveReaders,
-      run,
-    ) {
-      const note = (isReading: boolean): void => {
-        if (isReading) most = Math.max(most, reading.add(run.statement.sql).size);
-        else reading.delete(run.statement.sql);
-      };
-      return read.call(this, { ...run, reads: note });
-    });
-    onTestFinished(() => reads.mockRestore());
-    write(`INSERT INTO big ${upTo(2100)} SELECT x, x, x FROM c`);
-    await expect.poll(() => crowd.every(({ change }) => change === 2100)).toBe(true);
-    // A run that a busy machine has slowed goes on in another pool.
-    expect(most).toBeLessThan(4);
-  });
-
   test("LQ08: give up their first run when their clients leave, or when it has waited too long", async () => {
     const { live, write, follow } = started();
     write(`INSERT INTO big ${upTo(10_000)} SELECT x, x, x FROM c`);
@@ -221,8 +191,8 @@ describe("live queries", () => {
     const count = async () => (await live.list()).length;
     await expect.poll(count).toBe(60);
     leaving.abort();
-    // Those that have a reader go on: one on trial, one medium and four long.
-    await expect.poll(count).toBeLessThanOrEqual(36);
+    // Those that have a slot go on: eight in the quick lane and four in the slow one.
+    await expect.poll(count).toBeLessThanOrEqual(42);
     expect(await count()).toBeGreaterThanOrEqual(30);
     expect(await live.list()).toContainEqual(
       expect.objectContaining({ runs: "queued", lagSeconds: expect.toSatisfy((lag) => lag > 0) }),
@@ -230,7 +200,7 @@ describe("live queries", () => {
     const now = performance.now.bind(performance);
     const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + 30_000);
     onTestFinished(() => clock.mockRestore());
-    await expect.poll(count).toBeLessThanOrEqual(6);
+    await expect.poll(count).toBeLessThanOrEqual(12);
     expect(refusals).toContainEqual(expect.stringContaining("has waited 30 s for its first run"));
   });
 

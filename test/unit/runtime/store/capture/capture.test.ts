@@ -143,19 +143,19 @@ describe("a version tells", () => {
   });
 
   test.each([
-    ["COMMIT", /leave COMMIT out/],
-    ["BEGIN", /leave BEGIN out/],
-    ["ROLLBACK", /rolled back by failing it/],
-    ["CREATE TABLE x (y)", /made by schema files/],
-    ["DROP TABLE kv", /left out of the schema files/],
+    ["COMMIT", /COMMIT is not allowed/],
+    ["BEGIN", /BEGIN is not allowed/],
+    ["ROLLBACK", /rolls back if one fails/],
+    ["CREATE TABLE x (y)", /in schema files/],
+    ["DROP TABLE kv", /in schema files/],
     ["PRAGMA foreign_keys = OFF", /node's configuration/],
-    ["ATTACH 'x' AS y", /cannot be attached/],
-    ["VACUUM", /while the node stands still/],
+    ["ATTACH 'x' AS y", /only one database/],
+    ["VACUUM", /writes a compact copy/],
     ["UPDATE patina_state SET epoch = 9", /the node's own/],
     ["INSERT INTO 'patina_log' VALUES (1)", /the node's own/],
     ["SELECT patina_capture_1_insert(1)", /the node's own/],
     ["/* nothing */ -- at all", /is empty/],
-  ])("CR20: %j is no statement of a transaction", (statement, message) => {
+  ])("CR20: %j is not allowed in a transaction", (statement, message) => {
     const outcome = trySql(given(), statement);
     expect(outcome).toMatchObject({ type: "failed", code: "SQLITE_AUTH" });
     expect(outcome.type === "failed" && outcome.error).toMatch(message);

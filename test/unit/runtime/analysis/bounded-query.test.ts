@@ -2,7 +2,8 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Instruction, lengthOf } from "../../../../runtime/readers/bounded-query.ts";
+import type { Instruction } from "../../../../runtime/analysis/bytecode.ts";
+import { lengthOf } from "../../../../runtime/analysis/bounded-query.ts";
 
 const schema = `
 CREATE TABLE bench (id INTEGER PRIMARY KEY NOT NULL, v TEXT NOT NULL DEFAULT '');
@@ -58,14 +59,19 @@ describe("a query that may take any time before its next row", () => {
   ])("%s", (sql) => expect(lengthOfSql(sql)).toBe("long"));
 });
 
+const step = (opcode: string, p2: number): Instruction => ({
+  opcode,
+  p1: 0,
+  p2,
+  p3: 0,
+  p4: null,
+  p5: 0,
+});
+
 test("an opcode that is not known makes a program long", () => {
-  const known = [
-    { opcode: "Init", p2: 1 },
-    { opcode: "ResultRow", p2: 1 },
-    { opcode: "Halt", p2: 0 },
-  ];
+  const known = [step("Init", 1), step("ResultRow", 1), step("Halt", 0)];
   expect(lengthOf(known)).toBe("row");
-  expect(lengthOf([...known, { opcode: "NextWeek", p2: 0 }])).toBe("long");
+  expect(lengthOf([...known, step("NextWeek", 0)])).toBe("long");
 });
 
 test("no program of which a walk finds a circle without a row counts as short", () => {
@@ -73,7 +79,7 @@ test("no program of which a walk finds a circle without a row counts as short", 
   const instruction = fc.record({ opcode: fc.constantFrom(...opcodes), p2: fc.nat({ max: 9 }) });
   fc.assert(
     fc.property(fc.array(instruction, { minLength: 1, maxLength: 10 }), (program) => {
-      const whole = [...program, { opcode: "Halt", p2: 0 }];
+      const whole = [...program.map(({ opcode, p2 }) => step(opcode, p2)), step("Halt", 0)];
       if (lengthOf(whole) === "long") return;
       for (let start = 0; start < whole.length; start++) {
         // Everything that can be reached from here without a row; here itself must not be among it.

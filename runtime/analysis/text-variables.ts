@@ -3,16 +3,7 @@
  * a text function or a full-text search. Read from the program that SQLite makes of the statement
  * (sqlite.org/opcode.html): a register that holds a variable is given the affinity of its column there.
  */
-
-/** A line of `EXPLAIN`. */
-export interface ProgramLine {
-  readonly opcode: string;
-  readonly p1: number;
-  readonly p2: number;
-  readonly p3: number;
-  readonly p4: string | null;
-  readonly p5: number;
-}
+import type { Instruction, Program } from "./bytecode.ts";
 
 /** SQLite's code for TEXT affinity, in a record's affinity string and in the flags of a comparison. */
 const textLetter = "B";
@@ -25,7 +16,7 @@ const givesText =
 
 /** @param columnTypes returns the types of the stored columns of a STRICT table, in order. */
 export function textVariables(
-  program: readonly ProgramLine[],
+  program: Program,
   columnTypes: (table: string) => readonly string[],
 ): number[] {
   const held = variablesByRegister(program);
@@ -59,7 +50,7 @@ export function textVariables(
 }
 
 /** The registers that a step reads as text, whatever they hold. */
-function textOperands({ opcode, p1, p2, p3, p4 }: ProgramLine): number[] {
+function textOperands({ opcode, p1, p2, p3, p4 }: Instruction): number[] {
   if (opcode === "Concat") return [p1, p2];
   if (opcode === "VFilter") {
     // FTS5 lists its constraints, M for MATCH. Their values follow the number of the plan and their count.
@@ -73,7 +64,7 @@ function textOperands({ opcode, p1, p2, p3, p4 }: ProgramLine): number[] {
 }
 
 /** For each register, all the variables that it may ever hold. */
-function variablesByRegister(program: readonly ProgramLine[]): Map<number, Set<number>> {
+function variablesByRegister(program: Program): Map<number, Set<number>> {
   const held = new Map<number, Set<number>>();
   const hold = (place: number, variable: number): boolean => {
     const all = held.get(place) ?? new Set();
@@ -97,7 +88,7 @@ function variablesByRegister(program: readonly ProgramLine[]): Map<number, Set<n
 type Move = readonly [from: number, to: number];
 
 /** The data flow: from register to register, and through the statement's ephemeral tables. */
-function movesOf(program: readonly ProgramLine[]): Move[] {
+function movesOf(program: Program): Move[] {
   const moves: Move[] = [];
   /** For each record's register: the register of its first value, and the number of values. */
   const records = new Map<number, readonly [first: number, count: number]>();

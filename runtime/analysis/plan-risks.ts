@@ -5,7 +5,7 @@
  * thread.
  */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
-import type { ReadConnection } from "./read-connection.ts";
+import type { Preparer } from "./bytecode.ts";
 
 const parameter = /[?:@$]/;
 /** Matches both the operators and the functions. A literal LIMIT is the same in every run. */
@@ -32,7 +32,7 @@ export class PlanRisks {
   readonly #everywhere: boolean;
 
   /** @param connection within a snapshot. */
-  constructor(connection: ReadConnection) {
+  constructor(connection: Preparer) {
     const rows = connection
       .prepare("SELECT type, name, tbl_name AS 'table', ifnull(sql, '') AS sql FROM sqlite_schema")
       .all() as SchemaRow[];
@@ -65,6 +65,6 @@ export class PlanRisks {
   }
 }
 
-function hasRows(connection: ReadConnection, table: string): boolean {
-  return connection.prepare(`SELECT 1 FROM ${table} LIMIT 1`).get() !== undefined;
+function hasRows(connection: Preparer, table: string): boolean {
+  return connection.prepare(`SELECT 1 FROM ${table} LIMIT 1`).all().length > 0;
 }

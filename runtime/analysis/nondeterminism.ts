@@ -2,19 +2,10 @@
  * Detects queries whose result changes without any write, because they use the time or randomness. Nothing would
  * trigger their re-run. The check reads SQLite's bytecode, so it sees through views and subqueries.
  */
-import type { Value } from "../../../../core/crdt/value.ts";
-import type { Parameters } from "../../../service/node-service.ts";
+import type { Value } from "../../core/crdt/value.ts";
+import { type Bindings, functionOf, type Program } from "./bytecode.ts";
 import { computedConstants } from "./computed-constants.ts";
-import { timeFunctions } from "../../../store/time-functions.ts";
-
-/** A line of `EXPLAIN`. */
-export interface Instruction {
-  readonly opcode: string;
-  readonly p1: number;
-  readonly p2: number;
-  readonly p3: number;
-  readonly p4: string | null;
-}
+import { timeFunctions } from "../store/time-functions.ts";
 
 const always = new Set([
   "random",
@@ -35,14 +26,14 @@ const formatAlone = /\bstrftime\s*\(\s*(?:'[^']*'|[^',()]+)\s*\)/i;
  * @param texts of the query and of the views that it may use.
  */
 export function findNondeterminism(
-  program: readonly Instruction[],
-  parameters: Parameters,
+  program: Program,
+  parameters: Bindings,
   texts: readonly string[],
 ): string | null {
   const isNow = registersOfNow(program, parameters);
-  for (const { opcode, p2, p4 } of program) {
-    const name = /Func/.test(opcode) ? /^\w+/.exec(p4 ?? "")?.[0].toLowerCase() : undefined;
-    if (name === undefined) continue;
+  for (const call of program) {
+    const [name, { p2 }] = [functionOf(call), call];
+    if (name === null) continue;
     if (always.has(name)) return name.startsWith("current") ? name.toUpperCase() : `${name}()`;
     const times = timeFunctions[name];
     if (times === undefined) continue;
@@ -54,10 +45,7 @@ export function findNondeterminism(
 }
 
 /** The registers that hold a text which SQLite reads as the current time. */
-function registersOfNow(
-  program: readonly Instruction[],
-  parameters: Parameters,
-): ReadonlySet<number> {
+function registersOfNow(program: Program, parameters: Bindings): ReadonlySet<number> {
   const found = new Set<number>();
   const isNow = (value: Value | undefined): boolean => typeof value === "string" && now.test(value);
   for (const { opcode, p1, p2, p4 } of program) {

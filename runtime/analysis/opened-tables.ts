@@ -7,8 +7,16 @@ import type { DatabaseSync } from "node:sqlite";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import { eachPart } from "../store/sql/sql-text.ts";
-import type { Definition } from "./prepare-cost.ts";
-import type { ProgramLine } from "./text-variables.ts";
+import { explain, type Program } from "./bytecode.ts";
+
+/** A view or a trigger. */
+export interface Definition {
+  readonly type: string;
+  readonly name: string;
+  /** The table that a trigger is on. */
+  readonly table: string;
+  readonly sql: string;
+}
 
 const mayName = /\bwith\b/i;
 const mayHide = /\b(?:using|natural)\b/i;
@@ -132,9 +140,9 @@ export class OpenedTables {
     return found;
   }
 
-  #programOf(sql: string): readonly ProgramLine[] | null {
+  #programOf(sql: string): Program | null {
     try {
-      return this.#copy.prepare(`EXPLAIN ${sql}`).all() as unknown as readonly ProgramLine[];
+      return explain(this.#copy, sql)();
     } catch {
       return null;
     }

@@ -1,13 +1,7 @@
 /** Evaluates the texts that a query's program computes from literals and parameters, such as `'n' || 'ow'`. */
 import Database from "better-sqlite3";
+import type { Instruction, Program } from "./bytecode.ts";
 
-interface Step {
-  readonly opcode: string;
-  readonly p1: number;
-  readonly p2: number;
-  readonly p3: number;
-  readonly p4: string | null;
-}
 type Constant = string | number;
 
 /** Cheap for short arguments, and without side effects. */
@@ -21,7 +15,7 @@ let scratch: Database.Database | null = null;
 
 /** Yields each register with the constant computed into it. @param variables by number, from 0. */
 export function* computedConstants(
-  program: readonly Step[],
+  program: Program,
   variables: readonly unknown[],
 ): Generator<readonly [register: number, value: Constant]> {
   const registers = new Map<number, Constant>();
@@ -48,7 +42,10 @@ export function* computedConstants(
 }
 
 /** Returns null if the result is not a known constant. */
-function evaluate({ opcode, p1, p2, p4 }: Step, registers: ReadonlyMap<number, Constant>): unknown {
+function evaluate(
+  { opcode, p1, p2, p4 }: Instruction,
+  registers: ReadonlyMap<number, Constant>,
+): unknown {
   if (opcode === "Concat") {
     const parts = [registers.get(p2), registers.get(p1)];
     return parts.includes(undefined) ? null : parts.join("");

@@ -4,12 +4,7 @@
  * if every loop yields a row: the work between two rows is then bounded, however large the tables are. An opcode that
  * is not listed here makes a program long, so the lists need not be complete.
  */
-
-/** A line of `EXPLAIN`. */
-export interface Instruction {
-  readonly opcode: string;
-  readonly p2: number;
-}
+import type { Instruction, Program } from "./bytecode.ts";
 
 /** Opcodes that fall through to the next instruction, and cost one row's work or one B-tree lookup. */
 const plain = new Set([
@@ -98,7 +93,7 @@ const jumps = new Set(["Goto", "Init"]);
 /** `row`: at most one row. `rows`: any number of rows, with bounded work for each. `long`: no guarantee. */
 export type ProgramLength = "row" | "rows" | "long";
 
-export function lengthOf(program: readonly Instruction[]): ProgramLength {
+export function lengthOf(program: Program): ProgramLength {
   const next: (readonly number[])[] = [];
   for (let at = 0; at < program.length; at++) {
     const following = successors(program, at);
@@ -113,7 +108,7 @@ export function lengthOf(program: readonly Instruction[]): ProgramLength {
 }
 
 /** The instructions that may follow the one at `at`; null if unknown. */
-function successors(program: readonly Instruction[], at: number): readonly number[] | null {
+function successors(program: Program, at: number): readonly number[] | null {
   const { opcode, p2 } = program[at] as Instruction;
   if (opcode === "Halt") return [];
   // MustBeInt without a jump target raises an error instead of jumping.

@@ -1,0 +1,43 @@
+/**
+ * SQLite cannot be interrupted, but an SQL function can throw. A query can therefore be stopped if it calls such a
+ * function for every table row that it visits. This checks that SQLite's plan really does.
+ */
+import { functionOf, type Instruction, type Program } from "./bytecode.ts";
+
+/** What may precede the call in a loop: none of these skips a row. */
+const loopHead =
+  /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
+
+/**
+ * Functions of which one call may take long. The number has a bit for each argument that must be constant to rule that
+ * out: the pattern of a search, the replacement, the format.
+ */
+const slowUnlessConstant = new Map([
+  ...["like", "glob", "printf", "format"].map((name) => [name, 0b1] as const),
+  ...["instr", "json_patch", "jsonb_patch"].map((name) => [name, 0b10] as const),
+  ["replace", 0b110],
+  ...["zeroblob", "json_pretty"].map((name) => [name, ~0] as const),
+]);
+
+/** For a query without subqueries. @param check the SQL function that throws when the query has run long enough. */
+export function isStoppable(program: Program, check: string): boolean {
+  if (program.some(mayBeSlow)) return false;
+  const cursorsOf = (opcodes: RegExp): ReadonlySet<number> =>
+    new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
+  const tables = cursorsOf(/^(?:OpenRead|ReopenIdx|OpenAutoindex)$/);
+  const opened = cursorsOf(/^OpenRead$/);
+  // An index of a WITHOUT ROWID table looks its row up with `NotFound`, and always finds it.
+  const skipsNoRow = ({ opcode, p1 }: Instruction): boolean =>
+    loopHead.test(opcode) || (opcode === "NotFound" && opened.has(p1));
+  return program.every(({ opcode, p1, p2: loopStart }) => {
+    // Other loops read an IN list, or rows that were counted before they were sorted.
+    if ((opcode !== "Next" && opcode !== "Prev") || !tables.has(p1)) return true;
+    const first = program.slice(loopStart).find((one) => !skipsNoRow(one));
+    return first !== undefined && functionOf(first) === check;
+  });
+}
+
+/** `p1` of a call has a bit for each constant argument. */
+function mayBeSlow(call: Instruction): boolean {
+  return ((slowUnlessConstant.get(functionOf(call) ?? "") ?? 0) & ~call.p1) !== 0;
+}
