@@ -100,6 +100,9 @@ export function gatherConfig(sources: ConfigSources, complaints: ConfigErrors): 
   );
   const given = [...layers.toReversed().flatMap((layer) => layer.given), ...environment, ...flags];
   const last = new Map<string, Given>(given.map((one) => [one.key, one]));
+  const ofCatalog = given.find(({ key }) => key.startsWith("catalog."));
+  if (ofCatalog !== undefined && !last.has("catalog.enabled"))
+    last.set("catalog.enabled", { ...ofCatalog, key: "catalog.enabled", value: true });
   const values = new Map<string, unknown>();
   const inForce: SettingInForce[] = [];
   for (const [key, { initial }] of Object.entries(settings)) {
@@ -262,6 +265,24 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       keepDays: get("backup.keep_days"),
       credentialsFile: orNull("backup.credentials_file"),
     },
+    catalog: get("catalog.enabled")
+      ? {
+          address: orNull("catalog.address"),
+          datacenter: get("catalog.datacenter"),
+          nodeMeta: get("catalog.node_meta") ?? {},
+          definitionPaths: get("catalog.definition_paths"),
+          scriptChecks: get("catalog.script_checks"),
+          reapAfterMinutes: get("catalog.reap_after_minutes"),
+          httpAddrs: get("catalog.http_addr"),
+          dns: {
+            addrs: get("catalog.dns_addr"),
+            domain: get("catalog.dns_domain"),
+            networks: get("catalog.dns_networks"),
+            order: get("catalog.dns_order"),
+            ttlSeconds: get("catalog.dns_ttl_seconds"),
+          },
+        }
+      : null,
     subscriptions: {
       keepMinutes: get("subscriptions.keep_minutes"),
       logMb: get("subscriptions.log_mb"),

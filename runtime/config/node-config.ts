@@ -35,6 +35,8 @@ export interface NodeConfig {
   /** The path of the admin socket; null for none. */
   readonly adminPath: string | null;
   readonly backup: BackupConfig;
+  /** Absent or null if the service catalogue is off. */
+  readonly catalog?: CatalogConfig | null;
   readonly subscriptions: {
     /** How long a subscription without listeners is kept. */
     readonly keepMinutes: number;
@@ -69,6 +71,27 @@ export interface BackupConfig {
   readonly keepDays: number;
   /** Null to take the credentials from the environment. */
   readonly credentialsFile: string | null;
+}
+
+export interface CatalogConfig {
+  /** The address of this node's instances that have none; null for the host of its gossip address. */
+  readonly address: string | null;
+  readonly datacenter: string;
+  readonly nodeMeta: Readonly<Record<string, string>>;
+  /** Files or folders of Consul's definition files. */
+  readonly definitionPaths: readonly string[];
+  readonly scriptChecks: boolean;
+  readonly reapAfterMinutes: number;
+  /** Where Consul's HTTP API listens. */
+  readonly httpAddrs: readonly string[];
+  readonly dns: {
+    readonly addrs: readonly string[];
+    readonly domain: string;
+    /** The networks, besides loopback, whose questions are answered. */
+    readonly networks: readonly string[];
+    readonly order: "random" | "nearest";
+    readonly ttlSeconds: number;
+  };
 }
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error" | "fatal";

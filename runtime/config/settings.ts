@@ -2,8 +2,10 @@
  * Every setting: its name, allowed values, default and a one-line description. `docs/configuration.md` covers them in
  * full, and a test keeps the two in sync.
  */
+import { isIP } from "node:net";
 import { hostname } from "node:os";
 import * as v from "valibot";
+import { isUnspecified } from "../transport/address.ts";
 import { leastMemoryBytes } from "./memory.ts";
 
 /** How a setting is parsed from plain text, in the environment and on the command line. */
@@ -100,6 +102,26 @@ const memorySize = v.union(
   ],
   sizeForm,
 );
+
+const dnsForm = "must be a DNS name of letters, digits and hyphens";
+const dnsLabel = v.pipe(v.string(dnsForm), v.regex(/^[a-z\d_-]{1,63}$/i, dnsForm), v.toLowerCase());
+const dnsName = v.pipe(
+  v.string(dnsForm),
+  v.regex(/^[a-z\d_-]{1,63}(\.[a-z\d_-]{1,63})*\.?$/i, dnsForm),
+  v.transform((name) => name.toLowerCase().replace(/\.$/, "")),
+);
+const hostForm = "must be an IP address or a host name, without a port";
+const host = v.pipe(
+  v.string(hostForm),
+  v.check((text) => (isIP(text) > 0 || v.is(dnsName, text)) && !isUnspecified(text), hostForm),
+);
+const networkForm = 'must be a network, such as "10.0.0.0/8"';
+const network = v.pipe(v.string(networkForm), v.check(isNetwork, networkForm));
+
+function isNetwork(text: string): boolean {
+  const [, address = "", bits = "0"] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  return isIP(address) > 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+}
 
 export const settings: Readonly<Record<string, Setting>> = {
   name: { form: "text", schema: label, initial: hostname(), about: "name of the node, for people" },
@@ -314,6 +336,84 @@ export const settings: Readonly<Record<string, Setting>> = {
     schema: filePath,
     path: true,
     about: "for S3, in the form of ~/.aws/credentials; else AWS_* in the environment",
+  },
+  "catalog.enabled": {
+    form: "flag",
+    schema: flag,
+    initial: false,
+    about:
+      "whether the node keeps the service catalogue; any other setting under [catalog] turns it on",
+  },
+  "catalog.address": {
+    form: "text",
+    schema: host,
+    about: "the address of instances that name none; default: the host of the gossip address",
+  },
+  "catalog.datacenter": {
+    form: "text",
+    schema: dnsLabel,
+    initial: "dc1",
+    about: "the datacenter that Consul's clients see; the same on all nodes",
+  },
+  "catalog.node_meta": {
+    form: "tables",
+    schema: v.record(v.string(), v.string("must be a string"), "must be a table of strings"),
+    about: 'metadata of this node, such as { rack = "r1" }',
+  },
+  "catalog.definition_paths": {
+    form: "list",
+    schema: v.array(filePath, "must be a list of files or folders"),
+    initial: [],
+    path: true,
+    about: "files or folders of Consul's service definitions, .json and .hcl",
+  },
+  "catalog.script_checks": {
+    form: "flag",
+    schema: flag,
+    initial: false,
+    about: "whether definition files may have checks that run a program",
+  },
+  "catalog.reap_after_minutes": {
+    form: "number",
+    schema: whole(1, 525_600),
+    initial: 4320,
+    about: "how long the instances of a node that is down stay listed as critical",
+  },
+  "catalog.http_addr": {
+    form: "list",
+    schema: oneOrMore(hostPort, v.array(hostPort)),
+    initial: [],
+    about: "where Consul's HTTP API listens, one address or a list",
+  },
+  "catalog.dns_addr": {
+    form: "list",
+    schema: oneOrMore(hostPort, v.array(hostPort)),
+    initial: [],
+    about: "where DNS listens, over UDP and TCP; one address or a list",
+  },
+  "catalog.dns_domain": {
+    form: "text",
+    schema: dnsName,
+    initial: "consul",
+    about: "the domain of the names",
+  },
+  "catalog.dns_networks": {
+    form: "list",
+    schema: oneOrMore(network, v.array(network)),
+    initial: [],
+    about: "the networks, besides loopback, that DNS answers",
+  },
+  "catalog.dns_order": {
+    form: "text",
+    schema: choice("random", "nearest"),
+    initial: "random",
+    about: "nearest: DNS answers with the nearest region that has a healthy instance",
+  },
+  "catalog.dns_ttl_seconds": {
+    form: "number",
+    schema: whole(0, 86_400),
+    initial: 0,
+    about: "how long resolvers may cache an answer",
   },
   "subscriptions.keep_minutes": {
     form: "number",

@@ -48,6 +48,9 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
       const key = prefix === "" ? name : `${prefix}.${name}`;
       const line = lineOf(text, key);
       const origin = line === null ? shown : `${shown}:${line}`;
+      // An empty [catalog] is enough to turn the catalogue on.
+      if (key === "catalog" && isTable(value) && Object.keys(value).length === 0)
+        value["enabled"] = true;
       if (Object.hasOwn(settings, key)) given.push({ key, value, origin, folder, file: path });
       else if (sections.has(key) && isTable(value)) walk(value, key);
       else complaints.tell(unknown(key, origin, sections.has(key)), sectionOf(key));

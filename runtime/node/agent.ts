@@ -6,6 +6,8 @@ import { EventEmitter, on } from "node:events";
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Catalog } from "../catalog/catalog.ts";
+import { openCatalog } from "./node-catalog.ts";
 import { type AdminSocket, startAdminSocket } from "../admin/admin-socket.ts";
 import { ContinuousBackup } from "../backup/continuous.ts";
 import { checkPorts } from "../http/server/free-ports.ts";
@@ -15,7 +17,7 @@ import { whyNotListen } from "../config/listen-guard.ts";
 import { completeConfig, type GivenConfig, type LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import { fitCores, fitLive, fitPages, fitReaders, whyTooLittleMemory } from "../config/memory.ts";
-import { readSchemaFiles } from "../config/schema-files.ts";
+import { configuredSchema } from "../catalog/schema.ts";
 import { checkedTls } from "../config/tls-files.ts";
 import type { Logger, NodeLog } from "../observe/logger.ts";
 import { NodeMetrics } from "../observe/metrics.ts";
@@ -149,7 +151,9 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   });
   let api: ApiFront;
   let admin: AdminSocket | null = null;
+  let catalog: Catalog | null = null;
   try {
+    catalog = await openCatalog(config, node, started, log);
     if (config.adminPath !== null) admin = await startAdminSocket(service, config.adminPath);
     api = await ApiFront.start({
       service,
@@ -166,6 +170,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
     });
   } catch (error) {
     admin?.close();
+    catalog?.close();
     service.close();
     await node.stop(0);
     throw error;
@@ -194,6 +199,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
       backups?.close();
       admin?.close();
       await api.close(apiGraceMs);
+      catalog?.close();
       service.close();
       metrics.close();
       await node.stop(comesBack ? briefLeaveMs : leaveGraceMs);
@@ -210,7 +216,7 @@ async function startNode(
   hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind">,
 ): Promise<{ readonly node: LocalNode; readonly started: Started }> {
   const { config } = options.loaded;
-  const schema = readSchemaFiles(config.db.schemaPaths);
+  const schema = configuredSchema(config);
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
   const exposed = whyNotListen(config.api);
   if (exposed !== null) throw new ListenError(exposed);

@@ -144,6 +144,7 @@ export class LocalNode implements NodeService, ReleasedService {
     );
     this.#schemas = new NodeSchema({
       known: this.#schema,
+      builtIn: options.net.schema.filter(({ builtIn }) => builtIn === true),
       net: this.#net,
       members: this.#members,
       live: this.live,

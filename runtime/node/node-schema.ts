@@ -19,6 +19,8 @@ import type { OperatorCommand } from "../service/operator-command.ts";
 
 export interface NodeSchemaOptions {
   readonly known: KnownSchema;
+  /** Added to every schema that an operator gives, so that leaving them out does not drop them. */
+  readonly builtIn: readonly SchemaSource[];
   readonly net: NetThread;
   readonly members: MemberList;
   readonly live: Pick<LiveProcess, "list">;
@@ -65,7 +67,7 @@ export class NodeSchema {
   /** @throws ServiceError */
   async plan(schema: readonly SchemaSource[]): Promise<SchemaPlan> {
     const { net, members } = this.#options;
-    const reply = await net.call("planSchema", schema);
+    const reply = await net.call("planSchema", [...schema, ...this.#options.builtIn]);
     if (reply.type === "refused") throw new ServiceError("schema_refused", reply.why);
     const { plan } = reply;
     const { told, silent } = await net.call("askLive", plan.touched);
@@ -77,7 +79,12 @@ export class NodeSchema {
 
   /** @returns one line per change made @throws ServiceError */
   async operate(command: OperatorCommand): Promise<readonly string[]> {
-    const reply = await this.#options.net.call("operate", command);
+    const { net, builtIn } = this.#options;
+    const whole =
+      command.type === "changeSchema"
+        ? { ...command, schema: [...command.schema, ...builtIn] }
+        : command;
+    const reply = await net.call("operate", whole);
     if (reply.type === "refused") throw new ServiceError("schema_refused", this.#named(reply));
     this.take(reply.schema, reply.changed);
     // A client that got its answer must see the new tables, whichever process it reaches next.

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import type { LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { readSchemaFiles } from "../config/schema-files.ts";
+import { configuredSchema } from "../catalog/schema.ts";
 import { checkedTls } from "../config/tls-files.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { PeerSnapshot } from "../replication/net-messages.ts";
@@ -111,10 +111,10 @@ export class RebuildingAgent implements Agent {
   async #untilItFits({ path: snapshot, era, ...sent }: PeerSnapshot): Promise<string | null> {
     let digest: string | null = sent.digest;
     while (!this.#stopping) {
-      const { db, gossip } = this.#current.loaded().config;
+      const { db, gossip, catalog = null } = this.#current.loaded().config;
       const signing = signingOf(gossip);
       const trust = signing === null ? null : { ...signing, era };
-      const schema = readSchemaFiles(db.schemaPaths);
+      const schema = configuredSchema({ db, catalog });
       const step = { type: "fit", path: db.path, snapshot } as const;
       const proof = await runStep<Proof>({ ...step, digest, schema, trust });
       // Opening the file changes it, so the digest holds only for the first try.

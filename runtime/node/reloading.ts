@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { readSchemaFiles } from "../config/schema-files.ts";
+import { configuredSchema } from "../catalog/schema.ts";
 import { sameHashes, sameNames } from "../config/cross-checks.ts";
 import type { NodeLog } from "../observe/logger.ts";
 import { readTls } from "../config/tls-files.ts";
@@ -74,7 +74,7 @@ export class Reloading {
     const { node, api, rotated } = parts;
     const loaded = this.#load();
     const { config } = loaded;
-    const schema = readSchemaFiles(config.db.schemaPaths);
+    const schema = configuredSchema(config);
     const certificates = certificatesOf(config);
     const changes: string[] = [];
     const otherTokens = !isDeepStrictEqual(config.api.tokens, before.config.api.tokens);

@@ -12,7 +12,7 @@ export const floors: readonly (readonly string[])[] = [
   ["node", "client", "simulation"],
   ["workers"],
   ["http", "admin", "replication"],
-  ["live", "backup"],
+  ["live", "backup", "catalog"],
   ["observe", "readers", "writer"],
   ["service"],
   ["rights"],

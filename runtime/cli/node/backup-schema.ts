@@ -9,7 +9,7 @@ import { describeDifference, schemaDifferences } from "../../../core/crdt/schema
 import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import { readSchemaFiles } from "../../config/schema-files.ts";
+import { configuredSchema } from "../../catalog/schema.ts";
 import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
@@ -32,12 +32,12 @@ interface BackupSchema {
   readonly rows: readonly SchemaRow[];
 }
 
-export function schemaOutlook(backup: string, { db }: NodeConfig): SchemaOutlook {
+export function schemaOutlook(backup: string, config: NodeConfig): SchemaOutlook {
   const stores: SqliteStore[] = [];
   try {
-    const files = readSchemaFiles(db.schemaPaths);
+    const files = configuredSchema(config);
     const { statements, rows } = schemaOf(backup);
-    if (files.length === 0) {
+    if (files.every(({ builtIn }) => builtIn === true)) {
       const remark =
         "no schema files are configured: this node keeps the backup's schema, but nodes that start empty need the files";
       return { remarks: rows.length === 0 && statements.length > 0 ? [remark] : [], unfit: null };

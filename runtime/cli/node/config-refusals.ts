@@ -6,7 +6,7 @@ import { randomHexId } from "../../process/random.ts";
 import { whyNotListen } from "../../config/listen-guard.ts";
 import { ConfigErrors, ConfigError } from "../../config/config-error.ts";
 import { gatherConfig, type LoadedConfig } from "../../config/load-config.ts";
-import { readSchemaFiles } from "../../config/schema-files.ts";
+import { configuredSchema } from "../../catalog/schema.ts";
 import { sameHashes, sameNames } from "../../config/cross-checks.ts";
 import { checkedTls } from "../../config/tls-files.ts";
 import { addressRefusal } from "../../transport/credentials.ts";
@@ -55,7 +55,7 @@ export function checkConfig(flags: ConfigFlags): Checked {
   checkCertificates(loaded, complaints);
   const sources = complaints.doubts("db.schema_paths")
     ? null
-    : complaints.catching(() => readSchemaFiles(loaded.config.db.schemaPaths), null);
+    : complaints.catching(() => configuredSchema(loaded.config), null);
   const schema = sources === null ? noSchema : checkSchema(loaded, sources);
   const refusals = [...complaints.all, ...schema.refusals];
   const code = complaints.all.length > 0 ? exitCodes.configuration : schema.code;

@@ -19,7 +19,7 @@ import {
   refusalOf,
   parseCertificate,
 } from "../../security/certificate-info.ts";
-import { readSchemaFiles } from "../../config/schema-files.ts";
+import { configuredSchema } from "../../catalog/schema.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { type SchemaDifference, unlikeCluster } from "../../store/schema/cluster-sources.ts";
 import { splitSchema } from "../../store/sql/schema-source.ts";
@@ -225,12 +225,13 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
 }
 
 /** Checks that the schema files match the cluster's schema, if the cluster has one of its own. */
-export function* checkSchemaFiles({ db: { path, schemaPaths } }: NodeConfig): Generator<Finding> {
+export function* checkSchemaFiles(config: NodeConfig): Generator<Finding> {
+  const { path, schemaPaths } = config.db;
   if (schemaPaths.length === 0 || statSync(path, { throwIfNoEntry: false })?.size === undefined)
     return;
   let unlike: readonly SchemaDifference[];
   try {
-    const files = splitSchema(readSchemaFiles(schemaPaths));
+    const files = splitSchema(configuredSchema(config));
     const db = openReader(path);
     unlike = files.ok ? unlikeCluster(db, files.objects) : [];
     db.close();

@@ -8,7 +8,7 @@ import { opOf, rowsToRecord, rowsToWrite } from "../../../core/crdt/schema-to-ro
 import { withIdentities } from "../../../core/crdt/schema-names.ts";
 import type { Op, ReceiveOutcome } from "../../../core/node/store.ts";
 import type { Engine } from "../engine/engine.ts";
-import { storedSchema } from "../file/stored-statements.ts";
+import { storedSchema, storedStatements } from "../file/stored-statements.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";
@@ -42,6 +42,7 @@ export class ClusterSchema {
   #applied = "";
   /** What the node's schema files say; null: there are none. */
   #files: readonly SchemaObject[] | null = null;
+  #builtIn: readonly SchemaObject[] = [];
   /** The parts of the cluster's schema that this database lacks, and why; one line each. */
   left: readonly string[] = [];
   /** How the node's schema files differ from the cluster's schema. */
@@ -101,15 +102,15 @@ export class ClusterSchema {
   /** @param files the node's schema files; null to keep the previous ones. @returns whether anything changed */
   apply(files: readonly SchemaSource[] | null, options: ApplyOptions, apply: Apply): boolean {
     const rows = this.rows();
-    if (files !== null) this.#files = objectsOf(files);
+    if (files !== null) [this.#files, this.#builtIn] = ownAndBuiltIn(files);
     if (rows.length === 0) {
       // A node without schema files does not ask for an empty schema.
-      const changed = apply(this.#files === null ? null : files, options);
+      const changed = apply(this.#files === null ? this.#withStored(files) : files, options);
       this.#applied = this.#digest;
       return changed;
     }
     const stored = storedSchema(this.#engine.db);
-    const said = clusterSources(rows, stored, this.#files);
+    const said = clusterSources(rows, stored, this.#files, this.#builtIn);
     const gone = goneIn(rows);
     const mayDrop = (id: string): boolean => gone.tables.has(id) || gone.local.has(id);
     const left = [...said.left];
@@ -124,9 +125,20 @@ export class ClusterSchema {
     return changed;
   }
 
+  /** The built-in sources on top of what the database has; null if there are none. */
+  #withStored(files: readonly SchemaSource[] | null): readonly SchemaSource[] | null {
+    if (files === null || this.#builtIn.length === 0) return null;
+    const stored = storedStatements(this.#engine.db).map((text) => ({
+      name: "the database",
+      text,
+    }));
+    return [...stored, ...files];
+  }
+
   /** How these files differ from the cluster's schema; empty if the cluster has none. */
   compare(files: readonly SchemaSource[]): readonly SchemaDifference[] {
-    return unlikeCluster(this.#engine.db, objectsOf(files) ?? []);
+    const [own, builtIn] = ownAndBuiltIn(files);
+    return unlikeCluster(this.#engine.db, own ?? [], builtIn);
   }
 
   /**
@@ -169,6 +181,13 @@ export class ClusterSchema {
       changed: rowsToWrite([...rows, ...found], before, next, isOld),
     };
   }
+}
+
+function ownAndBuiltIn(
+  files: readonly SchemaSource[],
+): [own: readonly SchemaObject[] | null, builtIn: readonly SchemaObject[]] {
+  const own = objectsOf(files.filter(({ builtIn }) => builtIn !== true));
+  return [own, objectsOf(files.filter(({ builtIn }) => builtIn === true)) ?? []];
 }
 
 /** Null if the files declare nothing. @throws SchemaRefusedError */

@@ -48,9 +48,15 @@ export function readCanaries(db: Db): Canary[] {
 }
 
 /** How these files differ from the cluster's schema; empty if the cluster has none. */
-export function unlikeCluster(db: Db, files: readonly SchemaObject[]): readonly SchemaDifference[] {
+export function unlikeCluster(
+  db: Db,
+  files: readonly SchemaObject[],
+  builtIn: readonly SchemaObject[] = [],
+): readonly SchemaDifference[] {
   const rows = hasSchemaTable(db) ? readSchemaRows(db) : [];
-  return rows.length === 0 || files.length === 0 ? [] : differences(schemaFromRows(rows), files);
+  return rows.length === 0 || files.length === 0
+    ? []
+    : differences(schemaFromRows(rows), files, builtIn);
 }
 
 export interface ClusterSources {
@@ -82,6 +88,7 @@ export function clusterSources(
   rows: readonly SchemaRow[],
   stored: readonly SchemaObject[],
   files: readonly SchemaObject[] | null,
+  builtIn: readonly SchemaObject[],
 ): ClusterSources {
   const cluster = schemaFromRows(rows);
   const ids = idsOf(cluster);
@@ -92,7 +99,11 @@ export function clusterSources(
       ? withLocalParts(object, old, rows)
       : object;
   });
-  const own = (files ?? stored).filter((object) => !cluster.known.has(keyOf(object, ids)));
+  const names = new Set((files ?? stored).map(({ name }) => foldCase(name)));
+  const added = builtIn.filter(({ name }) => !names.has(foldCase(name)));
+  const own = [...(files ?? stored), ...added].filter(
+    (object) => !cluster.known.has(keyOf(object, ids)),
+  );
   const named = new Set([...objects, ...own].map((object) => keyOf(object)));
   const gone = goneIn(rows);
   const kept = stored.filter((object) => {
@@ -107,7 +118,7 @@ export function clusterSources(
       return { name, text: object.sql, stored: had.get(keyOf(object))?.sql ?? null };
     }),
     left: cluster.left,
-    unlike: files === null ? [] : differences(cluster, files),
+    unlike: files === null ? [] : differences(cluster, files, builtIn),
   };
 }
 
@@ -156,11 +167,15 @@ function keyOfPart({ column, was, sql }: TablePart): string {
   return column === null ? `constraint ${constraintKey(sql)}` : `column ${was ?? column}`;
 }
 
-function differences(cluster: ClusterSchema, files: readonly SchemaObject[]): SchemaDifference[] {
+function differences(
+  cluster: ClusterSchema,
+  files: readonly SchemaObject[],
+  builtIn: readonly SchemaObject[],
+): SchemaDifference[] {
   const found: SchemaDifference[] = [];
   const ids = idsOf(cluster);
   const said = new Map(cluster.objects.map((object) => [keyOf(object), object]));
-  const named = new Set(files.map((object) => keyOf(object, ids)));
+  const named = new Set([...files, ...builtIn].map((object) => keyOf(object, ids)));
   for (const object of files) {
     const { kind, name, sql } = object;
     const theirs = said.get(keyOf(object, ids));

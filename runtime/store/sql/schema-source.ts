@@ -18,6 +18,8 @@ export interface SchemaSource {
   /** File name, for messages. */
   readonly name: string;
   readonly text: string;
+  /** Comes with Patina. It must follow the user's files, whose objects replace those of the same name here. */
+  readonly builtIn?: true;
 }
 
 export type ObjectKind = "table" | "index" | "virtual" | "view" | "trigger";
@@ -65,6 +67,7 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
       for (const object of objectsOf(source)) {
         const folded = foldCase(object.name);
         const twin = seen.get(folded);
+        if (twin !== undefined && source.builtIn === true) continue;
         if (twin !== undefined) {
           const where = `${twin.source}:${twin.line}`;
           return refused(object, `${object.kind} ${object.name} is there twice (also at ${where})`);

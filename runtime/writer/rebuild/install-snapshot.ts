@@ -37,11 +37,11 @@ export function schemaForSnapshot(
   path: string,
   files: readonly SchemaSource[],
 ): readonly SchemaSource[] {
-  if (files.length > 0) return files;
+  if (files.some(({ builtIn }) => builtIn !== true)) return files;
   const db = openReader(path);
   try {
     if (hasSchemaTable(db) && readSchemaRows(db).length > 0) return files;
-    return storedStatements(db).map((text) => ({ name: path, text }));
+    return [...storedStatements(db).map((text) => ({ name: path, text })), ...files];
   } finally {
     db.close();
   }

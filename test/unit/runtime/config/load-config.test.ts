@@ -266,7 +266,7 @@ describe("mistakes are one line with place, key and mend", () => {
 test("docs/configuration.md lists every setting with its default", () => {
   const text = readFileSync(new URL("../../../../docs/configuration.md", import.meta.url), "utf8");
   const rows = new Map(
-    [...text.matchAll(/^\| `([a-z_.]+)` \| (.+?) \|/gm)].map(([, key, value]) => [key, value]),
+    [...text.matchAll(/^\| `([a-z][a-z_.]*)` \| (.+?) \|/gm)].map(([, key, value]) => [key, value]),
   );
   expect([...rows.keys()]).toEqual(Object.keys(settings));
   for (const [key, { initial }] of Object.entries(settings)) {

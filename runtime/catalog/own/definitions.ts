@@ -1,0 +1,73 @@
+/** What a node is asked to register, after parsing. It is stored as JSON in `catalog_registrations`. */
+import type { InstanceDefinition, Status } from "../records.ts";
+
+interface Repeated {
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface ProbeTls {
+  readonly skipVerify: boolean;
+  /** "" for the target's host. */
+  readonly serverName: string;
+}
+
+/** How a check finds its status. */
+export type Probe =
+  | { readonly type: "ttl"; readonly ttlMs: number }
+  | { readonly type: "maintenance" }
+  | (Repeated & {
+      readonly type: "http";
+      readonly url: string;
+      readonly method: string;
+      readonly headers: Readonly<Record<string, readonly string[]>>;
+      readonly body: string;
+      readonly followsRedirects: boolean;
+      readonly tls: ProbeTls;
+    })
+  | (Repeated & { readonly type: "tcp"; readonly target: string; readonly tls: ProbeTls | null })
+  | (Repeated & { readonly type: "grpc"; readonly target: string; readonly tls: ProbeTls | null })
+  | (Repeated & { readonly type: "script"; readonly args: readonly string[] });
+
+export interface CheckDefinition {
+  readonly id: string;
+  /** The instance's id; "" for a check of the node. */
+  readonly instance: string;
+  readonly name: string;
+  readonly notes: string;
+  /** Until the first result. */
+  readonly status: Status;
+  readonly probe: Probe;
+  /** Results in a row that are needed for each status; 0 and 1 both mean the first. */
+  readonly successBeforePassing: number;
+  readonly failuresBeforeWarning: number;
+  readonly failuresBeforeCritical: number;
+  /** The instance is deregistered when the check has been critical for this long; null: never. */
+  readonly removeAfterMs: number | null;
+}
+
+/** What one request, or all definition files together, define. */
+export interface Definitions {
+  readonly instances: readonly InstanceDefinition[];
+  readonly checks: readonly CheckDefinition[];
+}
+
+/** Consul's clients recognise maintenance by these ids. @param instance "" for the node */
+export function maintenanceId(instance: string): string {
+  return instance === "" ? "_node_maintenance" : `_service_maintenance:${instance}`;
+}
+
+export function maintenanceCheck(instance: string, reason: string): CheckDefinition {
+  return {
+    id: maintenanceId(instance),
+    instance,
+    name: instance === "" ? "Node Maintenance Mode" : "Service Maintenance Mode",
+    notes: reason === "" ? "no reason was given" : reason,
+    status: "critical",
+    probe: { type: "maintenance" },
+    successBeforePassing: 0,
+    failuresBeforeWarning: 0,
+    failuresBeforeCritical: 0,
+    removeAfterMs: null,
+  };
+}

@@ -1,0 +1,63 @@
+/** The rows of the catalogue's tables, as the rest of this folder and the front ends use them. */
+
+export type Status = "passing" | "warning" | "critical";
+export type Meta = Readonly<Record<string, string>>;
+
+export interface NodeRecord {
+  readonly name: string;
+  readonly id: string;
+  readonly address: string;
+  readonly region: string;
+  readonly meta: Meta;
+  readonly taggedAddresses: Meta;
+  /** The gossip address of the Patina node that owns the entry; null for a machine that runs none. */
+  readonly member: string | null;
+}
+
+export interface InstanceDefinition {
+  /** Unique within its node. */
+  readonly id: string;
+  readonly service: string;
+  readonly tags: readonly string[];
+  /** "" means the node's address. */
+  readonly address: string;
+  readonly port: number;
+  readonly meta: Meta;
+  readonly taggedAddresses: Readonly<Record<string, { Address: string; Port: number }>>;
+  readonly weights: { readonly passing: number; readonly warning: number };
+  /** Whether tags that others write into the table survive when the owner writes the row again. */
+  readonly tagOverride: boolean;
+}
+
+export interface InstanceRecord extends InstanceDefinition {
+  readonly node: string;
+  /** Identifies the owner's registration. "" if no Patina node registered the row. */
+  readonly registration: string;
+}
+
+export interface CheckRecord {
+  readonly node: string;
+  readonly id: string;
+  /** The instance's id; "" for a check of the node, which counts for all its instances. */
+  readonly instance: string;
+  readonly name: string;
+  readonly type: string;
+  readonly status: Status;
+  readonly output: string;
+  readonly notes: string;
+  readonly registration: string;
+}
+
+export interface KeyRecord {
+  readonly key: string;
+  readonly value: Buffer;
+  /** Unsigned, 64 bits. */
+  readonly flags: bigint;
+}
+
+/** When this node first and last saw a row change. The numbers mean nothing on another node. */
+export type Indexed<Row> = Row & { readonly createIndex: number; readonly modifyIndex: number };
+
+export function worse(a: Status, b: Status): Status {
+  return a === "critical" || b === "passing" ? a : b;
+}
