@@ -1,6 +1,5 @@
-/** Restricts an API without tokens: which addresses it may listen on, and which host names it answers to. */
+/** Which addresses are loopback, and which host names an HTTP server without tokens answers to. */
 import { isIP } from "node:net";
-import type { ApiConfig } from "./node-config.ts";
 
 /** The host of "host:port", "[::1]:port" or a Host header without its port. */
 export function hostOf(address: string): string {
@@ -14,14 +13,6 @@ export function isLoopback(host: string): boolean {
   const name = host.toLowerCase().replace(/\.$/, "");
   if (name === "localhost" || name.endsWith(".localhost") || name === "::1") return true;
   return isIP(name.replace(/^::ffff:/, "")) === 4 && /^(::ffff:)?127\./.test(name);
-}
-
-/** Why the API must not listen as configured, and what to do; null when it may. */
-export function whyNotListen(config: ApiConfig): string | null {
-  if (config.tokens.length > 0 || config.open) return null;
-  const exposed = config.addrs.find((address) => !isLoopback(hostOf(address)));
-  if (exposed === undefined) return null;
-  return `the API would be open to everybody who reaches ${exposed}: give it tokens (patina token create NAME), listen on 127.0.0.1, or say open = true under [api]`;
 }
 
 /**

@@ -5,7 +5,6 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Principal } from "../rights/authenticator.ts";
 import type { ClientService } from "../service/client-service.ts";
 import type { ServiceError } from "../service/node-service.ts";
-import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 import type { Access } from "../service/permissions.ts";
 import type { ApiConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -13,9 +12,9 @@ import type { NodeMetrics } from "../observe/metrics.ts";
 import type { Spans } from "../observe/spans.ts";
 import type { BodyReader } from "./body/body-reader.ts";
 import type { Lingering } from "./server/early-answer.ts";
-import type { Newcomers } from "./streams/stream-admission.ts";
+import type { StreamAdmission } from "../front/stream-admission.ts";
 import type { StatementReader } from "./body/statement-reader.ts";
-import type { Turns } from "./streams/write-slicer.ts";
+import type { TaskQueue } from "../process/time-slice.ts";
 
 export interface ApiContext {
   readonly service: ClientService;
@@ -23,21 +22,19 @@ export interface ApiContext {
   readonly bodies: BodyReader;
   readonly statements: StatementReader;
   readonly lingering: Lingering;
-  /** Live streams, which stay for as long as their clients like. */
-  readonly streams: ConcurrencyLimit;
   /** The live streams that are open, to end them when the node stops. */
   readonly live: Set<Ending>;
   /** Spreads writes to many live streams over several turns of the event loop. */
-  readonly turns: Turns;
+  readonly writes: TaskQueue;
   readonly metrics: NodeMetrics;
   readonly spans: Spans;
   readonly log: Logger;
   /** Registers a socket that was detached from its HTTP server, so that it is closed when the node stops. */
   readonly keep: (socket: Socket) => void;
-  /** Queues a stream that comes without a request of its own behind other newcomers. */
-  readonly letIn: Newcomers["stream"];
+  /** Queues new streams, including those that share a connection and have no request of their own. */
+  readonly admission: StreamAdmission;
   /** A client that reads nothing for this long is disconnected. */
-  readonly takesNothingMs: number;
+  readonly stalledMs: number;
   /** The node is being stopped. */
   stopping: boolean;
 }

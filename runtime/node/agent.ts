@@ -10,13 +10,11 @@ import type { Catalog } from "../catalog/catalog.ts";
 import { openCatalog } from "./node-catalog.ts";
 import { type AdminSocket, startAdminSocket } from "../admin/admin-socket.ts";
 import { ContinuousBackup } from "../backup/continuous.ts";
-import { checkPorts } from "../http/server/free-ports.ts";
-import { ListenError } from "../http/server/server.ts";
+import { type BoundAddresses, FrontEnds } from "../front/front-ends.ts";
 import { ClientService } from "../service/client-service.ts";
-import { whyNotListen } from "../config/listen-guard.ts";
 import { completeConfig, type GivenConfig, type LoadedConfig } from "../config/load-config.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { fitCores, fitLive, fitPages, fitReaders, whyTooLittleMemory } from "../config/memory.ts";
+import { fitLive, fitPages, fitReaders, whyTooLittleMemory } from "../config/memory.ts";
 import { configuredSchema } from "../catalog/schema.ts";
 import { checkedTls } from "../config/tls-files.ts";
 import type { Logger, NodeLog } from "../observe/logger.ts";
@@ -28,7 +26,8 @@ import { collect, giveBackSignal } from "../process/idle-gc.ts";
 import { measureMemory } from "../process/memory-use.ts";
 import { removeLeftovers } from "../store/engine/backup-leftovers.ts";
 import { isLocked } from "../store/engine/open-database.ts";
-import { ApiFront } from "../workers/api-front.ts";
+import type { ApiWorkers } from "../workers/api-workers.ts";
+import { frontEndKinds, httpApi } from "./front-ends.ts";
 import { LocalNode, type LocalNodeOptions, type Started } from "./local-node.ts";
 import type { NetFailure, PeerSnapshot } from "../replication/net-messages.ts";
 import { finishInstall, removeSnapshots } from "../writer/rebuild/database-files.ts";
@@ -62,6 +61,8 @@ export interface AgentOptions {
 interface StartOptions extends AgentOptions {
   readonly loaded: LoadedConfig;
   readonly loadAgain: () => LoadedConfig;
+  /** Kept across restarts for a rebuild. */
+  readonly bound: BoundAddresses;
 }
 
 export interface Agent {
@@ -77,20 +78,21 @@ export interface Agent {
 }
 
 /** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
-const apiGraceMs = 3000;
+const clientGraceMs = 3000;
 const leaveGraceMs = 3000;
 /** For a node that starts again at once: its return reaches those that have missed its leave. */
 const briefLeaveMs = 50;
 const spanGraceMs = 1000;
-/** Most reader processes for the main process. With few cores, also the limit for all API processes together. */
+/** Most reader processes for the main process. */
 const mostReaders = 8;
 const expiryLookMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
 
-/** @throws AgentError, ConfigError, ListenError of the API */
+/** @throws AgentError, ConfigError, ListenError */
 export async function startAgent(given: AgentOptions): Promise<Agent> {
   const loadAgain = (): LoadedConfig => completeConfig(given.loadAgain());
-  const options = { ...given, loaded: completeConfig(given.loaded), loadAgain };
+  const bound: BoundAddresses = new Map();
+  const options = { ...given, loaded: completeConfig(given.loaded), loadAgain, bound };
   const { config } = options.loaded;
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
@@ -117,15 +119,10 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   }
 }
 
-/** Pins the ports that the system chose, so that a restart binds the same ones. */
-function withPorts(
-  loaded: LoadedConfig,
-  { listening }: Started,
-  apiAddresses: readonly string[],
-): LoadedConfig {
+/** Pins the gossip port that the system chose, so that a restart binds the same one. */
+function withPort(loaded: LoadedConfig, { listening }: Started): LoadedConfig {
   const { config } = loaded;
-  const gossip = { ...config.gossip, addr: listening };
-  return { ...loaded, config: { ...config, gossip, api: { ...config.api, addrs: apiAddresses } } };
+  return { ...loaded, config: { ...config, gossip: { ...config.gossip, addr: listening } } };
 }
 
 async function start(options: StartOptions, rebuilds: number): Promise<StartedAgent> {
@@ -135,39 +132,27 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const reload = (): Promise<readonly string[]> => recordReload(reloading.run(), config.db.path);
   const arrivals = new EventEmitter();
   const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
-  const { node, started } = await startNode(options, {
+  const fronts = new FrontEnds(frontEndKinds, config, options.bound);
+  const { node, started } = await startNode(options, fronts, {
     rebuilds,
     reload,
     leftBehind: (snapshot) => arrivals.emit("snapshot", snapshot),
   });
-  const cores = availableParallelism();
   const collected = spanOptionsOf(config, options.version, started);
   const spans = collected === null ? noSpans : await startSpans(collected);
   const metrics = new NodeMetrics();
   const service = new ClientService({
     node,
     config: config.api,
+    mayBeOpen: fronts.mayBeOpen,
     denied: () => metrics.refused("right"),
   });
-  let api: ApiFront;
   let admin: AdminSocket | null = null;
   let catalog: Catalog | null = null;
   try {
     catalog = await openCatalog(config, node, started, log);
     if (config.adminPath !== null) admin = await startAdminSocket(service, config.adminPath);
-    api = await ApiFront.start({
-      service,
-      config: config.api,
-      log,
-      metrics,
-      metricsAddr: config.telemetry.prometheusAddr,
-      spans,
-      path: config.db.path,
-      cores: fitCores(config.memoryBytes, cores),
-      logged: { ...config.log, name: config.name },
-      collected,
-      mostReaders: fitReaders(config.memoryBytes, Math.max(mostReaders, cores)).maxReaders,
-    });
+    await fronts.start({ service, catalog, log, metrics, spans, collected });
   } catch (error) {
     admin?.close();
     catalog?.close();
@@ -175,22 +160,24 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
     await node.stop(0);
     throw error;
   }
-  if (api.workers !== null) node.joinWorkers(api.workers);
-  const lookAtExpiry = (): void => reportExpiry(reloading.config, log, metrics);
-  reloading.begin(options.loaded, { node, api, rotated: lookAtExpiry });
+  const api = fronts.running(httpApi);
+  const workers = api?.workers ?? null;
+  if (workers !== null) node.joinWorkers(workers);
+  const lookAtExpiry = (): void => reportExpiry(reloading.config, fronts, log, metrics);
+  reloading.begin(options.loaded, { node, fronts, rotated: lookAtExpiry });
   lookAtExpiry();
   const backups = backupsOf(config, node, log);
-  const guard = guardMemory(config, node, api, log);
+  const guard = guardMemory(config, node, fronts, workers, log);
   metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts }));
   const expiry = setInterval(lookAtExpiry, expiryLookMs);
   expiry.unref();
   return {
     node,
     started,
-    apiAddresses: api.addresses,
+    apiAddresses: api?.addresses ?? [],
     reload,
     snapshots,
-    loaded: () => withPorts(reloading.loaded, started, api.addresses),
+    loaded: () => withPort(reloading.loaded, started),
     pulse: () => node.pulse(),
     stop: async (comesBack = false) => {
       node.announceStop();
@@ -198,7 +185,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
       guard.stop();
       backups?.close();
       admin?.close();
-      await api.close(apiGraceMs);
+      await fronts.close(clientGraceMs);
       catalog?.close();
       service.close();
       metrics.close();
@@ -210,17 +197,16 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   };
 }
 
-/** Opens the database and joins the cluster, once it is certain that the API can listen. */
+/** Opens the database and joins the cluster, once it is certain that the front ends can listen. */
 async function startNode(
   options: StartOptions,
+  fronts: FrontEnds,
   hooks: Pick<LocalNodeOptions, "rebuilds" | "reload" | "leftBehind">,
 ): Promise<{ readonly node: LocalNode; readonly started: Started }> {
   const { config } = options.loaded;
   const schema = configuredSchema(config);
   const tls = config.gossip.tls === null ? null : checkedTls(config.gossip.tls);
-  const exposed = whyNotListen(config.api);
-  if (exposed !== null) throw new ListenError(exposed);
-  await checkPorts(config.api.addrs, config.telemetry.prometheusAddr);
+  await fronts.check();
   const reseedId = await reseedIdFor(config);
   const failure = Promise.withResolvers<never>();
   let failed: (error: AgentError) => void = failure.reject;
@@ -245,19 +231,25 @@ async function startNode(
   }
 }
 
-function guardMemory(config: NodeConfig, node: LocalNode, api: ApiFront, log: Logger): MemoryGuard {
+function guardMemory(
+  config: NodeConfig,
+  node: LocalNode,
+  fronts: FrontEnds,
+  workers: ApiWorkers | null,
+  log: Logger,
+): MemoryGuard {
   const tooLittle = whyTooLittleMemory(config.memoryBytes);
   if (tooLittle !== null) log.warn(tooLittle);
   const guard = new MemoryGuard({
     limitBytes: config.memoryBytes,
     look: measureMemory,
-    short: (shortage) => api.short(shortage),
+    short: (shortage) => fronts.short(shortage),
     isWriting: () => node.isWriting(),
     endTransaction: () => node.endTransaction(),
     endProcess: (pid) => {
       if (node.readers.endTooLarge(pid) || node.live.endTooLarge(pid)) return;
       // Tell the reader's owner first, or it would take the kill for a crash and run the query again.
-      api.workers?.readerTooLarge(pid);
+      workers?.readerTooLarge(pid);
       signal(pid, "SIGKILL");
     },
     giveBack: (pid) => {
@@ -346,8 +338,14 @@ async function recordReload(
 }
 
 /** Exports each certificate's expiry time as a metric, and logs a warning if it is near. */
-function reportExpiry({ gossip, api }: NodeConfig, log: Logger, metrics: NodeMetrics): void {
-  const files = [gossip.tls?.caFile, gossip.tls?.certFile, api.tls?.certFile];
+function reportExpiry(
+  config: NodeConfig,
+  fronts: FrontEnds,
+  log: Logger,
+  metrics: NodeMetrics,
+): void {
+  const { gossip } = config;
+  const files = [gossip.tls?.caFile, gossip.tls?.certFile, ...fronts.certificateFiles(config)];
   for (const file of files) {
     if (file === undefined) continue;
     try {

@@ -7,7 +7,7 @@ import { configuredSchema } from "../catalog/schema.ts";
 import { sameHashes, sameNames } from "../config/cross-checks.ts";
 import type { NodeLog } from "../observe/logger.ts";
 import { readTls } from "../config/tls-files.ts";
-import type { ApiFront } from "../workers/api-front.ts";
+import type { FrontEnds } from "../front/front-ends.ts";
 import type { LocalNode } from "./local-node.ts";
 
 /** Settings that take effect at once. All others need a restart. */
@@ -16,7 +16,7 @@ const live = new Set(["log.level", "api.tokens", "db.schema_paths"]);
 /** The components that apply a changed configuration. */
 export interface ReloadedParts {
   readonly node: LocalNode;
-  readonly api: ApiFront;
+  readonly fronts: FrontEnds;
   /** Called when the certificate files have changed. */
   readonly rotated: () => void;
 }
@@ -37,7 +37,7 @@ export class Reloading {
   begin(loaded: LoadedConfig, parts: ReloadedParts): void {
     this.#loaded = loaded;
     this.#parts = parts;
-    this.#certificates = certificatesOf(loaded.config);
+    this.#certificates = certificatesOf(loaded.config, parts.fronts);
     this.#warnOfDuplicateTokens(loaded);
   }
 
@@ -71,15 +71,15 @@ export class Reloading {
   async #reload(): Promise<readonly string[]> {
     const [parts, before] = [this.#parts, this.#loaded];
     if (parts === null || before === null) return [];
-    const { node, api, rotated } = parts;
+    const { node, fronts, rotated } = parts;
     const loaded = this.#load();
     const { config } = loaded;
     const schema = configuredSchema(config);
-    const certificates = certificatesOf(config);
+    const certificates = certificatesOf(config, fronts);
     const changes: string[] = [];
     const otherTokens = !isDeepStrictEqual(config.api.tokens, before.config.api.tokens);
     // Tokens first: the store may be busy for a long time, and a revocation must not wait for it.
-    if (otherTokens) api.reloadTokens(config.api.tokens);
+    fronts.reload(config, otherTokens);
     const reply = await node.migrate(schema);
     if (reply.type === "refused") changes.push(`schema: refused: ${reply.why}`);
     else {
@@ -88,7 +88,7 @@ export class Reloading {
       changes.push(...reply.news);
     }
     if (certificates !== this.#certificates) {
-      const why = await reloadCertificates(config, before.config, node, api);
+      const why = await reloadCertificates(config, before.config, node, fronts);
       // Refused certificates are tried again by the next reload.
       if (why === null) this.#certificates = certificates;
       changes.push(why === null ? "certificates" : `certificates: refused: ${why}`);
@@ -100,10 +100,9 @@ export class Reloading {
     }
     if (config.log.level !== before.config.log.level) {
       this.#log.setLevel(config.log.level);
-      api.setLevel(config.log.level);
       changes.push(`log level: ${config.log.level}`);
     }
-    await api.settled();
+    await fronts.settled();
     for (const key of awaitingRestart(before, loaded))
       changes.push(`${key}: takes effect at the next start`);
     this.#loaded = inForce(before, loaded);
@@ -115,20 +114,21 @@ export class Reloading {
 
 /** @returns why the node keeps the old certificates; null if it uses the new ones */
 async function reloadCertificates(
-  { gossip, api: { tls } }: NodeConfig,
+  config: NodeConfig,
   before: NodeConfig,
   node: LocalNode,
-  api: ApiFront,
+  fronts: FrontEnds,
 ): Promise<string | null> {
+  const { gossip } = config;
   // Turning TLS on or off needs a restart, which `awaitingRestart` reports.
   const both = gossip.tls !== null && before.gossip.tls !== null;
   const why = both ? await node.rotate(readTls(gossip.tls)) : null;
   if (why !== null) return why;
   try {
-    if (tls !== null && before.api.tls !== null) api.reloadTls(tls);
+    fronts.reloadTls(config);
     return null;
   } catch (error) {
-    return `api.tls: ${(error as Error).message}`;
+    return (error as Error).message;
   }
 }
 
@@ -165,12 +165,13 @@ function inForce(before: LoadedConfig, after: LoadedConfig): LoadedConfig {
 }
 
 /** The texts of all certificates, to see whether one changed. */
-function certificatesOf({ gossip, api }: NodeConfig): string {
+function certificatesOf(config: NodeConfig, fronts: FrontEnds): string {
+  const { gossip } = config;
   const texts: string[] = [];
   if (gossip.tls !== null) {
     const { ca, cert } = readTls(gossip.tls);
     texts.push(ca, cert);
   }
-  if (api.tls !== null) texts.push(readFileSync(api.tls.certFile, "utf8"));
+  for (const file of fronts.certificateFiles(config)) texts.push(readFileSync(file, "utf8"));
   return texts.join("\0");
 }

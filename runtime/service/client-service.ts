@@ -4,7 +4,6 @@
  */
 import { pragmaInTransaction } from "../store/sql/refused-statements.ts";
 import { rm } from "node:fs/promises";
-import { whyNotListen } from "../config/listen-guard.ts";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
@@ -37,7 +36,7 @@ import {
   type Permitted,
   Permissions,
 } from "./permissions.ts";
-import { TimeSlice } from "./time-slice.ts";
+import { TimeSlice } from "../process/time-slice.ts";
 
 /** Default timeouts, in ms. */
 export const usualMs = {
@@ -55,7 +54,9 @@ const longestMs = 2 ** 31 - 1;
 export interface ClientServiceOptions {
   readonly node: NodeService;
   /** Its tokens and limits apply to every front end. */
-  readonly config: ApiConfig;
+  readonly config: Pick<ApiConfig, "tokens" | "maxConcurrent" | "maxStreams">;
+  /** What holds while there are no tokens: true admits every client, false none. See `FrontEnds.mayBeOpen`. */
+  readonly mayBeOpen: boolean;
   /** Called when a statement is refused for lack of permission. */
   readonly denied: () => void;
 }
@@ -117,6 +118,9 @@ export class ClientService {
   readonly tokens: Authenticator;
   /** Requests that touch the database. */
   readonly running: ConcurrencyLimit;
+  /** Live streams and held requests, which stay open for as long as their clients like. */
+  readonly streams: ConcurrencyLimit;
+  readonly mayBeOpen: boolean;
   readonly permissions: Permissions;
   readonly live: LiveService;
   readonly #inspections: Inspections;
@@ -124,12 +128,12 @@ export class ClientService {
   readonly #held = new HeldRights();
   readonly #forgetSchema: () => void;
 
-  constructor({ node, config, denied }: ClientServiceOptions) {
+  constructor({ node, config, mayBeOpen, denied }: ClientServiceOptions) {
     this.node = node;
-    // If a reload removes the last token, a node that is reachable from the network must not become open to all.
-    const mayBeOpen = whyNotListen({ ...config, tokens: [] }) === null;
+    this.mayBeOpen = mayBeOpen;
     this.tokens = new Authenticator(config.tokens, mayBeOpen);
     this.running = new ConcurrencyLimit(config.maxConcurrent, "requests");
+    this.streams = new ConcurrencyLimit(config.maxStreams, "live streams");
     this.#inspections = new Inspections(() => node.schema().statements);
     this.permissions = new Permissions(this.tokens, this.#inspections, denied);
     const { permissions } = this;

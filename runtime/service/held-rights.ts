@@ -3,7 +3,7 @@
  * request that is no longer permitted is ended. `permissions.ts` always decides by the current tokens and schema.
  */
 import { type NodeService, ServiceError } from "./node-service.ts";
-import { TimeSlice } from "./time-slice.ts";
+import { TimeSlice } from "../process/time-slice.ts";
 
 /** The permission of a waiting or running request. */
 export interface HeldRight {

@@ -3,8 +3,12 @@
  * passed to all of them.
  */
 import type { Socket } from "node:net";
-import type { Shortage } from "../config/memory.ts";
+import { availableParallelism } from "node:os";
+import { fitCores, fitReaders, type Shortage } from "../config/memory.ts";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
+import type { FrontContext, FrontEnd } from "../front/front-end.ts";
+import type { Listener } from "../front/listener.ts";
+import type { TlsPem } from "../front/server-tls.ts";
 import { type ApiOptions, type ApiServer, startApi } from "../http/server/server.ts";
 import type { SpanOptions } from "../observe/spans.ts";
 import { ApiWorkers, mostWorkers } from "./api-workers.ts";
@@ -22,18 +26,36 @@ export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed">
   readonly mostReaders: number;
 }
 
-export class ApiFront {
-  readonly #options: ApiFrontOptions;
+/** The reader processes of all API processes together: one per core, but at least this many. */
+const minReaderLimit = 8;
+
+/** @throws ListenError */
+export function startApiFront(
+  { addresses }: Listener,
+  { config, ...shared }: FrontContext,
+): Promise<ApiFront> {
+  const cores = availableParallelism();
+  return ApiFront.start({
+    ...shared,
+    config: { ...config.api, addrs: addresses },
+    path: config.db.path,
+    cores: fitCores(config.memoryBytes, cores),
+    logged: { ...config.log, name: config.name },
+    mostReaders: fitReaders(config.memoryBytes, Math.max(minReaderLimit, cores)).maxReaders,
+  });
+}
+
+export class ApiFront implements FrontEnd {
   readonly #api: ApiServer;
   /** Null if this process serves all clients. */
   readonly workers: ApiWorkers | null;
 
   private constructor(options: ApiFrontOptions, api: ApiServer, most: number) {
-    this.#options = options;
     this.#api = api;
     const { service, metrics, log, config, path, logged, collected, mostReaders } = options;
     const { patience = {} } = options;
-    const worker = { path, config, log: logged, spans: collected, patience };
+    const { mayBeOpen } = service;
+    const worker = { path, config, mayBeOpen, log: logged, spans: collected, patience };
     const isFixed = config.workers !== "auto";
     const parts = { node: service.node, api, metrics, log, worker, most, isFixed, mostReaders };
     this.workers = most === 0 ? null : new ApiWorkers(parts);
@@ -49,7 +71,6 @@ export class ApiFront {
     return front;
   }
 
-  /** "host:port" of each address that it listens on, with the ports that it got. */
   get addresses(): readonly string[] {
     return this.#api.addresses;
   }
@@ -59,26 +80,24 @@ export class ApiFront {
     return this.#api.bodiesArriving;
   }
 
-  /** Replaces the tokens. Any other token is refused from now on. */
-  reloadTokens(tokens: ApiConfig["tokens"]): void {
-    this.#options.service.reloadTokens(tokens);
-    this.workers?.reloadTokens(tokens);
+  reload({
+    api,
+    log,
+  }: {
+    api: Pick<ApiConfig, "tokens">;
+    log: Pick<NodeConfig["log"], "level">;
+  }): void {
+    this.workers?.reloadTokens(api.tokens);
+    this.workers?.setLevel(log.level);
   }
 
-  /** New connections see the certificate that is in the files now. @throws ListenError */
-  reloadTls(files: NonNullable<ApiConfig["tls"]>): void {
-    this.#api.reloadTls(files);
+  reloadTls(pem: TlsPem): void {
+    this.#api.reloadTls(pem);
     this.workers?.reloadTls();
   }
 
-  /** Sets what is refused for lack of memory. */
   short(shortage: Shortage): void {
     this.#api.short(shortage);
-  }
-
-  /** Sets the workers' log level. */
-  setLevel(level: NodeConfig["log"]["level"]): void {
-    this.workers?.setLevel(level);
   }
 
   /** Resolves once all changes, including the schema, are in effect in every process. */

@@ -1,7 +1,7 @@
 /** The main process's handle on one API worker. */
 import type { Socket } from "node:net";
 import type { NodeConfig } from "../config/node-config.ts";
-import { type Counts, noCounts } from "../http/server/shared-limits.ts";
+import { type Counts, noCounts } from "../front/shared-limits.ts";
 import type { CountedMetrics } from "../observe/metrics.ts";
 import { Child } from "../process/child.ts";
 import type { NodeService } from "../service/node-service.ts";

@@ -4,10 +4,11 @@
  * (SO_REUSEPORT) would avoid the handover, but loses the connections queued for a process when it exits.
  */
 import type { Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import type { ApiConfig, NodeConfig } from "../config/node-config.ts";
-import { mostConnections } from "../http/server/protocol-sniffer.ts";
+import { connectionLimit } from "../front/tcp-listener.ts";
 import type { ApiServer } from "../http/server/server.ts";
-import { areSame, type Counts, noCounts, sumOf } from "../http/server/shared-limits.ts";
+import { areSame, type Counts, noCounts, sumOf } from "../front/shared-limits.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { CountedMetrics, NodeMetrics } from "../observe/metrics.ts";
 import { ThreadUse } from "../process/thread-use.ts";
@@ -135,7 +136,7 @@ export class ApiWorkers {
       if (best === null || worker.connections < best.connections) best = worker;
     }
     if (best === null) return false;
-    if (all >= mostConnections(this.#options.worker.config.maxStreams)) {
+    if (all >= connectionLimit(this.#options.worker.config.maxStreams)) {
       socket.destroy();
       return true;
     }
@@ -154,6 +155,7 @@ export class ApiWorkers {
   // What a reload changes
 
   reloadTokens(tokens: ApiConfig["tokens"]): void {
+    if (isDeepStrictEqual(tokens, this.#tokens)) return;
     this.#tokens = tokens;
     this.#broadcast({ type: "tokens", tokens });
   }

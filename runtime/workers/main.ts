@@ -47,11 +47,16 @@ const use = new ThreadUse();
 let looks = Promise.resolve();
 
 async function open(options: WorkerOptions): Promise<void> {
-  const { path, config, tls, log: logged, spans: wanted, patience } = options;
+  const { path, config, mayBeOpen, tls, log: logged, spans: wanted, patience } = options;
   const log = startLog(logged);
   const node = new RemoteNode(path, send);
   const metrics = new WorkerMetrics(node);
-  const service = new ClientService({ node, config, denied: () => metrics.refused("right") });
+  const service = new ClientService({
+    node,
+    config,
+    mayBeOpen,
+    denied: () => metrics.refused("right"),
+  });
   const spans = wanted === null ? noSpans : await startSpans(wanted);
   const api = await startApi({
     service,
@@ -83,7 +88,7 @@ function take(message: ToWorker, all: Parts): void {
       service.reloadTokens(message.tokens);
       break;
     case "certificate":
-      api.takeTls(message.tls);
+      api.reloadTls(message.tls);
       break;
     case "level":
       log.setLevel(message.level);

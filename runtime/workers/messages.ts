@@ -3,9 +3,9 @@
  * the database, and asks the main process for the rest (`MainCalls`).
  */
 import type { ApiConfig, NodeConfig, TokenConfig } from "../config/node-config.ts";
-import type { ClientTimeouts } from "../http/server/client-timeouts.ts";
-import type { ListenerTls } from "../http/server/protocol-sniffer.ts";
-import type { Counts } from "../http/server/shared-limits.ts";
+import type { ClientTimeouts } from "../front/client-timeouts.ts";
+import type { TlsPem } from "../front/server-tls.ts";
+import type { Counts } from "../front/shared-limits.ts";
 import type { CountedMetrics } from "../observe/metrics.ts";
 import type { SpanOptions } from "../observe/spans.ts";
 import type {
@@ -29,10 +29,12 @@ import type { Call, Reply } from "../process/rpc.ts";
 export interface WorkerOptions {
   /** The database. */
   readonly path: string;
-  /** The configuration at the node's start, which decides whether the API may be open to everybody. */
+  /** The configuration at the node's start. */
   readonly config: ApiConfig;
+  /** See `ClientServiceOptions`. */
+  readonly mayBeOpen: boolean;
   /** The certificate as the main process has read it: the files may be about to change. */
-  readonly tls: ListenerTls | null;
+  readonly tls: TlsPem | null;
   readonly log: NodeConfig["log"] & { readonly name: string };
   /** Null if tracing is off. */
   readonly spans: SpanOptions | null;
@@ -119,7 +121,7 @@ export type ToWorker =
   | { readonly type: "member"; readonly member: MemberInfo }
   | { readonly type: "schema"; readonly schema: SchemaInfo }
   | { readonly type: "tokens"; readonly tokens: readonly TokenConfig[] }
-  | { readonly type: "certificate"; readonly tls: ListenerTls }
+  | { readonly type: "certificate"; readonly tls: TlsPem }
   | { readonly type: "level"; readonly level: NodeConfig["log"]["level"] }
   | {
       readonly type: "elsewhere";

@@ -12,6 +12,7 @@ export const floors: readonly (readonly string[])[] = [
   ["node", "client", "simulation"],
   ["workers"],
   ["http", "admin", "replication"],
+  ["front"],
   ["live", "backup", "catalog"],
   ["observe", "readers", "writer"],
   ["service"],

@@ -11,7 +11,7 @@ import {
 } from "../../node/service-manager.ts";
 import type { NetFailure } from "../../replication/net-messages.ts";
 import { Watchdog } from "../../node/watchdog.ts";
-import { ListenError } from "../../http/server/server.ts";
+import { ListenError } from "../../front/listener.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { limitMemory, tuneOnceStarted } from "../../process/v8-options.ts";
 import { freeWhenIdle } from "../../process/idle-gc.ts";
@@ -144,9 +144,7 @@ async function start(
   } catch (error) {
     if (error instanceof AgentError) throw new CliError(failureCodes[error.code], error.message);
     if (error instanceof ListenError) {
-      const code = /open to everybody|certificate/.test(error.message)
-        ? exitCodes.configuration
-        : exitCodes.failure;
+      const code = error.code === "address" ? exitCodes.failure : exitCodes.configuration;
       throw new CliError(code, error.message);
     }
     throw asCliError(error);

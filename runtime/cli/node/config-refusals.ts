@@ -3,7 +3,8 @@ import { readFileSync, statSync } from "node:fs";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { SchemaRow } from "../../../core/crdt/schema-rows.ts";
 import { randomHexId } from "../../process/random.ts";
-import { whyNotListen } from "../../config/listen-guard.ts";
+import { whyExposed } from "../../front/listener.ts";
+import { frontEndKinds } from "../../node/front-ends.ts";
 import { ConfigErrors, ConfigError } from "../../config/config-error.ts";
 import { gatherConfig, type LoadedConfig } from "../../config/load-config.ts";
 import { configuredSchema } from "../../catalog/schema.ts";
@@ -43,9 +44,13 @@ export function checkConfig(flags: ConfigFlags): Checked {
   if (loaded === null) {
     return { ...noSchema, loaded, refusals: complaints.all, code: exitCodes.configuration };
   }
-  const exposed = whyNotListen(loaded.config.api);
-  if (exposed !== null && !complaints.doubts("api.tokens") && !complaints.doubts("api.addr")) {
-    complaints.tell(exposed);
+  for (const kind of frontEndKinds) {
+    const listener = kind.listener(loaded.config);
+    if (listener === null || complaints.doubts(listener.setting)) continue;
+    const { access } = listener;
+    if (complaints.doubts(access.by === "networks" ? access.setting : "api.tokens")) continue;
+    const exposed = whyExposed(listener, loaded.config.api);
+    if (exposed !== null) complaints.tell(exposed);
   }
   // A node still starts with duplicate token names or hashes, and only warns. This check rejects them.
   const tokens = complaints.doubts("api.tokens") ? [] : loaded.config.api.tokens;

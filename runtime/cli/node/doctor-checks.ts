@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { ActorId } from "../../../core/base/ids.ts";
+import { frontEndKinds } from "../../node/front-ends.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { randomHexId } from "../../process/random.ts";
 import { ConfigError } from "../../config/config-error.ts";
@@ -135,13 +136,20 @@ function* checkEveryRow(path: string): Generator<Finding> {
 }
 
 /** Checks that the ports are free, unless the node is running and holds them itself. */
-export async function checkPorts({ gossip, api, db }: NodeConfig): Promise<Finding[]> {
+export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
+  const { gossip, db } = config;
   const pid = runningPid(db.path);
   if (pid !== null) return [finding("ports", "ok", `the node runs (process ${pid}) and has them`)];
   const findings: Finding[] = [];
   for (const [check, addr, bind] of [
     ["gossip.addr", gossip.addr, bindUdp] as const,
-    ...api.addrs.map((one) => ["api.addr", one, bindTcp] as const),
+    ...frontEndKinds
+      .flatMap((kind) => kind.listener(config) ?? [])
+      .flatMap(({ setting, addresses, protocols }) =>
+        addresses.flatMap((one) =>
+          protocols.map((by) => [setting, one, by === "udp" ? bindUdp : bindTcp] as const),
+        ),
+      ),
   ]) {
     const why = await bind(addr);
     if (why === null) findings.push(finding(check, "ok", `${addr} is free`));

@@ -6,7 +6,7 @@ import { ServiceError } from "../../service/node-service.ts";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { ApiConfig } from "../../config/node-config.ts";
 import type { ConcurrencyLimit } from "../../service/concurrency-limit.ts";
-import type { ClientTimeouts } from "../server/client-timeouts.ts";
+import type { ClientTimeouts } from "../../front/client-timeouts.ts";
 
 /** Responses shorter than this do not count against the memory limit. */
 const longAnswer = 16 * 1024;

@@ -7,7 +7,7 @@ import { type Parameters, type Statement, ServiceError } from "../../service/nod
 import { maxVariables } from "../../store/sql/sql-text.ts";
 import { compactJson, JsonShapeError, JsonText } from "./json-text.ts";
 import { statementForms } from "./statement-forms.ts";
-import { TimeSlice } from "../../service/time-slice.ts";
+import { TimeSlice } from "../../process/time-slice.ts";
 
 const noParameters: readonly Value[] = [];
 

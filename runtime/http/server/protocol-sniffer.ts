@@ -12,25 +12,23 @@ import {
   type Http2ServerResponse,
   type ServerHttp2Session,
 } from "node:http2";
-import { createServer as createTcp, type Server as TcpServer, type Socket } from "node:net";
-import { createServer as createTls, type Server as TlsServer, type TLSSocket } from "node:tls";
-import { hostOf } from "../../config/listen-guard.ts";
-import { createServer as createHttp1 } from "../../process/node-http.ts";
+import type { Socket } from "node:net";
+import {
+  createServer as createTls,
+  type Server as TlsServer,
+  type TLSSocket,
+  type TlsOptions,
+} from "node:tls";
+import type { ClientTimeouts } from "../../front/client-timeouts.ts";
+import { createHttp1 } from "../../front/plain-http.ts";
+import { minTlsVersion, type TlsPem } from "../../front/server-tls.ts";
+import type { StreamAdmission } from "../../front/stream-admission.ts";
+import { ignore } from "../../front/tcp-listener.ts";
+import { StreamRequests } from "../streams/stream-requests.ts";
 import { isUpgrade, takeUpgrades } from "../streams/websockets.ts";
-import type { Arrivals } from "../streams/arrivals.ts";
-import type { ClientTimeouts } from "./client-timeouts.ts";
-import { Newcomers } from "../streams/stream-admission.ts";
 
 /** The start of the HTTP/2 preface. No HTTP/1.1 request begins with these letters. */
 const prefaceStart = Buffer.from("PRI");
-
-/** Thousands may connect at once after a restart. A client that overflows the backlog retries a second later. */
-const backlog = 4096;
-/** Per listening address, in addition to live streams. Further connections are closed at once. */
-const maxConnections = 4096;
-
-/** A stream may be idle for days. TCP keep-alive detects clients that vanished without closing. */
-const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 };
 
 const http2Options = {
   // Live streams stay open: at this limit, a client's next request would wait forever.
@@ -41,129 +39,58 @@ const http2Options = {
 
 type Http2Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
-/** The node's connection limit, across all its processes. */
-export function mostConnections(maxStreams: number): number {
-  return maxStreams + maxConnections;
-}
-
-/** Passes a connection to another process. @returns false if this process must serve it. */
-export type HandOver = (socket: Socket) => boolean;
-
-/** PEM texts. */
-export interface ListenerTls {
-  readonly cert: string;
-  readonly key: string;
-}
-
-export class Listeners {
+export class ProtocolSniffer {
   readonly http1: Http1Server;
   readonly #http2: Http2Server;
   readonly #tls: TlsServer | null;
   readonly #timeouts: ClientTimeouts;
-  readonly #maxConnections: number;
-  readonly #ports: TcpServer[] = [];
-  readonly #sockets = new Set<Socket>();
   readonly #sessions = new Set<ServerHttp2Session>();
-  readonly #handOver: HandOver | null;
-  readonly #arrivals: Arrivals;
-  readonly newcomers: Newcomers;
+  readonly #streamRequests: StreamRequests;
   /** How many connections are still to be closed after their next response. */
   #closesPending = 0;
 
   constructor(
     answer: RequestListener,
-    tls: ListenerTls | null,
-    patience: ClientTimeouts,
-    maxStreams: number,
-    arrivals: Arrivals,
-    handOver: HandOver | null = null,
+    tls: TlsPem | null,
+    timeouts: ClientTimeouts,
+    admission: StreamAdmission,
   ) {
-    this.#timeouts = patience;
-    this.#maxConnections = mostConnections(maxStreams);
-    this.#handOver = handOver;
-    this.#arrivals = arrivals;
-    this.newcomers = new Newcomers(maxStreams, arrivals);
-    const handler = this.newcomers.before(answer);
-    this.http1 = createHttp1(
-      {
-        keepAliveTimeout: patience.keepAliveMs,
-        headersTimeout: patience.headersMs,
-        requestTimeout: patience.requestMs,
-        connectionsCheckingInterval: patience.lookEveryMs,
-        noDelay: true,
-        shouldUpgradeCallback: isUpgrade,
-      },
-      (request, response) => {
-        // Without this listener, an idle live stream would time out too.
-        response.on("timeout", closeIfStalled);
-        if (this.#closesPending > 0) {
-          this.#closesPending--;
-          response.setHeader("connection", "close");
-        }
-        handler(request, response);
-      },
-    );
+    this.#timeouts = timeouts;
+    this.#streamRequests = new StreamRequests(admission);
+    const handler = this.#streamRequests.before(answer);
+    const handleHttp1: RequestListener = (request, response) => {
+      if (this.#closesPending > 0) {
+        this.#closesPending--;
+        response.setHeader("connection", "close");
+      }
+      handler(request, response);
+    };
+    this.http1 = createHttp1(timeouts, handleHttp1, { shouldUpgradeCallback: isUpgrade });
     takeUpgrades(this.http1, handler);
-    this.http1.timeout = patience.takesNothingMs;
-    // This server never listens itself. The event starts its check for slow requests.
-    this.http1.emit("listening");
     this.#http2 = createHttp2(http2Options, handler as unknown as Http2Listener);
     this.#http2.on("session", (session: ServerHttp2Session) => this.#watch(session));
     this.#http2.on("sessionError", ignore);
     this.#tls = tls === null ? null : this.#createTlsServer(tls);
   }
 
-  #createTlsServer(tls: ListenerTls): TlsServer {
+  #createTlsServer(tls: TlsPem): TlsServer {
     const options = {
       ...tls,
       ALPNProtocols: ["h2", "http/1.1"],
-      minVersion: "TLSv1.2" as const,
+      minVersion: minTlsVersion,
       handshakeTimeout: this.#timeouts.firstByteMs,
-    };
+    } satisfies TlsOptions;
     const server = createTls(options, (socket: TLSSocket) => {
-      this.keep(socket);
+      socket.on("error", ignore);
       (socket.alpnProtocol === "h2" ? this.#http2 : this.http1).emit("connection", socket);
     });
     server.on("tlsClientError", ignore);
     return server;
   }
 
-  /** @param address "host:port". @returns the bound address. @throws NodeJS.ErrnoException */
-  async listen(address: string): Promise<string> {
-    const host = hostOf(address);
-    const port = Number(address.slice(address.lastIndexOf(":") + 1));
-    // A client may half-close after its request and still gets the response.
-    const options = { noDelay: true, allowHalfOpen: true, ...keepAlive };
-    // A socket that is handed over must not have been read from.
-    const pauseOnConnect = this.#handOver !== null;
-    const server = createTcp({ ...options, pauseOnConnect }, (socket) => {
-      this.#arrivals.note();
-      if (this.#handOver?.(socket) !== true) this.#accept(socket);
-    });
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ port, host, backlog }, () => {
-        server.off("error", reject);
-        resolve();
-      });
-    });
-    server.on("error", ignore);
-    server.maxConnections = this.#maxConnections;
-    this.#ports.push(server);
-    const bound = server.address();
-    const boundPort = typeof bound === "object" && bound !== null ? bound.port : port;
-    return `${host.includes(":") ? `[${host}]` : host}:${boundPort}`;
-  }
-
   /** New connections use the new certificate. */
-  rotate(tls: ListenerTls): void {
+  rotate(tls: TlsPem): void {
     this.#tls?.setSecureContext(tls);
-  }
-
-  /** A connection that another process has accepted. */
-  take(socket: Socket): void {
-    socket.allowHalfOpen = true;
-    this.#accept(socket);
   }
 
   /**
@@ -174,23 +101,9 @@ export class Listeners {
     this.#closesPending = connections;
   }
 
-  #accept(socket: Socket): void {
-    this.keep(socket);
+  accept(socket: Socket): void {
     if (this.#tls === null) this.#sniff(socket);
     else this.#tls.emit("connection", socket);
-  }
-
-  /** The number of open connections. */
-  get connections(): number {
-    // With TLS each connection has two entries: the TCP socket and the TLS socket.
-    return this.#tls === null ? this.#sockets.size : Math.ceil(this.#sockets.size / 2);
-  }
-
-  /** Tracks a socket so that `destroy` closes it. */
-  keep(socket: Socket): void {
-    this.#sockets.add(socket);
-    socket.on("close", () => this.#sockets.delete(socket));
-    socket.on("error", ignore);
   }
 
   #sniff(socket: Socket): void {
@@ -212,7 +125,8 @@ export class Listeners {
       socket.off("timeout", stop);
       socket.off("end", stop);
       if (alike) this.#http2.emit("connection", socket);
-      else this.newcomers.connection(socket, held, () => this.http1.emit("connection", socket));
+      else
+        this.#streamRequests.connection(socket, held, () => this.http1.emit("connection", socket));
     };
     socket.once("readable", look);
   }
@@ -233,7 +147,7 @@ export class Listeners {
     this.#sessions.add(session);
     session.on("stream", (stream) => {
       streams++;
-      stream.setTimeout(this.#timeouts.takesNothingMs, () => {
+      stream.setTimeout(this.#timeouts.stalledMs, () => {
         // Rust clients treat CANCEL as a normal end.
         if (stream.writableLength > 0) stream.close(constants.NGHTTP2_INTERNAL_ERROR);
       });
@@ -249,27 +163,15 @@ export class Listeners {
     session.on("error", ignore);
   }
 
-  /** Stops accepting connections and closes the idle ones. */
-  stopListening(): void {
-    for (const port of this.#ports) port.close();
+  closeIdle(): void {
     this.http1.closeIdleConnections();
     for (const session of this.#sessions) session.close();
   }
 
-  /** Closes all remaining connections. */
+  /** Ends all sessions. The listener closes their sockets. */
   destroy(): void {
-    this.newcomers.stop();
     for (const session of this.#sessions) session.destroy();
-    for (const socket of this.#sockets) socket.destroy();
     // Stops its timeout checks. `close` reports an error because the server never listened.
     this.http1.close(ignore);
   }
-}
-
-function closeIfStalled(socket: Socket): void {
-  if (socket.writableLength > 0) socket.destroy();
-}
-
-function ignore(): void {
-  // A failed connection is the client's problem; its requests end with it.
 }

@@ -1,112 +1,93 @@
 /** A node's HTTP server: listening, routing and shutdown. */
 import { statusOf } from "../api-error.ts";
-import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import type { ClientService } from "../../service/client-service.ts";
-import { ConcurrencyLimit } from "../../service/concurrency-limit.ts";
-import { whyNotListen } from "../../config/listen-guard.ts";
-import type { Shortage } from "../../config/memory.ts";
 import type { ApiConfig } from "../../config/node-config.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeMetrics } from "../../observe/metrics.ts";
-import { type MetricsServer, startMetricsServer } from "../../observe/metrics-server.ts";
 import { noSpans, type Spans } from "../../observe/spans.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Access } from "../../service/permissions.ts";
 import type { ApiContext } from "../api-context.ts";
 import { admit, readBrowserToken } from "./admission.ts";
-import { Arrivals } from "../streams/arrivals.ts";
 import { BodyReader } from "../body/body-reader.ts";
-import { type HandOver, Listeners, type ListenerTls } from "./protocol-sniffer.ts";
+import { apiListener } from "./listeners.ts";
+import { ProtocolSniffer } from "./protocol-sniffer.ts";
 import { unbuffered } from "../streams/line-stream.ts";
-import { whyForeign, withCors } from "./cors.ts";
+import { withCors } from "./cors.ts";
 import { answerEarly, isUnderWay } from "./early-answer.ts";
 import { asTold, errorEvent, errorHeaders, errorText, refuseBroken } from "./error-answer.ts";
 import { callerOf, jsonType } from "../exchange.ts";
-import { type ClientTimeouts, usualTimeouts } from "./client-timeouts.ts";
+import { type ClientTimeouts, defaultTimeouts } from "../../front/client-timeouts.ts";
 import { noCompilers } from "../routes/openapi.ts";
 import { mistyped, queryOf } from "../routes/request-options.ts";
 import { addRoutes, methodsOf, shortRoutes } from "../routes/routes.ts";
 import { StatementReader } from "../body/statement-reader.ts";
 import { fastPath } from "./fast-path.ts";
-import { SharedLimits } from "./shared-limits.ts";
-import { Turns } from "../streams/write-slicer.ts";
+import { SharedLimits } from "../../front/shared-limits.ts";
+import type { FrontEnd } from "../../front/front-end.ts";
+import { readPem, type TlsPem } from "../../front/server-tls.ts";
+import { StreamAdmission } from "../../front/stream-admission.ts";
+import { connectionLimit, TcpListener, type TcpOptions } from "../../front/tcp-listener.ts";
+import { TaskQueue } from "../../process/time-slice.ts";
 
 export interface ApiOptions {
   readonly service: ClientService;
   readonly config: ApiConfig;
   readonly log: Logger;
   readonly metrics: NodeMetrics;
-  /** Where /metrics is served as well, without tokens. */
-  readonly metricsAddr?: string | null;
   readonly spans?: Spans;
   readonly patience?: Partial<ClientTimeouts>;
   /** Passes connections to other processes; returns false for one that this process must serve. */
-  readonly handOver?: HandOver;
+  readonly handOver?: TcpOptions["handOver"];
   /** If set, the server does not listen. Another process supplies the certificate and the connections (`take`). */
-  readonly handed?: { readonly tls: ListenerTls | null };
+  readonly handed?: { readonly tls: TlsPem | null };
 }
 
-export interface ApiServer {
-  /** "host:port" of each address that it listens on, with the ports that it got. */
-  readonly addresses: readonly string[];
-  /** Where /metrics is served without tokens; null: nowhere. */
-  readonly metricsAddress: string | null;
+export interface ApiServer extends FrontEnd {
   /** The number of requests whose bodies are still arriving. */
   readonly bodiesArriving: number;
   readonly limits: SharedLimits;
-  /** Sets what is refused for lack of memory. */
-  short(shortage: Shortage): void;
   /** A connection that another process has accepted. */
   take(socket: Socket): void;
   /** Closes this many connections after their next response, so that their clients reconnect. */
   closeAfterAnswer(connections: number): void;
-  /** New connections see the certificate that is in the files now. @throws ListenError */
-  reloadTls(files: { readonly certFile: string; readonly keyFile: string }): void;
-  takeTls(next: ListenerTls): void;
   /** The certificate and key for new connections; null for plain HTTP. */
-  readonly tls: ListenerTls | null;
-  /** Refuses new requests, ends live streams with a last line, and waits up to `graceMs` for running requests. */
-  close(graceMs: number): Promise<void>;
+  readonly tls: TlsPem | null;
 }
-
-/** The API cannot be served as it is configured: one line that says what to change. */
-export class ListenError extends Error {
-  override name = "ListenError";
-}
-
-/** How often a closing server checks whether all requests are answered. */
-const closingEveryMs = 20;
 
 /** @throws ListenError */
 export async function startApi(options: ApiOptions): Promise<ApiServer> {
   const { config, service } = options;
-  const refusal = whyNotListen(config);
-  if (refusal !== null) throw new ListenError(refusal);
-  const patience = { ...usualTimeouts, ...options.patience };
-  const arrivals = new Arrivals();
-  let made: Listeners | null = null;
+  const patience = { ...defaultTimeouts, ...options.patience };
+  let made: ProtocolSniffer | null = null;
+  const tcp = new TcpListener({
+    maxConnections: connectionLimit(config.maxStreams),
+    accept: (socket) => made?.accept(socket),
+    // A client may half-close after its request and still gets the response.
+    allowHalfOpen: true,
+    handOver: options.handOver,
+  });
   const ctx: ApiContext = {
     service,
     config,
     lingering: { bodyLimitBytes: config.bodyLimitBytes, lingerMs: patience.lingerMs },
     statements: new StatementReader(),
     bodies: new BodyReader({ config, running: service.running, patience }),
-    streams: new ConcurrencyLimit(config.maxStreams, "live streams"),
     live: new Set(),
-    turns: new Turns(arrivals),
+    writes: new TaskQueue(),
     metrics: options.metrics,
     spans: options.spans ?? noSpans,
     log: options.log,
-    keep: (socket) => made?.keep(socket),
-    letIn: (...newcomer) => made?.newcomers.stream(...newcomer),
-    takesNothingMs: patience.takesNothingMs,
+    keep: (socket) => tcp.keep(socket),
+    admission: new StreamAdmission(config.maxStreams),
+    stalledMs: patience.stalledMs,
     stopping: false,
   };
   const { handed } = options;
-  let tls = handed === undefined ? config.tls && readTls(config.tls) : handed.tls;
+  const listener = apiListener(config);
+  let tls = handed === undefined ? listener.tls && readPem(listener.tls) : handed.tls;
   const app = fastify({
     bodyLimit: config.bodyLimitBytes,
     exposeHeadRoutes: true,
@@ -116,18 +97,14 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     clientErrorHandler: (error, socket) => refuseBroken(error, socket),
     serverFactory: (handler) => {
       const answer = withCors(config.corsOrigins, fastPath(ctx, shortRoutes, handler));
-      made = new Listeners(answer, tls, patience, config.maxStreams, arrivals, options.handOver);
+      made = new ProtocolSniffer(answer, tls, patience, ctx.admission);
       return made.http1;
     },
   });
-  const listeners = made as Listeners | null;
-  if (listeners === null) throw new Error("fastify asked for no server");
+  const sniffer = made as ProtocolSniffer | null;
+  if (sniffer === null) throw new Error("fastify did not call its server factory");
   await addHandlers(app, ctx);
-  const { streams } = ctx;
-  const takeTls = (next: ListenerTls): void => {
-    listeners.rotate(next);
-    tls = next;
-  };
+  const { streams } = service;
   ctx.metrics.watchOpen(() => {
     let queuedBytes = 0;
     for (const stream of ctx.live) queuedBytes += stream.queuedBytes;
@@ -137,17 +114,16 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     running: service.running,
     streams,
     bodies: ctx.bodies,
-    listeners,
+    listeners: tcp,
   });
-  const addresses = handed === undefined ? await listen(listeners, config.addrs) : [];
-  const metricsServer = await serveMetrics(options).catch((error: unknown) => {
-    listeners.stopListening();
-    listeners.destroy();
+  try {
+    if (handed === undefined) await tcp.listen(listener);
+  } catch (error) {
+    sniffer.destroy();
     throw error;
-  });
+  }
   return {
-    addresses,
-    metricsAddress: metricsServer?.address ?? null,
+    addresses: tcp.addresses,
     get bodiesArriving() {
       return ctx.bodies.arriving;
     },
@@ -156,77 +132,27 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
       limits.short(shortage);
       if (shortage === "requests") ctx.statements.endIdle();
     },
-    take: (socket) => listeners.take(socket),
-    closeAfterAnswer: (connections) => listeners.closeAfterAnswer(connections),
-    reloadTls: (files) => {
-      if (config.tls !== null) takeTls(readTls(files));
+    take: (socket) => tcp.take(socket),
+    closeAfterAnswer: (connections) => sniffer.closeAfterAnswer(connections),
+    reloadTls: (pem) => {
+      sniffer.rotate(pem);
+      tls = pem;
     },
     get tls() {
       return tls;
     },
-    takeTls,
     close: async (graceMs) => {
       ctx.stopping = true;
-      listeners.stopListening();
+      sniffer.closeIdle();
       const why = new ServiceError("shutting_down", "the node is being stopped");
       for (const stream of ctx.live) stream.end(why);
-      // Stream resets are sent in the next turn, and are lost if the connection closes first.
-      await sleep(closingEveryMs);
-      const until = performance.now() + graceMs;
-      while (service.running.inside > 0 && performance.now() < until) {
-        await sleep(closingEveryMs);
-      }
-      await metricsServer?.close();
-      listeners.destroy();
+      await tcp.close(graceMs, () => service.running.inside > 0);
+      ctx.admission.stop();
+      sniffer.destroy();
       await app.close();
       ctx.statements.close();
     },
   };
-}
-
-async function listen(listeners: Listeners, addresses: readonly string[]): Promise<string[]> {
-  const bound: string[] = [];
-  try {
-    for (const address of addresses) bound.push(await listeners.listen(address));
-    return bound;
-  } catch (error) {
-    listeners.stopListening();
-    listeners.destroy();
-    throw listenError("the API", addresses[bound.length] as string, error);
-  }
-}
-
-async function serveMetrics(options: ApiOptions): Promise<MetricsServer | null> {
-  const { config, metricsAddr, metrics, service } = options;
-  if (metricsAddr === undefined || metricsAddr === null) return null;
-  try {
-    return await startMetricsServer(metricsAddr, service.node, metrics, (headers) =>
-      whyForeign(headers, config.corsOrigins),
-    );
-  } catch (error) {
-    throw listenError("/metrics", metricsAddr, error);
-  }
-}
-
-const listenReasons: Readonly<Record<string, string>> = {
-  EADDRINUSE: "the port is in use; stop what uses it, or choose another",
-  EADDRNOTAVAIL: "this machine has no such address",
-  EACCES: "it takes a privilege that this process lacks; choose a port above 1023",
-  ENOTFOUND: "there is no such host",
-};
-
-/** @param error of a listening socket. */
-export function listenError(what: string, address: string, error: unknown): ListenError {
-  const { code = "", message } = error as NodeJS.ErrnoException;
-  return new ListenError(`${what} cannot listen on ${address}: ${listenReasons[code] ?? message}`);
-}
-
-function readTls({ certFile, keyFile }: { certFile: string; keyFile: string }): ListenerTls {
-  try {
-    return { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
-  } catch (error) {
-    throw new ListenError(`the API's certificate cannot be read: ${(error as Error).message}`);
-  }
 }
 
 async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void> {

@@ -98,7 +98,7 @@ class LiveStream implements Ending {
     head: () => object = () => ({}),
   ) {
     this.#head = head;
-    ctx.streams.enter();
+    ctx.service.streams.enter();
     this.#ctx = ctx;
     reply.hijack();
     this.#lines = new LineStream(reply.raw, withMarks, () => this.#leave());
@@ -156,7 +156,7 @@ class LiveStream implements Ending {
   #leave(): void {
     if (!this.#ctx.live.delete(this)) return;
     this.#held.release();
-    this.#ctx.streams.leave();
+    this.#ctx.service.streams.leave();
     if (this.#timer !== null) clearImmediate(this.#timer);
     this.#stop?.();
     this.#stop = null;

@@ -52,7 +52,7 @@ export function shareStreams(ctx: ApiContext, request: FastifyRequest, reply: Fa
   const heartbeatMs = heartbeatOf(queryOf(request)) ?? usualHeartbeatMs;
   const asked = byWebSocket ? [] : jsonBody(request, openings);
   const { principal, token } = callerOf(request);
-  const { takesNothingMs } = ctx;
+  const { stalledMs } = ctx;
   const response = reply.raw;
   let shared: SharedStreams | null = null;
   const closed = (): void => shared?.close();
@@ -61,14 +61,14 @@ export function shareStreams(ctx: ApiContext, request: FastifyRequest, reply: Fa
   response.emit("close");
   response.removeAllListeners("finish");
   ctx.metrics.answered("/v1/streams", 200, reply.elapsedTime / 1000);
-  const socket = byWebSocket ? openWebSocket(response, takesNothingMs, closed) : null;
+  const socket = byWebSocket ? openWebSocket(response, stalledMs, closed) : null;
   if (byWebSocket && socket === null) return;
   const outlet =
     socket ??
     openAnswer(response, {
       headers: { "content-type": ndjson, ...unbuffered, ...withMarks },
       framing: "lines",
-      takesNothingMs,
+      stalledMs,
       closed,
       taken: ctx.keep,
     });
@@ -101,7 +101,7 @@ class SharedStreams implements Ending {
     this.#unused = setTimeout(() => {
       if (this.#streams.size === 0)
         this.end(new ServiceError("request_timeout", "no stream is open"));
-    }, ctx.takesNothingMs);
+    }, ctx.stalledMs);
     ctx.live.add(this);
     this.#held = ctx.service.hold(caller, "token");
     const { signal } = this.#held;
@@ -188,7 +188,9 @@ class SharedStreams implements Ending {
   #inTurn<T>(bytes: number, begin: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const group = `streams of ${this.#caller.principal?.name}`;
-      this.#ctx.letIn(group, bytes, () => Promise.resolve().then(begin).then(resolve, reject));
+      this.#ctx.admission.stream(group, bytes, () =>
+        Promise.resolve().then(begin).then(resolve, reject),
+      );
     });
   }
 

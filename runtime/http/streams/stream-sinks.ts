@@ -7,7 +7,7 @@ import { constants, type Http2ServerResponse } from "node:http2";
 import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { Form } from "./live-lines.ts";
-import { watchForStall } from "./stalled-stream.ts";
+import { watchForStall } from "../../front/stalled-client.ts";
 import { takeSocket } from "./detached-socket.ts";
 
 export interface Outlet {
@@ -27,7 +27,7 @@ export interface AnswerOptions {
   readonly headers: Readonly<Record<string, string>>;
   readonly framing: Form["framing"];
   /** A client that reads nothing for this long is disconnected. */
-  readonly takesNothingMs: number;
+  readonly stalledMs: number;
   /** Called when the client is gone. */
   readonly closed: () => void;
   /** Called with the socket if it was detached from the HTTP server. */
@@ -37,14 +37,14 @@ export interface AnswerOptions {
 /** Sends the headers at once, because clients wait for them even when there is no data yet. */
 export function openAnswer(
   response: ServerResponse,
-  { headers, framing, takesNothingMs, closed, taken }: AnswerOptions,
+  { headers, framing, stalledMs, closed, taken }: AnswerOptions,
 ): Outlet {
   if (response.req.httpVersionMajor >= 2) {
     response.writeHead(200, headers);
     response.flushHeaders();
     response.on("close", closed);
     const outlet = new StreamOutlet(response as unknown as Http2ServerResponse, framing);
-    watchForStall(outlet.out, takesNothingMs, () => outlet.break(null));
+    watchForStall(outlet.out, stalledMs, () => outlet.break(null));
     return outlet;
   }
   // No keep-alive: another request on this connection would have to wait for the stream to end.
@@ -55,7 +55,7 @@ export function openAnswer(
   if (free !== null) taken(free);
   (free ?? response).on("close", closed);
   const outlet = new SocketOutlet(free ?? (socket as Socket), { framing, chunked });
-  watchForStall(outlet.out, takesNothingMs, () => outlet.break(null));
+  watchForStall(outlet.out, stalledMs, () => outlet.break(null));
   return outlet;
 }
 

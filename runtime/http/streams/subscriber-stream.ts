@@ -23,7 +23,7 @@ export interface FollowerOptions {
 }
 
 export class Follower implements Ending {
-  readonly #ctx: Pick<ApiContext, "streams" | "live" | "turns">;
+  readonly #ctx: Pick<ApiContext, "service" | "live" | "writes">;
   readonly #options: FollowerOptions;
   #outlet: Outlet | null = null;
   #followed: LiveSubscription | null = null;
@@ -40,8 +40,8 @@ export class Follower implements Ending {
   last = 0;
 
   /** @throws ServiceError if there are too many live streams. */
-  constructor(ctx: Pick<ApiContext, "streams" | "live" | "turns">, options: FollowerOptions) {
-    ctx.streams.enter();
+  constructor(ctx: Pick<ApiContext, "service" | "live" | "writes">, options: FollowerOptions) {
+    ctx.service.streams.enter();
     ctx.live.add(this);
     this.#ctx = ctx;
     this.#options = options;
@@ -87,7 +87,7 @@ export class Follower implements Ending {
   /** @returns a promise if the client is behind; it resolves once the client catches up or disconnects. */
   write(bytes: Buffer): void | Promise<void> {
     const { most, least, ofAll } = bufferedBytes;
-    const share = Math.min(most, Math.max(least, ofAll / this.#ctx.streams.inside));
+    const share = Math.min(most, Math.max(least, ofAll / this.#ctx.service.streams.inside));
     return this.#write(bytes, share, this.id);
   }
 
@@ -96,19 +96,19 @@ export class Follower implements Ending {
     return this.#write(bytes, 0, `rows of ${this.id}`);
   }
 
-  /** @param most how many bytes may be buffered before the client counts as behind. @param group see `Turns` */
+  /** @param most how many bytes may be buffered before the client counts as behind. @param group see `TaskQueue` */
   #write(bytes: Buffer, most: number, group: string): void | Promise<void> {
     const out = this.#outlet?.out;
     if (out === undefined || this.#isOver) return;
     this.#heartbeat?.refresh();
-    if (this.#waiting === null && this.#ctx.turns.take()) {
+    if (this.#waiting === null && this.#ctx.writes.take()) {
       out.write(bytes);
       return out.writableLength > most ? flushed(out) : undefined;
     }
     if (this.#waiting !== null) this.#waiting.push(bytes);
     else {
       this.#waiting = [bytes];
-      this.#ctx.turns.wait(() => this.#writeWaiting(), group);
+      this.#ctx.writes.defer(() => this.#writeWaiting(), group);
     }
     this.#waitingBytes += bytes.length;
     // Waiting for a turn is not the client's fault, and a crowd's changes are shared in memory.
@@ -170,7 +170,7 @@ export class Follower implements Ending {
     if (this.#heartbeat !== null) clearTimeout(this.#heartbeat);
     this.#followed?.stop();
     this.#ctx.live.delete(this);
-    this.#ctx.streams.leave();
+    this.#ctx.service.streams.leave();
   }
 }
 

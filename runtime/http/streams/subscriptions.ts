@@ -259,12 +259,12 @@ async function follow(
   response.removeAllListeners("finish");
   let outlet: Outlet | null = null;
   if (!follower.isOver) {
-    if (byWebSocket) outlet = openWebSocket(response, ctx.takesNothingMs, leave);
+    if (byWebSocket) outlet = openWebSocket(response, ctx.stalledMs, leave);
     else {
       outlet = openAnswer(response, {
         headers: headersOf(found, byEvents),
         framing: byEvents ? "events" : "lines",
-        takesNothingMs: ctx.takesNothingMs,
+        stalledMs: ctx.stalledMs,
         closed: leave,
         taken: ctx.keep,
       });

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import { ServerResponse } from "../../process/node-http.ts";
 import type { Form } from "./live-lines.ts";
 import type { Outlet } from "./stream-sinks.ts";
-import { watchForStall } from "./stalled-stream.ts";
+import { watchForStall } from "../../front/stalled-client.ts";
 
 /** The part of the `ws` package that is used here. */
 interface WebSocket {
@@ -64,13 +64,13 @@ export function wantsWebSocket(request: IncomingMessage): boolean {
 }
 
 /**
- * @param takesNothingMs a client that reads nothing for this long is disconnected.
+ * @param stalledMs a client that reads nothing for this long is disconnected.
  * @param closed called when the client is gone.
  * @returns null if the handshake was invalid; the client has already been sent an error.
  */
 export function openWebSocket(
   response: ServerResponse,
-  takesNothingMs: number,
+  stalledMs: number,
   closed: () => void,
 ): MessageOutlet | null {
   const { req: request } = response;
@@ -82,7 +82,7 @@ export function openWebSocket(
   let outlet: MessageOutlet | null = null;
   server.handleUpgrade(request, socket, head, (opened) => {
     opened.on("error", () => socket.destroy());
-    watchForStall(socket, takesNothingMs, () => socket.destroy());
+    watchForStall(socket, stalledMs, () => socket.destroy());
     socket.on("close", closed);
     outlet = new MessageOutlet(socket, opened);
   });

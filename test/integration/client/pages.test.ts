@@ -89,14 +89,14 @@ describe.each([
     const all = [follow(client, "SELECT k FROM kv"), follow(client, "SELECT id FROM secret")];
     const seen = () => all.map((one) => one.seen);
     await expect.poll(seen).toEqual([[], []]);
-    served.api.reloadTokens([{ ...rights, read: ["kv"] }]);
+    served.reloadTokens([{ ...rights, read: ["kv"] }]);
     all.push(
       follow(client, "SELECT count(*) FROM secret"),
       follow(pageOf(served), "SELECT k FROM kv"),
     );
     await expect.poll(seen).toEqual([[], "forbidden", "forbidden", "unauthorized"]);
     await expect(client.updates("secret").next()).rejects.toMatchObject({ status: 403 });
-    served.api.reloadTokens([{ ...rights, hash: createToken().hash }]);
+    served.reloadTokens([{ ...rights, hash: createToken().hash }]);
     await expect.poll(() => all[0]?.seen).toBe("unauthorized");
   });
 
@@ -213,9 +213,7 @@ describe("/v1/streams", () => {
     expect(await codeOf(served, "{")).toBe("bad_json");
     expect(await codeOf(served, '{"open":0}')).toBe("bad_shape");
     expect(await codeOf(served, opening, opening)).toBe("bad_parameter");
-    expect(await codeOf(await start({}, undefined, { takesNothingMs: 500 }))).toBe(
-      "request_timeout",
-    );
+    expect(await codeOf(await start({}, undefined, { stalledMs: 500 }))).toBe("request_timeout");
     expect((await overHttp1(served, { path: "/v1/streams" })).status).toBe(400);
     expect((await overHttp1(served, posted("/v1/streams", []))).status).toBe(422);
   });

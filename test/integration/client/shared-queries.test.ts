@@ -56,7 +56,7 @@ describe("components that show one query", () => {
     const sql = "SELECT v FROM kv";
     const store = queryStore(client, sql, sql, {});
     const leave = store.subscribe(() => {});
-    const allow = (...read: string[]) => served.api.reloadTokens([{ ...rights, read }]);
+    const allow = (...read: string[]) => served.reloadTokens([{ ...rights, read }]);
     const well = { rows: [{ v: 1 }], error: null, isConnected: true };
     await expect.poll(() => store.state().error).toMatchObject({ code: "forbidden" });
     allow("kv");

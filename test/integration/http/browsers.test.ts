@@ -233,7 +233,7 @@ describe("an EventSource that loses its right", () => {
       open(served, { path, headers: { accept: "text/event-stream" }, events: true });
     const stream = await listen();
     for (let i = 0; i < 3; i++) await stream.next();
-    served.api.reloadTokens([{ ...token, read: [] }]);
+    served.reloadTokens([{ ...token, read: [] }]);
     expect(await stream.next()).toMatchObject({ id: "", data: { code: "forbidden" } });
     expect((await listen()).status).toBe(403);
   });
@@ -300,7 +300,7 @@ describe("a WebSocket", () => {
     const status = await overHttp1(served, { path: `/v1/status?access_token=${secret.token}` });
     expect(status.status).toBe(401);
     for (let i = 0; i < 2; i++) await byProtocol.next();
-    served.api.reloadTokens([{ ...token, read: [] }]);
+    served.reloadTokens([{ ...token, read: [] }]);
     expect(await byProtocol.next()).toMatchObject({ code: "forbidden" });
     expect(await byProtocol.closed).toBe(1008);
   });

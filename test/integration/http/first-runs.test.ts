@@ -43,7 +43,7 @@ describe("a client that waits for its first rows", () => {
         watch: () => fetch(`${served.url}/v1/updates/kv`, { method: "POST", headers }),
       }[method]();
       await expect.poll(() => calls.length).toBe(1);
-      served.api.reloadTokens([{ ...rights, read: [] }]);
+      served.reloadTokens([{ ...rights, read: [] }]);
       expect((await answer).status).toBe(403);
       release();
       await subscribe(served, {}, token);

@@ -35,7 +35,7 @@ describe("rights of what waits or goes on", () => {
     const served = await start();
     const trace = new Lines(await open(served, "GET", "/v1/trace", undefined, authorization));
     expect(await trace.next()).toMatchObject({ trace: 1 });
-    served.api.reloadTokens(tokens);
+    served.reloadTokens(tokens);
     expect(await trace.next()).toMatchObject({ k: "error", error: expect.any(String), code });
     expect(await trace.next()).toBeNull();
     await until(() => !served.node.trace.active);
@@ -46,7 +46,7 @@ describe("rights of what waits or goes on", () => {
     const rows = await open(served, "POST", "/v1/queries?timeout=0", endless, authorization);
     // Its reader waits for the client, which has taken nothing yet.
     await until(() => served.node.rowsRead > 10_000);
-    served.api.reloadTokens(tokens);
+    served.reloadTokens(tokens);
     await until(() => served.node.openQueries === 0);
     let text = "";
     for await (const part of rows.setEncoding("utf8")) text += part as string;
@@ -65,7 +65,7 @@ describe("rights of what waits or goes on", () => {
       };
       const answer = overHttp1(served, posted("/v1/queries", "SELECT * FROM a", { authorization }));
       await until(() => waits);
-      served.api.reloadTokens(tokens);
+      served.reloadTokens(tokens);
       expect(lines(await answer)).toMatchObject([{ code }]);
     },
   );
@@ -82,7 +82,7 @@ describe("rights of what waits or goes on", () => {
       const served = await start();
       const answer = later(served, "SELECT * FROM a");
       await until(() => served.node.openWaits === 1);
-      served.api.reloadTokens(tokens);
+      served.reloadTokens(tokens);
       expect(lines(await answer)).toMatchObject([{ code }]);
     },
   );
@@ -134,7 +134,7 @@ describe("rights of what waits or goes on", () => {
     await trace.next();
     const answer = later(served, "SELECT 7 FROM a");
     await until(() => served.node.openWaits === 1);
-    served.api.reloadTokens([team(["*"])]);
+    served.reloadTokens([team(["*"])]);
     served.node.migrate([...tables, board("b")]);
     await served.node.transact({
       statements: [{ sql: "INSERT INTO a VALUES (1, 1)", parameters: [] }],
@@ -157,7 +157,7 @@ describe("rights of what waits or goes on", () => {
         `POST ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\nauthorization: ${authorization}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n${body.slice(0, 5)}`,
       );
       await new Promise((resolve) => setTimeout(resolve, 50));
-      served.api.reloadTokens([other]);
+      served.reloadTokens([other]);
       socket.write(body.slice(5));
       let told = "";
       for await (const part of socket) told += String(part);

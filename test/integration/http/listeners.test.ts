@@ -7,7 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type PeerCertificate } from "node:tls";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ListenError, startApi } from "../../../runtime/http/server/server.ts";
+import { ListenError } from "../../../runtime/front/listener.ts";
+import { readPem } from "../../../runtime/front/server-tls.ts";
+import { metricsListener } from "../../../runtime/http/server/listeners.ts";
+import { startMetricsServer } from "../../../runtime/http/server/metrics-server.ts";
+import { startApi } from "../../../runtime/http/server/server.ts";
 import { PatinaClient } from "../../../runtime/client/client.ts";
 import { silentLog } from "../../../runtime/observe/logger.ts";
 import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
@@ -59,16 +63,17 @@ describe("the address for metrics", () => {
       config,
       log: silentLog,
       metrics,
-      metricsAddr: "127.0.0.1:0",
     });
-    const answer = await fetch(`http://${api.metricsAddress}/metrics`);
+    const own = await startMetricsServer(metricsListener("127.0.0.1:0"), node, metrics, []);
+    const answer = await fetch(`http://${own.addresses[0]}/metrics`);
     expect([answer.status, await answer.text()]).toEqual([
       200,
       expect.stringContaining("patina_gaps 0\n"),
     ]);
-    expect((await fetch(`http://${api.metricsAddress}/v1/status`)).status).toBe(404);
+    expect((await fetch(`http://${own.addresses[0]}/v1/status`)).status).toBe(404);
     expect((await fetch(`http://${api.addresses[0] ?? ""}/metrics`)).status).toBe(401);
     await api.close(0);
+    await own.close(0);
     metrics.close();
     node.close();
   });
@@ -210,7 +215,7 @@ describe("TLS", () => {
     expect(await commonName(address)).toBe("first");
     put(await make("second"));
     expect(await commonName(address)).toBe("first");
-    api.reloadTls(files);
+    api.reloadTls(readPem({ setting: "api.tls", ...files }));
     expect(await commonName(address)).toBe("second");
     put(first);
   });

@@ -1,18 +1,11 @@
 /** SQL that nobody may send, and an API that asks nobody for a token. */
 import { describe, expect, test } from "vitest";
-import { ListenError, startApi } from "../../../runtime/http/server/server.ts";
-import { createToken } from "../../../runtime/rights/token.ts";
-import { silentLog } from "../../../runtime/observe/logger.ts";
-import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
-import { defaultConfig, json, overHttp1, posted, server, serviceOf } from "./served.ts";
-import { SmallNode } from "./small-node.ts";
+import { json, overHttp1, posted, server } from "./served.ts";
 
 const schema = [
   "CREATE TABLE public (id INTEGER PRIMARY KEY NOT NULL, v)",
   "CREATE TABLE secret (id INTEGER PRIMARY KEY NOT NULL, v)",
 ];
-
-const tokens = [{ name: "boss", hash: createToken().hash, read: [], write: [], admin: true }];
 
 describe("dangerous SQL", () => {
   const start = server({}, schema);
@@ -178,27 +171,6 @@ describe("without tokens", () => {
     expect(await as("[::1]:8080")).toBe(200);
     expect(await as("rebound.example.org:8080")).toBe(421);
     expect(await as("localhost.example.org")).toBe(421);
-  });
-
-  test("it refuses to listen elsewhere, unless that is meant", async () => {
-    const node = new SmallNode(schema);
-    const metrics = new NodeMetrics();
-    const begin = (config: typeof defaultConfig) =>
-      startApi({ service: serviceOf(node, config, metrics), config, log: silentLog, metrics });
-    try {
-      const config = { ...defaultConfig, addrs: ["127.0.0.1:0", "0.0.0.0:0"] };
-      const refused = begin(config);
-      await expect(refused).rejects.toThrow(ListenError);
-      await expect(refused).rejects.toThrow(/0\.0\.0\.0:0.*token.*open = true/);
-      const open = await begin({ ...config, open: true });
-      expect(open.addresses).toHaveLength(2);
-      await open.close(0);
-      const guarded = await begin({ ...config, tokens });
-      await guarded.close(0);
-    } finally {
-      metrics.close();
-      node.close();
-    }
   });
 });
 

@@ -82,7 +82,7 @@ describe("tokens", () => {
     const late = token("late", { read: ["public"] });
     const as = (secret: string) => ({ authorization: `Bearer ${secret}` });
     expect(await status(served, "/v1/status", as(late.secret))).toBe(401);
-    served.api.reloadTokens([late.config]);
+    served.reloadTokens([late.config]);
     expect(await status(served, "/v1/status", as(late.secret))).toBe(200);
     expect(await status(served, "/v1/status", as(reader.secret))).toBe(401);
   });
@@ -94,7 +94,7 @@ describe("tokens", () => {
     const revoked = await watch(reader.secret);
     const kept = await watch(boss.secret);
     expect([await revoked.next(), await kept.next()]).toEqual([{ ready: true }, { ready: true }]);
-    served.api.reloadTokens([boss.config]);
+    served.reloadTokens([boss.config]);
     expect(await revoked.next()).toEqual({ error: "the token was revoked", code: "unauthorized" });
     expect(await revoked.next()).toBeNull();
     expect(served.node.memberWatchers).toBe(1);
@@ -104,7 +104,7 @@ describe("tokens", () => {
   test("without its last token an API that others reach answers nobody, on loopback everybody", async () => {
     const far = await start({ addrs: ["0.0.0.0:0"] });
     const near = await start();
-    for (const { api } of [far, near]) api.reloadTokens([]);
+    for (const served of [far, near]) served.reloadTokens([]);
     const port = far.address.split(":")[1] ?? "";
     const answer = await fetch(`http://127.0.0.1:${port}/v1/status`, {
       headers: { authorization: `Bearer ${boss.secret}` },

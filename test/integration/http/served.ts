@@ -6,12 +6,14 @@ import {
 } from "node:http";
 import { connect, type IncomingHttpHeaders as Http2Headers } from "node:http2";
 import { afterEach, vi } from "vitest";
-import type { ClientTimeouts } from "../../../runtime/http/server/client-timeouts.ts";
+import type { ClientTimeouts } from "../../../runtime/front/client-timeouts.ts";
 import { ClientService } from "../../../runtime/service/client-service.ts";
 import type { ApiConfig } from "../../../runtime/config/node-config.ts";
 import { silentLog } from "../../../runtime/observe/logger.ts";
 import { NodeMetrics } from "../../../runtime/observe/metrics.ts";
 import type { Spans } from "../../../runtime/observe/spans.ts";
+import { mayBeOpen } from "../../../runtime/front/listener.ts";
+import { apiListener } from "../../../runtime/http/server/listeners.ts";
 import { ApiFront } from "../../../runtime/workers/api-front.ts";
 import { SmallNode } from "./small-node.ts";
 
@@ -34,6 +36,8 @@ export interface Served {
   readonly api: ApiFront;
   readonly address: string;
   readonly url: string;
+  /** As a reload of the configuration does. */
+  readonly reloadTokens: (tokens: ApiConfig["tokens"]) => void;
 }
 
 export const defaultConfig: ApiConfig = {
@@ -51,7 +55,13 @@ export const defaultConfig: ApiConfig = {
 };
 
 export function serviceOf(node: SmallNode, config: ApiConfig, metrics: NodeMetrics): ClientService {
-  return new ClientService({ node, config, denied: () => metrics.refused("right") });
+  const denied = (): void => metrics.refused("right");
+  return new ClientService({
+    node,
+    config,
+    mayBeOpen: mayBeOpen([apiListener(config)], config.open),
+    denied,
+  });
 }
 
 export const kv = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v)";
@@ -99,7 +109,11 @@ export function server(
       await vi.waitUntil(() => workers.up === all.workers, { timeout: 30_000, interval: 10 });
     }
     const address = api.addresses[0] as string;
-    const served = { node, service, api, address, url: `http://${address}`, metrics };
+    const reloadTokens = (tokens: ApiConfig["tokens"]): void => {
+      service.reloadTokens(tokens);
+      api.reload({ api: { tokens }, log: { level: "warn" } });
+    };
+    const served = { node, service, api, address, url: `http://${address}`, metrics, reloadTokens };
     started.push(served);
     return served;
   };

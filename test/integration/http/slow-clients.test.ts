@@ -56,7 +56,7 @@ describe.each(ways)("%s", (_way, cert) => {
     headersMs: 200,
     bodyByteMs: 200,
     keepAliveMs: 200,
-    lookEveryMs: 50,
+    checkEveryMs: 50,
   };
 
   test("half the headers and half a body are 408, and the connection ends", async () => {

@@ -184,7 +184,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
       body: all,
     });
     for (let i = 0; i < 2; i++) await stream.next();
-    served.api.reloadTokens([{ ...token, read: [] }]);
+    served.reloadTokens([{ ...token, read: [] }]);
     expect(await stream.next()).toMatchObject({
       error: expect.stringContaining("may not read kv"),
     });
@@ -221,7 +221,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
   });
 
   test("are broken off where a client takes nothing for long", async () => {
-    const served = await start({}, undefined, { takesNothingMs: 200 });
+    const served = await start({}, undefined, { stalledMs: 200 });
     await write(served, "INSERT INTO kv VALUES ('a', hex(zeroblob(10000000)))");
     const stream = await subscribe(served);
     stream.pause();
@@ -231,7 +231,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
   });
 
   test("are broken off where a client stops reading after a long silence", async () => {
-    const served = await start({}, undefined, { takesNothingMs: 200 });
+    const served = await start({}, undefined, { stalledMs: 200 });
     const stream = await subscribe(served);
     await stream.next();
     await new Promise((resolve) => setTimeout(resolve, 300));
@@ -280,7 +280,7 @@ describe("live queries over HTTP/1.1", () => {
     const path = "/v1/subscriptions";
     const stream = await open(served, { method: "POST", path, headers, body: all });
     stream.pause();
-    served.api.reloadTokens([{ ...token, read: [] }]);
+    served.reloadTokens([{ ...token, read: [] }]);
     const before = process.getActiveResourcesInfo().filter((one) => one === "TCPSocketWrap").length;
     await served.api.close(0);
     const after = () =>

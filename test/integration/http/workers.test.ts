@@ -124,7 +124,7 @@ describe("two workers", () => {
       );
     for (const { status } of await twice(ask)) expect(status).toBe(200);
     const tokens = [{ ...token, name: "b", hash: other.hash }];
-    api.reloadTokens(tokens);
+    served.reloadTokens(tokens);
     await api.settled();
     for (const { status } of await twice(ask)) expect(status).toBe(401);
   });

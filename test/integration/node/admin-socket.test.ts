@@ -36,6 +36,7 @@ async function served(path = join(folder(), "run", "admin.sock")) {
   // The rights of the file are enough, whatever the tokens.
   const tokens = [{ name: "one", hash, read: [], write: [], admin: false }];
   const service = new ClientService({
+    mayBeOpen: true,
     node,
     config: { ...defaultConfig, tokens },
     denied: () => {},

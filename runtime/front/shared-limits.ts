@@ -4,9 +4,8 @@
  * pay nothing extra. A burst that hits several processes in one turn can exceed a limit, because each admits requests
  * that the others do not know of yet.
  */
-import type { Shortage } from "../../config/memory.ts";
-import type { ConcurrencyLimit } from "../../service/concurrency-limit.ts";
-import type { BodyReader } from "../body/body-reader.ts";
+import type { Shortage } from "../config/memory.ts";
+import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 
 /** The usage of one process, or the sum over several. */
 export interface Counts {
@@ -55,10 +54,24 @@ export function areSame(a: Counts, b: Counts): boolean {
 
 const laterMs = 50;
 
+/** Request data that clients are still sending, or that is held in memory. */
+export interface RequestBodies {
+  /** How many are still arriving. */
+  readonly moving: number;
+  readonly heldBytes: number;
+  /** Whether the other processes must learn of changes at once. */
+  readonly isNear: boolean;
+  /** Set while the node has no memory for more. */
+  isShort: boolean;
+  /** The usage of the other processes. */
+  elsewhere: { bodies: number; bytes: number };
+  changed: () => void;
+}
+
 export interface LimitedParts {
   readonly running: ConcurrencyLimit;
   readonly streams: ConcurrencyLimit;
-  readonly bodies: BodyReader;
+  readonly bodies: RequestBodies;
   readonly listeners: { readonly connections: number };
 }
 

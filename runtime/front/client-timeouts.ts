@@ -1,4 +1,4 @@
-/** How long the API waits for its clients, all in ms. */
+/** How long a front end waits for its clients, all in ms. */
 export interface ClientTimeouts {
   /** For the first byte of a connection, and for the handshake of TLS. */
   readonly firstByteMs: number;
@@ -11,21 +11,21 @@ export interface ClientTimeouts {
   /** For the next request on a connection. */
   readonly keepAliveMs: number;
   /** For a client to read any of a pending response. */
-  readonly takesNothingMs: number;
+  readonly stalledMs: number;
   /** For more of an unwanted body, from a client that has already been answered. */
   readonly lingerMs: number;
   /** How often to check for HTTP/1.1 headers and requests that have timed out. */
-  readonly lookEveryMs: number;
+  readonly checkEveryMs: number;
 }
 
-export const usualTimeouts: ClientTimeouts = {
+export const defaultTimeouts: ClientTimeouts = {
   firstByteMs: 30_000,
   headersMs: 60_000,
   bodyByteMs: 30_000,
   requestMs: 300_000,
   // Longer than load balancers and client pools usually keep a connection, so that they close it first.
   keepAliveMs: 75_000,
-  takesNothingMs: 60_000,
+  stalledMs: 60_000,
   lingerMs: 5_000,
-  lookEveryMs: 15_000,
+  checkEveryMs: 15_000,
 };

@@ -1,7 +1,6 @@
 /** Writing to thousands at once leaves room for others between. */
 import { expect, test } from "vitest";
-import { Arrivals } from "../../../../runtime/http/streams/arrivals.ts";
-import { Turns } from "../../../../runtime/http/streams/write-slicer.ts";
+import { TaskQueue } from "../../../../runtime/process/time-slice.ts";
 
 function workFor(ms: number): void {
   const until = performance.now() + ms;
@@ -9,7 +8,7 @@ function workFor(ms: number): void {
 }
 
 test("what takes long is done in many turns, in order, and nothing is lost", async () => {
-  const turns = new Turns(new Arrivals());
+  const turns = new TaskQueue();
   const done: string[] = [];
   let others = 0;
   const other = (): void => {
@@ -24,7 +23,7 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
         done.push(`${round}${i}`);
       };
       if (turns.take()) write();
-      else turns.wait(write, "one");
+      else turns.defer(write, "one");
     }
   }
   expect(done.length).toBeLessThan(300);
@@ -36,16 +35,16 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
 });
 
 test("a few are written to at once", () => {
-  const turns = new Turns(new Arrivals());
+  const turns = new TaskQueue();
   expect(Array.from({ length: 10 }, () => turns.take())).toEqual(Array(10).fill(true));
 });
 
 test("LQ09: a write to one client does not wait for a crowd of another group", async () => {
-  const turns = new Turns(new Arrivals());
+  const turns = new TaskQueue();
   const done: string[] = [];
   turns.take();
-  for (let i = 0; i < 500; i++) turns.wait(() => done.push("crowd"), "crowd");
-  turns.wait(() => done.push("one"), "one");
+  for (let i = 0; i < 500; i++) turns.defer(() => done.push("crowd"), "crowd");
+  turns.defer(() => done.push("one"), "one");
   await expect.poll(() => done.length).toBe(501);
   expect(done.indexOf("one")).toBe(1);
 });

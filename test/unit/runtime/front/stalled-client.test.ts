@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { watchForStall } from "../../../../runtime/http/streams/stalled-stream.ts";
+import { watchForStall } from "../../../../runtime/front/stalled-client.ts";
 
 /** Like Node's sockets, it skips an expiry if a write has advanced since the last one. */
 class Out extends EventEmitter {

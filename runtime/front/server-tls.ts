@@ -1,0 +1,61 @@
+/** A front end's certificate: reading it, replacing it, and starting TLS on a connection that is already open. */
+import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
+import { ListenError, type ListenerTls } from "./listener.ts";
+import { ignore } from "./tcp-listener.ts";
+
+export interface TlsPem {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export const minTlsVersion = "TLSv1.2";
+
+/** Reads the files and checks that the key belongs to the certificate. @throws ListenError */
+export function readPem({ setting, certFile, keyFile }: ListenerTls): TlsPem {
+  try {
+    const pem = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
+    // OpenSSL takes an empty text for no certificate, and would then fail every handshake.
+    if (pem.cert === "" || pem.key === "") throw new Error("a file is empty");
+    createSecureContext(pem);
+    return pem;
+  } catch (error) {
+    const what = `could not load certificate "${certFile}" with key "${keyFile}"`;
+    throw new ListenError("certificate", `${setting}: ${what}: ${(error as Error).message}`);
+  }
+}
+
+export class ServerTls {
+  #context!: SecureContext;
+
+  constructor(pem: TlsPem) {
+    this.reload(pem);
+  }
+
+  /** New handshakes use this certificate. */
+  reload(pem: TlsPem): void {
+    this.#context = createSecureContext({ ...pem, minVersion: minTlsVersion });
+  }
+
+  /**
+   * Starts TLS, on a new connection or after a plaintext request for it. Remove the socket's `data` listeners first, and
+   * discard no input: plaintext that followed the request must be refused, or it could pass for encrypted input.
+   * @param protocols for ALPN. @returns null if the handshake fails or times out; the connection is then closed.
+   */
+  secure(socket: Socket, timeoutMs: number, protocols?: string[]): Promise<TLSSocket | null> {
+    if (socket.destroyed) return Promise.resolve(null);
+    const alpn = protocols === undefined ? {} : { ALPNProtocols: protocols };
+    const secured = new TLSSocket(socket, {
+      isServer: true,
+      secureContext: this.#context,
+      ...alpn,
+    });
+    const timer = setTimeout(() => secured.destroy(), timeoutMs).unref();
+    // Node.js leaves it to the owner of the socket to close it after a TLS error.
+    secured.on("error", ignore).on("_tlsError", () => secured.destroy());
+    return new Promise<TLSSocket | null>((resolve) => {
+      secured.once("secure", () => resolve(secured)).once("close", () => resolve(null));
+    }).finally(() => clearTimeout(timer));
+  }
+}

@@ -1,0 +1,23 @@
+/**
+ * The front ends that a node can run. The agent, `patina config check` and `patina doctor` all read this list, so a
+ * front end's server code is imported only when it starts.
+ */
+import type { FrontEndKind } from "../front/front-end.ts";
+import { apiListener, metricsListener } from "../http/server/listeners.ts";
+import type { ApiFront } from "../workers/api-front.ts";
+
+export const httpApi: FrontEndKind<ApiFront> = {
+  listener: ({ api }) => apiListener(api),
+  start: async (...given) => (await import("../workers/api-front.ts")).startApiFront(...given),
+};
+
+const prometheus: FrontEndKind = {
+  listener: ({ telemetry: { prometheusAddr } }) =>
+    prometheusAddr === null ? null : metricsListener(prometheusAddr),
+  start: async (listener, { service, metrics, config }) => {
+    const { startMetricsServer } = await import("../http/server/metrics-server.ts");
+    return startMetricsServer(listener, service.node, metrics, config.api.corsOrigins);
+  },
+};
+
+export const frontEndKinds: readonly FrontEndKind[] = [httpApi, prometheus];
