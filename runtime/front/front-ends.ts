@@ -98,7 +98,7 @@ export class FrontEnds {
 
   /** Resolves once a reload is in effect in all front ends. */
   async settled(): Promise<void> {
-    await Promise.all([...this.#running.values()].map((front) => front.settled?.()));
+    await Promise.all([...this.#running.values()].map(async (front) => front.settled?.()));
   }
 
   /** Sets what is refused for lack of memory. */

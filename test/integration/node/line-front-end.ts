@@ -42,7 +42,7 @@ export async function startLines(
     };
     let rest = "";
     socket.on("data", (chunk) => {
-      const lines = `${rest}${chunk}`.split("\n");
+      const lines = `${rest}${String(chunk)}`.split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) {
         answer(line).catch(({ code }: ServiceError) => {

@@ -98,7 +98,14 @@ async function served(kinds = [lines()], api: Partial<ApiConfig> = {}, bound?: B
     metrics.close();
     node.close();
   });
-  await fronts.start({ service, catalog: null, log: silentLog, metrics, spans: noSpans, collected: null });
+  await fronts.start({
+    service,
+    catalog: null,
+    log: silentLog,
+    metrics,
+    spans: noSpans,
+    collected: null,
+  });
   const address = fronts.running(kinds[0] as FrontEndKind)?.addresses[0] as string;
   const dial = (): Socket => connect(portOf(address), "127.0.0.1").on("error", () => {});
   const client = () => clientOn(dial());
