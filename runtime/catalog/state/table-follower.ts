@@ -4,7 +4,7 @@
  */
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeService, TableChange } from "../../service/node-service.ts";
-import { TimeSlice } from "../../service/time-slice.ts";
+import { TimeSlice } from "../../process/time-slice.ts";
 import type { CatalogState } from "./catalog-state.ts";
 import type { TableReader } from "./table-reader.ts";
 
