@@ -9,6 +9,7 @@ import { forgetPushes } from "../core/gossip/push-memo.ts";
 import type { Identity } from "../core/swim/identity.ts";
 import { traceFormat } from "../core/trace/trace-event.ts";
 import { isCalm, sameDataSinceUs } from "./calm.ts";
+import { CatalogRun } from "./catalog/catalog-run.ts";
 import type { CheckName } from "./check/check.ts";
 import {
   anyLevel,
@@ -161,7 +162,12 @@ export class Run {
     const whole = options.measure === true ? { fromMs: 0, toMs: scenario.durationMs } : undefined;
     const span = scenario.window ?? whole;
     if (span !== undefined) this.world.meter = new WindowMeter(this.world, span);
-    const others = [this.#module, this.world.meter].filter((check) => check !== null);
+    const isChecked = checks?.includes("catalog") ?? true;
+    const catalog =
+      scenario.catalog === undefined
+        ? null
+        : new CatalogRun(this.world, scenario.catalog, rng.fork("catalog"), isChecked);
+    const others = [this.#module, this.world.meter, catalog].filter((check) => check !== null);
     this.world.checks = [...this.#suite.checks, ...others];
     this.#guarded(() => this.#begin());
   }

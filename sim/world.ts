@@ -430,6 +430,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const { code, error } = failure;
     this.writes.failed++;
     this.errors.add(failure, node.name, t);
+    if (task?.type === "work") task.done(false);
     if (task?.type !== "sql") return;
     // A client's failure is traced as its answer.
     if (task.done === undefined) this.trace.write({ t, k: "fail", n: node.n, code, error });
@@ -535,7 +536,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   #rebuild(node: SimNode, { of: peer, disk: snapshot, heads }: Image): void {
-    for (const check of this.checks) check.dying?.(node, "lost");
+    for (const check of this.checks) check.dying?.(node, "lost", true);
     this.#boots[node.n] = -1;
     node.adopt(snapshot);
     node.statePending = false;

@@ -29,6 +29,7 @@ export const builtInChecks = [
   "quiescence",
   "waits",
   "snapshots",
+  "catalog",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];
@@ -62,8 +63,8 @@ export interface Check {
   noticed?(node: SimNode, notice: Notice): void;
   /** A message that a node is about to handle. */
   received?(packet: Packet): void;
-  /** Called while the node's store is still open. */
-  dying?(node: SimNode, fate: DiskFate | "left"): void;
+  /** Called while the node's store is still open. @param isRebuild a snapshot replaces its replicated tables */
+  dying?(node: SimNode, fate: DiskFate | "left", isRebuild?: boolean): void;
   /** Called before a node carries its writes over to a snapshot. @returns what to call afterwards */
   rebuilding?(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void;
   booted?(node: SimNode): void;

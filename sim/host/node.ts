@@ -299,6 +299,7 @@ export class SimNode extends Host {
     if (chunks.length === 0) this.loop.spend(spent);
     else this.handle({ type: "committed", chunks, summary }, spent);
     if (task.type === "sql") task.done?.(outcome);
+    else if (task.type === "work") task.done(true);
   }
 
   /** Applies the canary table versions whose delay is over. */

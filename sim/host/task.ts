@@ -4,6 +4,8 @@ import type { ClientStore, EachResult } from "../store-factory.ts";
 /** A client's transaction. `planned`: it follows from the scenario, and is not a random write. */
 export type Task =
   | { readonly type: "ops"; readonly ops: readonly Op[]; readonly planned?: boolean }
+  /** Of a machine beside the replica: its operations are worked out when its turn comes. */
+  | { readonly type: "work"; ops(): readonly Op[]; done(ok: boolean): void }
   | {
       readonly type: "sql";
       readonly statements: readonly unknown[];
@@ -29,5 +31,6 @@ export const notRun: TaskFailure = {
 /** Runs a transaction. The run has already checked that SQL tasks only reach a store that takes SQL. */
 export function runTask(store: Store, wallMs: number, task: Task): CommitOutcome {
   if (task.type === "ops") return store.commit(wallMs, task.ops);
+  if (task.type === "work") return store.commit(wallMs, task.ops());
   return (store as ClientStore).commitSql(wallMs, task.statements, task.each);
 }

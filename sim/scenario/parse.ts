@@ -1,5 +1,6 @@
 /** Parses a scenario file. An error is one line with the file, the key and how to fix it. */
 import { oddSignIn } from "../../core/base/confusables.ts";
+import { catalogSchema } from "../catalog/tables.ts";
 import {
   at,
   type JsonObject,
@@ -46,6 +47,7 @@ const keys = [
   "start",
   "seeds",
   "collect",
+  "catalog",
   "signed",
   "settings",
   "window",
@@ -102,7 +104,8 @@ function readScenario(json: unknown, file: string): Scenario {
     1,
     maxDurationMs,
   );
-  const { schema, tables } = readSchema(o["schema"] ?? defaultSchema, "schema");
+  const usualSchema = o["catalog"] === undefined ? defaultSchema : catalogSchema;
+  const { schema, tables } = readSchema(o["schema"] ?? usualSchema, "schema");
   const nodeCount = nodes.length + countJoins(o["faults"]);
   const faults = readFaults(o["faults"], {
     durationMs,
@@ -137,6 +140,7 @@ function readScenario(json: unknown, file: string): Scenario {
     start: readOneOf(o["start"] ?? "cold", "start", ["cold", "warm"]),
     ...(o["seeds"] === undefined ? {} : { seeds: readSeeds(o["seeds"], nodes.length) }),
     ...(o["collect"] === undefined ? {} : { collect: readCollect(o["collect"]) }),
+    ...(o["catalog"] === undefined ? {} : { catalog: readCatalog(o["catalog"], schema) }),
     ...(o["signed"] === undefined ? {} : { signed: readBoolean(o["signed"], "signed") }),
     ...(settings === undefined ? {} : { settings }),
     ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
@@ -193,6 +197,16 @@ function readCollect(json: unknown): NonNullable<Scenario["collect"]> {
     ...(bytes === undefined
       ? {}
       : { snapshotBytes: readInteger(bytes, at("collect", "snapshotBytes"), 1, 1_000_000) }),
+  };
+}
+
+function readCatalog(json: unknown, schema: readonly string[]): NonNullable<Scenario["catalog"]> {
+  const o = readObject(json, "catalog", ["reapAfterMs", "ratePerSec"]);
+  if (!catalogSchema.every((table) => schema.includes(table)))
+    throw new ScenarioError("schema", "lacks the tables of the catalogue; leave the key out");
+  return {
+    reapAfterMs: readNumber(o["reapAfterMs"] ?? 2000, "catalog.reapAfterMs", 100, maxDurationMs),
+    ratePerSec: readNumber(o["ratePerSec"] ?? 5, "catalog.ratePerSec", 0.001, 10_000),
   };
 }
 

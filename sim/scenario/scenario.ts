@@ -37,6 +37,8 @@ export interface Scenario {
   readonly seeds?: readonly number[];
   /** How often the members agree on which tombstones to collect. If absent, they never do. */
   readonly collect?: CollectSpec;
+  /** Runs the service catalogue on every node. Its tables are the schema. */
+  readonly catalog?: CatalogSpec;
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
   /** Values of the protocol that differ from the profile's. */
@@ -115,6 +117,13 @@ export interface CollectSpec {
   readonly forgetAfterMs: number;
   /** The size of a snapshot on the network. If absent, one arrives whole after 100 ms. */
   readonly snapshotBytes?: number;
+}
+
+export interface CatalogSpec {
+  /** How long the rows of a dead node stay. */
+  readonly reapAfterMs: number;
+  /** Registrations, deregistrations and removals, at all nodes together. */
+  readonly ratePerSec: number;
 }
 
 export interface NetworkSpec {

@@ -85,6 +85,31 @@ export const nemesisScenarios: readonly BuiltIn[] = [
     }),
   },
   {
+    name: "catalog",
+    summary: "Services are registered and removed while nodes die, return and share a name.",
+    nodes: 4,
+    minNodes: 3,
+    build: (nodes) => ({
+      durationMs: 16_000,
+      ...troubled,
+      profile: "fast",
+      catalog: { reapAfterMs: 1000, ratePerSec: 4 },
+      faults: [
+        { kind: "join", atMs: 5000, name: "n0" },
+        { kind: "crash", atMs: 13_000, node: nodes - 1, stays: true },
+        {
+          kind: "random",
+          fromMs: 1500,
+          toMs: 16_000,
+          everyMs: 1500,
+          kinds: ["partition", "link", "crash", "pause", "clock", "leave"],
+        },
+        { kind: "random", fromMs: 2500, toMs: 16_000, everyMs: 6000, kinds: ["crash", "branch"] },
+      ],
+      collect: { everyMs: 1500, forgetAfterMs: 2000 },
+    }),
+  },
+  {
     name: "everything",
     summary:
       "Faults of every kind, while operators change the schema and members let go of deleted rows.",

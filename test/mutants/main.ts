@@ -62,6 +62,7 @@ const checkNames: Readonly<Record<BuiltInCheck, true>> = {
   quiescence: true,
   waits: true,
   snapshots: true,
+  catalog: true,
 };
 
 function readArguments() {
