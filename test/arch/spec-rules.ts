@@ -4,6 +4,7 @@ import type { Token } from "./tokens.ts";
 
 /** Rooms of the core whose behaviour the rule book lays down. */
 export const protocolRooms = [
+  "catalog",
   "clock",
   "crdt",
   "gossip",

@@ -1,5 +1,6 @@
 /** All mutants, in the order in which they are hunted. */
 import { bookMutants, gossipMutants, storeMutants, syncMutants } from "./list-data.ts";
+import { catalogMutants } from "./list-catalog.ts";
 import { collectMutants } from "./list-collect.ts";
 import { mergeMutants } from "./list-merge.ts";
 import { regionMutants } from "./list-regions.ts";
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...regionMutants,
   ...waitMutants,
   ...snapshotMutants,
+  ...catalogMutants,
   ...swimMutants,
   ...wireMutants,
 ];

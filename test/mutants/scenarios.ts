@@ -4,6 +4,7 @@
  */
 import { drawScenario, randomSchemas } from "../../sim/random-schema/scenario.ts";
 import { parseScenario } from "../../sim/scenario/parse.ts";
+import { nemesisScenarios } from "../../sim/scenarios/nemesis.ts";
 import { regionScenarios } from "../../sim/scenarios/regions.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { shop } from "../seats/search.ts";
@@ -245,16 +246,18 @@ const json: Readonly<Record<string, object>> = {
   },
 };
 
+const builtIns = [...regionScenarios, ...nemesisScenarios.filter(({ name }) => name === "catalog")];
+
 export const scenarioNames: readonly string[] = [
   ...Object.keys(json),
   randomSchemas.name,
-  ...regionScenarios.map(({ name }) => name),
+  ...builtIns.map(({ name }) => name),
 ];
 
 /** @param seed decides where seeds have scenarios of their own. @throws Error when there is none of the name, or it is none the simulator takes. */
 export function mutantScenario(name: string, seed = "1"): Scenario {
   if (name === randomSchemas.name) return drawScenario(seed);
-  const builtIn = regionScenarios.find((one) => one.name === name);
+  const builtIn = builtIns.find((one) => one.name === name);
   const written = json[name] ?? builtIn?.build(builtIn.nodes);
   if (written === undefined) throw new Error(`no scenario ${name} for mutants`);
   const parsed = parseScenario({ name, ...written }, name);

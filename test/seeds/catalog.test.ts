@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { runScenario } from "../../sim/run.ts";
+import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
+
+const scenario = buildScenario(findBuiltIn("catalog") as BuiltIn);
+
+test("CA09: under the nemesis no living instance is lost, and no removed one returns", () => {
+  for (let n = 1; n <= 20; n++) {
+    const { violations, ok } = runScenario(scenario, { seed: `sweep/${n}` });
+    expect({ violations, ok }).toEqual({ violations: [], ok: true });
+  }
+});
