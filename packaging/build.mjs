@@ -16,9 +16,7 @@ const tools = {
 
 for (const tool of Object.values(tools)) {
   if (existsSync(join(root, "node_modules", tool))) continue;
-  process.stderr.write(
-    "patina: the package is built with tools that are not installed here; run npm ci first\n",
-  );
+  process.stderr.write("patina: the build tools are not installed; run npm ci first\n");
   process.exit(1);
 }
 rmSync(dist, { recursive: true, force: true });

@@ -45,7 +45,7 @@ try {
   const manifest = {
     name: "patina",
     version,
-    description: "The client of Patina, for programs that run no node",
+    description: "The Patina client, for programs that do not run a node",
     license,
     type: "module",
     exports: chosen,

@@ -8,7 +8,8 @@ const [leastMajor, leastMinor] = engines.node.replace(">=", "").split(".").map(N
 if (major < leastMajor || (major === leastMajor && minor < leastMinor)) {
   const least = `${leastMajor}.${leastMinor}`;
   process.stderr.write(
-    `patina: this is Node.js ${process.versions.node}; Patina needs ${least} or later: install it, and have it first in PATH\n`,
+    `patina: this is Node.js ${process.versions.node}; Patina needs ${least} or later: ` +
+      "install it and put it first in PATH\n",
   );
   process.exit(1);
 }
@@ -18,7 +19,9 @@ const program = programs
   .find((url) => existsSync(url));
 if (program === undefined) {
   process.stderr.write(
-    "patina: this installation has not been built, as happens with --ignore-scripts from a git address: install it with its scripts, or from what npm pack makes\n",
+    "patina: this installation has not been built, probably because it was installed from " +
+      "git with --ignore-scripts: reinstall it with scripts enabled, or from a tarball made " +
+      "by npm pack\n",
   );
   process.exit(1);
 }

@@ -85,7 +85,7 @@ export class ContinuousBackup {
     }
     const { version, node, cluster } = origin();
     const { target, credentialsFile, keepDays } = config;
-    let answer: BackupAnswer = { type: "failed", why: "the process that made it ended" };
+    let answer: BackupAnswer = { type: "failed", why: "the backup process exited" };
     this.#beganMs = performance.now();
     const child = new Child<BackupCommand, BackupAnswer>({
       script: new URL("./main.ts", import.meta.url),
@@ -104,7 +104,7 @@ export class ContinuousBackup {
       const before = workedMs;
       workedMs = child.workedMs() ?? Infinity;
       if (workedMs === Infinity || workedMs - before >= leastWorkMs) return;
-      const why = `it made no progress for ${stalledMs / 60_000} minutes; check that ${target} answers`;
+      const why = `no progress for ${stalledMs / 60_000} minutes; check that ${target} is reachable`;
       answer = { type: "failed", why };
       child.kill();
     }, stalledMs).unref();
@@ -127,7 +127,7 @@ export class ContinuousBackup {
       counts.backup_failing = 1;
       const ms = Math.min(this.#intervalMs, againMs * 2 ** Math.min(this.#failed - 1, 20));
       const { why } = answer;
-      log.warn({ why, againSeconds: Math.round(ms / 1000) }, "no backup could be made");
+      log.warn({ why, againSeconds: Math.round(ms / 1000) }, "backup failed");
       this.#schedule(ms);
       return;
     }
@@ -140,7 +140,7 @@ export class ContinuousBackup {
       counts.backup_duration_seconds = seconds;
       counts.backup_stored_bytes_total += storedBytes;
       counts.backups_total++;
-      log.info({ name, bytes, readBytes, storedBytes, seconds }, "a backup was made");
+      log.info({ name, bytes, readBytes, storedBytes, seconds }, "backup completed");
       counts.backup_damaged_packs_total += packs.length;
       if (packs.length > 0) {
         log.warn({ packs }, "earlier backups have damaged packs; the new backup does not use them");

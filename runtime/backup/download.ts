@@ -72,10 +72,11 @@ export async function download(
       const answer = await within(fetch(url, { headers, signal: stop.signal }), stop);
       if (answer.status >= 400 && answer.status < 500 && ![408, 429].includes(answer.status)) {
         const mend = mends[answer.status] ?? "check the address";
-        const what = `${place}: the server answers with ${answer.status}; ${mend}`;
+        const what = `${place}: the server returned status ${answer.status}; ${mend}`;
         throw new BackupError(answer.status === 404 ? "missing" : "refused", what);
       }
-      if (!answer.ok || answer.body === null) throw new Error(`it answers with ${answer.status}`);
+      if (!answer.ok || answer.body === null)
+        throw new Error(`the server returned status ${answer.status}`);
       // Starts over: the file has changed, or the server does not support ranges.
       if (answer.status !== 206) bytes = 0;
       validator = answer.headers.get("etag") ?? answer.headers.get("last-modified") ?? "";
@@ -102,14 +103,17 @@ export async function download(
       if (error instanceof BackupError) throw error;
       const { code, message, cause } = error as NodeJS.ErrnoException & { cause?: Error };
       if (code === "ENOSPC") {
-        throw new BackupError("failed", `${file}: the disk is full; make room and run this again`);
+        throw new BackupError(
+          "failed",
+          `${file}: the disk is full; free some space and run this again`,
+        );
       }
       why = (cause as NodeJS.ErrnoException | undefined)?.code ?? message;
     }
     // Compared with the furthest attempt, or a download that keeps starting over would never end.
     idle = bytes > mostBytes ? 0 : idle + 1;
     mostBytes = Math.max(mostBytes, bytes);
-    if (idle >= maxIdle) throw new BackupError("failed", `${place} cannot be fetched: ${why}`);
+    if (idle >= maxIdle) throw new BackupError("failed", `could not download ${place}: ${why}`);
     retrying(`${place}: ${why}; trying again`);
     await sleep(pauseMs * 2 ** idle);
   }
@@ -117,7 +121,7 @@ export async function download(
 
 /** Aborts the request if `work` takes too long. */
 async function within<T>(work: Promise<T>, stop: AbortController): Promise<T> {
-  const timer = setTimeout(() => stop.abort(new Error("it takes too long")), waitMs);
+  const timer = setTimeout(() => stop.abort(new Error("timed out")), waitMs);
   try {
     return await work;
   } finally {

@@ -93,7 +93,7 @@ async function refuseFullDisk(path: string, needed: number): Promise<void> {
   const free = bavail * bsize;
   if (free >= needed) return;
   const [wanted, there] = [Math.ceil(needed / 1e6), Math.floor(free / 1e6)];
-  const what = `${path} needs ${wanted} MB more, and ${there} MB are free; make room`;
+  const what = `${path} needs another ${wanted} MB, but only ${there} MB are free; free some space`;
   throw new BackupError("refused", what);
 }
 
@@ -171,5 +171,5 @@ export function contentOf(piece: Buffer, { digest }: Block, blockBytes: number):
 function explained(path: string, error: unknown): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (code !== "ENOSPC" && code !== "EDQUOT") return error;
-  return new BackupError("failed", `${path}: the disk is full; make room and run this again`);
+  return new BackupError("failed", `${path}: the disk is full; free some space and run this again`);
 }

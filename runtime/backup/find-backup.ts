@@ -88,7 +88,7 @@ export async function findBackup(target: Target, wish: BackupSelector): Promise<
   const found = whole.find(isDue);
   const unread = all.find((one) => one.head === null && isDue(one));
   if (unread !== undefined && unread.name > (found?.name ?? "")) {
-    const older = found === undefined ? "" : `. To take the older one, add --name ${found.name}`;
+    const older = found === undefined ? "" : `. To use the older one, add --name ${found.name}`;
     const what = `the newest backup, ${unread.name}, cannot be read: ${unread.why}${older}`;
     throw new BackupError("refused", what);
   }
@@ -159,7 +159,10 @@ function doubtAbout(found: ReadableBackup, earlier: readonly ReadableBackup[]): 
     `Add --name ${other.name} for that one, or --name ${found.name} for the newest`;
   const unrelated = earlier.find(({ head }) => beginsAnew(found.head, head));
   if (unrelated !== undefined) {
-    return `the newest backup has none of the writes of an earlier one: its node had started empty. ${choice(unrelated)}`;
+    return (
+      "the newest backup has none of the writes of an earlier one: its node had started with " +
+      `an empty database. ${choice(unrelated)}`
+    );
   }
   const last = lastReseed(due);
   const reseeded = due.find((one) => reseedOf(one) === last);
@@ -172,7 +175,12 @@ function regionMissedReseed(found: ReadableBackup, due: readonly ReadableBackup[
   const cluster = clusterText(found.head.cluster);
   const last = lastReseed(due.filter(({ head }) => clusterText(head.cluster) === cluster));
   if (last === reseedOf(found)) return null;
-  return `the newest backup of ${regionText(found.head.node.region)} is from before reseed ${last}, so the reseeded cluster would refuse a node restored from it. To join that cluster with the backup's regional rows, run patina reseed --join ${last} BACKUP; to take this backup whole, add --name ${found.name}`;
+  return (
+    `the newest backup of ${regionText(found.head.node.region)} is from before reseed ` +
+    `${last}, so the reseeded cluster would refuse a node restored from it. To join that ` +
+    `cluster with the backup's regional rows, run patina reseed --join ${last} BACKUP; to ` +
+    `restore the entire backup anyway, add --name ${found.name}`
+  );
 }
 
 function reseedOf({ head }: ReadableBackup): number | undefined {

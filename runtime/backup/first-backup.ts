@@ -35,6 +35,8 @@ export async function unrelatedBackup(
   if (earlier === undefined || authors.length > 0) return earlier?.name ?? null;
   throw new BackupError(
     "refused",
-    `the database is empty, but ${target.place} holds the backup ${earlier.name}; if this node has lost its data, stop it and run patina restore. Backups go on once it has data`,
+    `the database is empty, but ${target.place} holds the backup ${earlier.name}; if this ` +
+      "node has lost its data, stop it and run patina restore. Backups resume once it has " +
+      "data",
   );
 }

@@ -124,14 +124,14 @@ export class FolderTarget implements Target {
 }
 
 const mends: Readonly<Record<string, string>> = {
-  ENOENT: "it is not there; make it, or mount its disk",
-  ENOTDIR: "it is no folder",
-  EACCES: "permission denied; give the node's user the right",
-  EPERM: "permission denied; give the node's user the right",
+  ENOENT: "the folder does not exist; create it, or mount its disk",
+  ENOTDIR: "not a folder",
+  EACCES: "permission denied; give the node's user access to the folder",
+  EPERM: "permission denied; give the node's user access to the folder",
   EROFS:
     "the file system is read-only; under systemd, add the folder to ReadWritePaths= of the unit",
-  ENOSPC: "the disk is full; make room there",
-  EDQUOT: "the quota is used up; make room there",
+  ENOSPC: "the disk is full; free some space",
+  EDQUOT: "disk quota exceeded; free some space",
 };
 
 async function sizeOf(path: string): Promise<number | null> {

@@ -122,7 +122,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     snapshot.close();
     const goOn = (): void => {
       if (nowMs() - beganMs < longestRunMs) return;
-      throw new BackupError("failed", `${target.place} takes too long: the backup was given up`);
+      throw new BackupError("failed", `the backup to ${target.place} timed out`);
     };
     const storedBytes = await packs.store(target, goOn);
     const { name } = about.node;
@@ -159,7 +159,7 @@ async function confirm(target: Target, shelf: Shelf, name: string, bytes: number
   } catch (error) {
     if (!(error instanceof BackupError) || error.kind !== "missing") throw error;
   }
-  const what = `${target.place} accepted ${shelf}/${name}, but has not kept it whole`;
+  const what = `${target.place} accepted ${shelf}/${name}, but did not store it completely`;
   throw new BackupError("failed", `${what}, so there is no new backup; check the store`);
 }
 
@@ -332,7 +332,7 @@ class Packs {
     copyOwner(this.#database, this.#spool);
     const { bavail, blocks, bsize } = statfsSync(this.#spool);
     if (bavail * bsize - bytes < Math.min(blocks * bsize * leastFree, leastFreeBytes)) {
-      const why = `${this.#spool}: the disk is nearly full; make room, the backup is made again then`;
+      const why = `${this.#spool}: the disk is nearly full; free some space, and the backup will be retried`;
       throw new BackupError("failed", why);
     }
     writeGently(join(this.#spool, name), Buffer.concat(this.#pieces));

@@ -121,7 +121,7 @@ export async function readManifest(target: Target, name: string, bytes: number):
 function headEnd(target: Target, name: string, begin: Buffer): number {
   const [, version, length] = firstLine.exec(begin.toString("latin1", 0, firstLineBytes)) ?? [];
   if (version !== undefined && Number(version) > format) {
-    const what = `${target.place}/backups/${name} was made by a newer Patina; use that one`;
+    const what = `${target.place}/backups/${name} was made by a newer version of Patina; upgrade to read it`;
     throw new BackupError("refused", what);
   }
   if (length === undefined || Number(length) > maxHeadBytes) throw damaged(target, name);

@@ -28,8 +28,8 @@ const advices: readonly (readonly [RegExp, string])[] = [
     "the store does not know the access key; check it, the region and the endpoint. Temporary credentials need their session token",
   ],
   [/^SignatureDoesNotMatch$/, "check the secret access key"],
-  [/^RequestTimeTooSkewed$/, "set this machine's clock"],
-  [/^NoSuchBucket$/, "make the bucket, or name another"],
+  [/^RequestTimeTooSkewed$/, "correct this machine's clock"],
+  [/^NoSuchBucket$/, "create the bucket, or specify another"],
   [/^InvalidBucketName$/, "check the name of the bucket"],
   [/^KeyTooLong/, "use a shorter prefix"],
   [
@@ -44,10 +44,10 @@ const advices: readonly (readonly [RegExp, string])[] = [
     /^(AccountProblem|AllAccessDisabled|NotSignedUp)$/,
     "the account is disabled; ask the store's provider",
   ],
-  [/Quota|StorageFull/, "the store is full; make room there"],
+  [/Quota|StorageFull/, "the store is full; free some space there"],
   [
     /^NotImplemented$/,
-    "the store lacks a part of the S3 API that backups need; check the endpoint",
+    "the store does not implement a part of the S3 API that backups need; check the endpoint",
   ],
 ];
 
@@ -74,6 +74,6 @@ export function failureIn({ status, headers, body }: Answer, asked: string): S3F
     return { ...failure("refused", mend), region };
   }
   if (status === 401 || status === 403)
-    return failure("refused", "look at the credentials, and what they may do with the bucket");
-  return failure("refused", "look at the address, with its region and style");
+    return failure("refused", "check the credentials and their permissions on the bucket");
+  return failure("refused", "check the address, including its region and style");
 }

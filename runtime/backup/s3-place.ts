@@ -36,7 +36,7 @@ export function s3Place(
   credentialsFile: string | null,
 ): S3Place {
   const why = whyNotS3(target);
-  if (why !== null) throw new BackupError("refused", `the place for backups ${why}`);
+  if (why !== null) throw new BackupError("refused", `the backup target ${why}`);
   const url = new URL(target);
   const option = (key: string, ...names: readonly string[]): string | undefined =>
     url.searchParams.get(key) ?? names.map((name) => env[name]).find((text) => text);
@@ -44,7 +44,7 @@ export function s3Place(
   const region = option("region", "AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1";
   const told = option("endpoint", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
   if (told !== undefined && !isEndpoint(told)) {
-    throw new BackupError("refused", "AWS_ENDPOINT_URL is no http(s) URL");
+    throw new BackupError("refused", "AWS_ENDPOINT_URL is not an http(s) URL");
   }
   if (told === undefined && !/^[a-z0-9-]+$/i.test(region)) {
     throw new BackupError("refused", "the S3 region is not valid; write a name such as eu-west-1");
@@ -102,7 +102,7 @@ function credentialsOf(env: NodeJS.ProcessEnv, file: string | null): S3Credentia
     file === null
       ? "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
       : `${path} has no aws_access_key_id and aws_secret_access_key under [${wanted}]`;
-  throw new BackupError("refused", `there are no credentials for the S3 store: ${mend}`);
+  throw new BackupError("refused", `no S3 credentials found: ${mend}`);
 }
 
 function credentials(id: string, secret: string, token: string | undefined): S3Credentials {
@@ -119,7 +119,7 @@ function sectionOf(path: string, section: string, isNamed: boolean): ReadonlyMap
   } catch (error) {
     if (!isNamed) return said;
     const { code } = error as NodeJS.ErrnoException;
-    throw new BackupError("refused", `${path} with the credentials cannot be read: ${code}`);
+    throw new BackupError("refused", `could not read credentials file ${path}: ${code}`);
   }
   let within = false;
   for (const line of text.split(/\r?\n/)) {

@@ -85,7 +85,7 @@ export class S3Target implements Target {
       const { body } = await this.#send({ method: "GET", url, maxBytes: maxListBytes });
       const text = body.toString();
       if (!/<ListBucketResult[\s>]/.test(text) || !/<\/ListBucketResult>\s*$/.test(text)) {
-        throw new BackupError("failed", `${this.place}: what answers there is no S3 store`);
+        throw new BackupError("failed", `${this.place}: the endpoint is not an S3 store`);
       }
       for (const [, entry = ""] of text.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
         const name = (textOf(entry, "Key") ?? "").split("/").at(-1) ?? "";
@@ -96,7 +96,7 @@ export class S3Target implements Target {
       next = textOf(text, "NextContinuationToken");
       if (next === null) break;
     }
-    throw new BackupError("failed", `${this.place}: its list of ${shelf} has no end`);
+    throw new BackupError("failed", `${this.place}: the listing of ${shelf} does not end`);
   }
 
   async read(shelf: Shelf, name: string, from: number, length: number): Promise<Buffer> {
@@ -106,7 +106,7 @@ export class S3Target implements Target {
     const { status, body } = await this.#send({ method: "GET", url, headers, maxBytes: length });
     if (status === beyondEnd) return Buffer.alloc(0);
     if (status === 206 || from === 0) return body;
-    throw new BackupError("failed", `${this.place}: this store hands out no parts of files`);
+    throw new BackupError("failed", `${this.place}: the store does not support range requests`);
   }
 
   async write(shelf: Shelf, name: string, body: Buffer): Promise<void> {
@@ -184,8 +184,9 @@ export class S3Target implements Target {
   }
 
   #errorOf({ shown, kind, advice }: S3Failure): Error {
-    if (kind === "passing") return new PassingError(`the store cannot answer (${shown})`);
-    const what = kind === "missing" ? "it is not there" : `the store refuses (${shown}): ${advice}`;
+    if (kind === "passing") return new PassingError(`the store is unavailable (${shown})`);
+    const what =
+      kind === "missing" ? "not found" : `the store refused the request (${shown}): ${advice}`;
     return new BackupError(kind, `${this.place}: ${what}`);
   }
 }
@@ -196,9 +197,9 @@ function urlOf(shelf: Shelf, name: string): Request["url"] {
 
 /** Why no response came. Quotes nothing from the request. */
 function failureOf(error: unknown): PassingError {
-  if (error instanceof TooSlowError) return new TimeoutError("the store takes too long to answer");
+  if (error instanceof TooSlowError) return new TimeoutError("the request to the store timed out");
   if (error instanceof TooLongError)
-    return new PassingError("the store sends more than was asked for");
+    return new PassingError("the store sent more data than requested");
   const { code } = error as { code?: string };
   return new PassingError(`the store cannot be reached${code === undefined ? "" : ` (${code})`}`);
 }

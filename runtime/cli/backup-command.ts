@@ -40,7 +40,7 @@ export async function backupCommand(
   if (node !== null) removeLeftovers(node.dbPath);
   await withNode(flags, (client) => backUp(client, path, node), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ path }));
-  else terminal.print(`${path}: written; patina restore makes a new node from it`);
+  else terminal.print(`${path}: written; use patina restore to create a node from it`);
   return exitCodes.ok;
 }
 
@@ -75,7 +75,7 @@ function localNode(flags: BackupFlags): NodeHere | null {
 
 async function backUp(client: PatinaClient, path: string, node: NodeHere | null): Promise<void> {
   if (node !== null && !existsSync(dirname(path))) {
-    throw new CliError(exitCodes.failure, `${path}: its folder is not there; make it`);
+    throw new CliError(exitCodes.failure, `${path}: its folder does not exist; create it first`);
   }
   const mayMove = node !== null && !existsSync(path) && isWritable(dirname(path));
   if (!mayMove) {

@@ -29,7 +29,7 @@ function entriesOf(command: Command, path: string): Entry[] {
       word: option.long ?? option.short ?? "",
       about: option.description,
     })),
-    { word: "--help", about: "what there is" },
+    { word: "--help", about: "list commands and options" },
   ];
   const inner = command.commands.flatMap((sub) => {
     return entriesOf(sub, path === "" ? sub.name() : `${path} ${sub.name()}`);

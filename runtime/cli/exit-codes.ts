@@ -57,7 +57,7 @@ export function systemReason(error: unknown): string {
     case "EROFS":
       return "the file system is read-only";
     case "ENOSPC":
-      return "no space left";
+      return "no space left on device";
     default:
       return error instanceof Error ? (error.message.split("\n")[0] ?? "") : String(error);
   }

@@ -11,7 +11,9 @@ export function liveSources(what: string, list: string, token: string | undefine
     const address = text.trim();
     const url = URL.parse(address.includes("://") ? address : `http://${address}`);
     if (url === null || !/^https?:$/.test(url.protocol) || url.username !== "")
-      throw usageError(`${what} ${address}: not an address such as 127.0.0.1:8080`);
+      throw usageError(
+        `${what} ${address}: invalid address; expected host:port, such as 127.0.0.1:8080`,
+      );
     // A path that names no trace and no file is one under which a proxy serves the node.
     if (!/(?:trace|\.)[^/]*$/.test(url.pathname))
       url.pathname = url.pathname.replace(/\/?$/, "/v1/trace");

@@ -88,7 +88,9 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     const broken = error instanceof Error && error.name === "InvariantError";
     const story = error instanceof Error ? (error.stack ?? error.message) : String(error);
     process.stderr.write(
-      `patina: ${broken ? "a broken invariant, which is a bug" : "an unexpected error"}: ${escapeForTerminal(story)}\n`,
+      "patina: " +
+        `${broken ? "internal error (broken invariant), please report it" : "unexpected error"}: ` +
+        `${escapeForTerminal(story)}\n`,
     );
     return broken ? exitCodes.invariant : exitCodes.failure;
   }
@@ -100,15 +102,13 @@ export function buildProgram(done: Done): Command {
     "patina demo",
     "patina sim split-heal --seed 42",
   ])
-    .description(
-      "Replicated SQLite for fleets of machines, and the bench on which it is understood.",
-    )
+    .description("Replicated SQLite for fleets of machines, with a deterministic simulator.")
     .version(programVersion(), "--version", "print the version")
     .addHelpText("after", () => `\nManual: ${join(manualFolder(), "getting-started.md")}`)
     .exitOverride()
     // Options after a command's name are that command's own.
     .enablePositionalOptions()
-    .showHelpAfterError("(--help shows what there is)");
+    .showHelpAfterError("(use --help for usage)");
   for (const add of commands) add(program, done);
   return program;
 }

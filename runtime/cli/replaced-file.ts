@@ -20,7 +20,7 @@ export function keepOwner({ uid, gid }: Stats, fresh: string): boolean {
 }
 
 export function ownerWarning(path: string): string {
-  return `${path} has another owner or group now: check that the node's user can read it`;
+  return `${path} now has a different owner or group: check that the node's user can read it`;
 }
 
 function tryChown(path: string, uid: number, gid: number): boolean {

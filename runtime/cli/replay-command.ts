@@ -27,11 +27,11 @@ export async function replayCommand(
 ): Promise<ExitCode> {
   if (trace !== undefined) checkTrace(trace);
   if (flags.out !== undefined) {
-    if (trace === undefined) throw usageError("--out needs a trace to write");
+    if (trace === undefined) throw usageError("--out requires a trace file");
     assertWritable("--out", flags.out);
   }
   if (flags.live !== undefined && trace !== undefined)
-    throw usageError("--live needs no trace; give one or the other");
+    throw usageError("--live cannot be combined with a trace file");
   const live = flags.live === undefined ? null : liveSources("--live", flags.live, flags.token);
   try {
     terminal.progress("building the visualizer");
@@ -55,7 +55,7 @@ function checkTrace(trace: string): void {
   } catch (error) {
     throw usageError(`cannot read ${trace}: ${systemReason(error)}`);
   }
-  if (why !== null) throw usageError(`${trace} is no trace: ${why}`);
+  if (why !== null) throw usageError(`${trace} is not a trace: ${why}`);
 }
 
 function writePage(out: string, trace: string): void {
@@ -76,13 +76,13 @@ async function serve(
     server = await startReplayServer({ assets: readAssets(), trace, live, port, host });
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    const why = code === "EADDRINUSE" ? "it is in use" : systemReason(error);
+    const why = code === "EADDRINUSE" ? "address already in use" : systemReason(error);
     throw usageError(`cannot listen on ${host}, port ${port}: ${why}`);
   }
   terminal.print(json === true ? JSON.stringify({ url: server.url }) : server.url);
-  terminal.talk("Open it in a browser; Ctrl-C ends it.");
+  terminal.talk("Open it in a browser; press Ctrl-C to stop.");
   if (live?.token != null && !isLoopback(host))
-    terminal.talk(`Anybody who reaches ${host} can now follow these nodes with your token.`);
+    terminal.talk(`Anyone who can reach ${host} can now watch these nodes using your token.`);
   await new Promise<void>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => resolve());
   });

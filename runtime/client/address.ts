@@ -15,7 +15,11 @@ export function baseUrlOf(given: string): URL {
     !/^https?:$/.test(url.protocol) ||
     (isNumber && !place.includes(url.hostname))
   ) {
-    throw new PatinaError("bad_parameter", `${address} is no address such as 127.0.0.1:8080`, 0);
+    throw new PatinaError(
+      "bad_parameter",
+      `invalid address: ${address}; expected host:port, such as 127.0.0.1:8080`,
+      0,
+    );
   }
   if (url.search !== "" || url.hash !== "") {
     const why = `the address ${nameOf(url)} must not have a query string or a fragment`;

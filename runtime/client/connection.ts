@@ -71,7 +71,7 @@ export class Connection {
 
   constructor({ address, token, ca, fetch, stallTimeout = usualStallSeconds }: ConnectionOptions) {
     const [first, ...others] = (typeof address === "string" ? [address] : address).map(baseUrlOf);
-    if (first === undefined) throw new PatinaError("bad_parameter", "no address is given", 0);
+    if (first === undefined) throw new PatinaError("bad_parameter", "no address was given", 0);
     if (stallTimeout !== 0 && !(stallTimeout >= 1 && stallTimeout <= 3600)) {
       throw new PatinaError(
         "bad_parameter",
@@ -247,7 +247,7 @@ export class Connection {
     let patience = first;
     const stalled = (): PatinaError => {
       const error = new PatinaError("unreachable", `${nameOf(node)} has stopped answering`, 0, {
-        hint: "the node or the network hangs, or a proxy holds the response back",
+        hint: "the node or the network is stalled, or a proxy is buffering the response",
         mayHaveRun: true,
       });
       if (leaves) this.leave(node);
@@ -319,7 +319,7 @@ async function throwIfError(answer: Stream, node: URL): Promise<Stream> {
   if (/^text\/html\b/i.test(answer.header("content-type") ?? "")) {
     // Frees the connection.
     await textOf(answer);
-    throw notOfNode(answer.status, "the answer is a web page", nameOf(node));
+    throw notOfNode(answer.status, "the response is a web page", nameOf(node));
   }
   return answer;
 }

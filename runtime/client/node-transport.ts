@@ -21,9 +21,14 @@ export function nodeTransport(ca: string | readonly string[] | undefined): Trans
   if (ca === undefined && (bun !== undefined || deno !== undefined)) return null;
   if (load !== undefined) return new NodeTransport(load, ca);
   if (ca === undefined) return null;
-  throw new PatinaError("bad_parameter", "authorities of certificates cannot be named here", 0, {
-    hint: "leave out `ca`: browsers have authorities of their own; Node.js takes it from 20.16 on",
-  });
+  throw new PatinaError(
+    "bad_parameter",
+    "custom CA certificates are not supported in this environment",
+    0,
+    {
+      hint: "omit `ca`: browsers use their own trust store, and Node.js supports the option from 20.16",
+    },
+  );
 }
 
 class NodeTransport implements Transport {

@@ -29,7 +29,8 @@ export function parameterText(value: Parameter, name: string): string {
     case "number":
       return numberText(value, name);
     case "bigint":
-      if (!isInt64(value)) throw refused(name, `${value} is past 64 bits`, "send it as text");
+      if (!isInt64(value))
+        throw refused(name, `${value} does not fit in 64 bits`, "send it as text");
       return value.toString();
     case "object":
       return value === null ? "null" : objectText(value, name);
@@ -54,13 +55,14 @@ function objectText(value: Exclude<Parameter & object, null>, name: string): str
   if (ArrayBuffer.isView(value))
     return valueText(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
   if (value instanceof Date) {
-    if (Number.isNaN(value.getTime())) throw refused(name, "it is no valid date", "check it first");
+    if (Number.isNaN(value.getTime()))
+      throw refused(name, "it is an invalid date", "validate the date first");
     return JSON.stringify(value.toISOString());
   }
   if (isRealOnly(value)) return numberOfReal(value.real, name);
   if (!isPlain(value) && !("toJSON" in value)) {
     const kind = value.constructor?.name ?? "an object";
-    throw refused(name, `SQLite has no value for a ${kind}`, "send text, a number or bytes");
+    throw refused(name, `SQLite has no type for a ${kind}`, "send text, a number or bytes");
   }
   const text = jsonOf(value, name);
   // `toJSON` may return a plain string, as that of a URL does.
@@ -88,7 +90,7 @@ function jsonOf(value: object, name: string): string {
   } catch (error) {
     throw refused(name, (error as Error).message.split("\n")[0] ?? "", "send its JSON as text");
   }
-  throw refused(name, "it has no JSON", "send text, a number or bytes");
+  throw refused(name, "it cannot be converted to JSON", "send text, a number or bytes");
 }
 
 function isPlain(value: object): boolean {
@@ -100,10 +102,10 @@ function isPlain(value: object): boolean {
 function refuseLoss(this: Readonly<Record<string, unknown>>, key: string, value: unknown): unknown {
   const isObject = typeof value === "object" && value !== null;
   if (isObject && !isPlain(value) && Symbol.iterator in value)
-    throw new Error(`JSON has no value for the ${value.constructor.name} in it`);
+    throw new Error(`it contains a ${value.constructor.name}, which JSON cannot represent`);
   if (typeof value === "number" && !Number.isFinite(value))
-    throw new Error(`JSON has no value for the ${value} in it`);
-  if (value === null && this[key] instanceof Date) throw new Error("it has an invalid date in it");
+    throw new Error(`it contains ${value}, which JSON cannot represent`);
+  if (value === null && this[key] instanceof Date) throw new Error("it contains an invalid date");
   return value;
 }
 

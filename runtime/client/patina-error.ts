@@ -136,7 +136,7 @@ export function errorOf(status: number, text: string, node = "the node"): Patina
       return notOfNode(status, `a proxy or another server answered ${status}`, node);
     return new PatinaError(
       "unknown",
-      `a proxy before ${node} refused the request with ${status}`,
+      `a proxy in front of ${node} refused the request with ${status}`,
       status,
       {
         hint: "check the proxy's access rules and size limits",
@@ -157,7 +157,7 @@ export function errorFrom(
   { error, code, hint, sqlite, statement }: ErrorFields,
   mayHaveRun = false,
 ): PatinaError {
-  const message = error ?? `the answer was ${status}`;
+  const message = error ?? `unexpected status ${status}`;
   const more = { hint, sqlite, statement, mayHaveRun };
   return new PatinaError(code ?? "unknown", message, status, more);
 }
@@ -168,7 +168,11 @@ export function parseResponse<T>(read: () => T, node?: string): T {
     return read();
   } catch (error) {
     if (error instanceof PatinaError) throw error;
-    throw notOfNode(200, `no node answers like that: ${(error as Error).message}`, node);
+    throw notOfNode(
+      200,
+      `not a valid response from a Patina node: ${(error as Error).message}`,
+      node,
+    );
   }
 }
 

@@ -49,7 +49,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
       }
       // A line of an unknown form is its own message.
       if (told.type === "error" && told.error !== first.value) throw errorFrom(200, told);
-      throw notOfNode(200, "the answer does not begin with its columns");
+      throw notOfNode(200, "the response does not begin with column names");
     } catch (error) {
       await lines.return(undefined);
       throw error;
@@ -88,7 +88,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     } catch (error) {
       throw ofRead(error);
     }
-    throw new PatinaError("unreachable", "the answer ended before its last row", 0);
+    throw new PatinaError("unreachable", "the response ended before its last row", 0);
   }
 
   async all(): Promise<Row[]> {

@@ -48,7 +48,7 @@ export function PatinaProvider(props: {
 export function usePatina(): PatinaClient {
   const client = useContext(Client);
   if (client === null)
-    throw new Error("there is no <PatinaProvider client={…}> above this component");
+    throw new Error("this component must be inside a <PatinaProvider client={…}>");
   return client;
 }
 

@@ -45,7 +45,7 @@ function lacksPrefix(statement: Sql, given: object | null | undefined): boolean 
 
 /** @throws PatinaError `bad_shape` */
 export function statementsText(statements: readonly Sql[]): string {
-  if (!Array.isArray(statements)) throw badShape("a transaction is a list of statements");
+  if (!Array.isArray(statements)) throw badShape("a transaction must be a list of statements");
   return `[${(statements as readonly Sql[]).map(statementText).join(",")}]`;
 }
 

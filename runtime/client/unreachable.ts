@@ -2,14 +2,14 @@
 import { PatinaError } from "./patina-error.ts";
 
 const reasons: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "nothing listens there",
-  ConnectionRefused: "nothing listens there",
-  ECONNRESET: "the connection was cut",
-  ENOTFOUND: "there is no such host",
-  EAI_AGAIN: "the host's name cannot be looked up",
-  EHOSTUNREACH: "there is no way to the host",
-  ENETUNREACH: "there is no way to the host",
-  ETIMEDOUT: "it does not answer",
+  ECONNREFUSED: "connection refused",
+  ConnectionRefused: "connection refused",
+  ECONNRESET: "connection reset",
+  ENOTFOUND: "no such host",
+  EAI_AGAIN: "could not resolve the host name",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "no route to host",
+  ETIMEDOUT: "connection timed out",
 };
 
 /** Codes that mean no connection was made, so nothing was sent. */
@@ -30,14 +30,14 @@ function unreachable(url: string, error: Error): PatinaError {
   const code = codeOf(error);
   if (untrusted.test(code)) {
     const why = messageOf(error).replace(/; if the root CA.*$/, "");
-    const hint = "name the authority of the API's certificate: --api-ca FILE, PATINA_API_CA";
+    const hint = "specify the CA of the API's certificate with --api-ca FILE or PATINA_API_CA";
     return new PatinaError("unreachable", `${url}: its certificate is not trusted: ${why}`, 0, {
       hint,
     });
   }
   const [scheme, other] = url.startsWith("https:") ? ["https", "http"] : ["http", "https"];
   const [why, hint] = otherScheme.test(code)
-    ? [`it does not speak ${scheme}:// there`, `perhaps ${other}:// is meant`]
+    ? [`the server does not use ${scheme}://`, `try ${other}://`]
     : [
         reasons[code] ?? messageOf(error),
         "is the node running, and is this the address of its API?",

@@ -29,8 +29,8 @@ export function objectMaker(
 ): (row: readonly Value[]) => Record<string, Value> {
   const twice = columns.find((name, i) => columns.indexOf(name) !== i);
   if (twice !== undefined) {
-    throw new PatinaError("bad_parameter", `two columns are called ${twice}`, 0, {
-      hint: "name one of them with AS, or read rows as lists",
+    throw new PatinaError("bad_parameter", `duplicate column name: ${twice}`, 0, {
+      hint: "rename one of them with AS, or read rows as lists",
     });
   }
   return (row) => Object.fromEntries(columns.map((name, i) => [name, row[i] as Value]));

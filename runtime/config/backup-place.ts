@@ -16,19 +16,22 @@ export function isS3(place: string): boolean {
 /** Why the S3 address is invalid, or null if it is valid. Never quotes the address, which may contain a secret. */
 export function whyNotS3(place: string): string | null {
   const url = URL.parse(place);
-  if (url === null || !isS3(place)) return "is a folder or s3://BUCKET/PREFIX";
+  if (url === null || !isS3(place)) return "must be a folder or s3://BUCKET/PREFIX";
   if (url.username !== "" || url.password !== "") {
-    return "holds credentials: take them out, and give them in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or in backup.credentials_file";
+    return (
+      "must not contain credentials: put them in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
+      "or in backup.credentials_file"
+    );
   }
-  if (!bucketForm.test(url.host)) return "is s3://BUCKET/PREFIX with the name of a bucket";
+  if (!bucketForm.test(url.host)) return "must be s3://BUCKET/PREFIX with a valid bucket name";
   if ([...url.searchParams.keys()].some((key) => !options.includes(key))) {
-    return `has an option that there is not; there are ${options.join(", ")}`;
+    return `has an unknown option; valid options are ${options.join(", ")}`;
   }
   const style = url.searchParams.get("style") ?? "path";
-  if (style !== "path" && style !== "host") return "has a style that is neither path nor host";
+  if (style !== "path" && style !== "host") return "has an invalid style; use path or host";
   const endpoint = url.searchParams.get("endpoint");
   if (endpoint === null || isEndpoint(endpoint)) return null;
-  return "has an endpoint that is no http(s) URL";
+  return "has an endpoint that is not an http(s) URL";
 }
 
 export function isEndpoint(text: string): boolean {

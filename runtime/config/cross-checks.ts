@@ -27,7 +27,8 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   const plaintext = value("gossip.plaintext");
   if (known(...tlsKeys, "gossip.plaintext") && tls && plaintext !== false) {
     complaints.tell(
-      `${origin("gossip.plaintext")}gossip.plaintext and [gossip.tls] exclude each other; take one of them out`,
+      `${origin("gossip.plaintext")}gossip.plaintext and [gossip.tls] cannot both be set; ` +
+        "remove one of them",
     );
   }
   const workers = value("api.workers");
@@ -43,7 +44,8 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   const external = value("gossip.external_addr") as string | null;
   if (isUnspecified(hostOf(addr)) && external === null) {
     complaints.tell(
-      `${origin("gossip.addr")}gossip.addr: peers cannot dial ${addr}; say what they dial with gossip.external_addr`,
+      `${origin("gossip.addr")}gossip.addr: peers cannot connect to ${addr}; set ` +
+        "gossip.external_addr to an address that they can reach",
     );
   }
   if (
@@ -53,7 +55,9 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
     !(isLoopback(hostOf(addr)) && isLoopback(hostOf(external ?? addr)))
   ) {
     complaints.tell(
-      `${origin("gossip.addr", "gossip.external_addr")}gossip.addr: without certificates a node talks on loopback only; make some with patina tls init and patina tls node, and name them under [gossip.tls]`,
+      `${origin("gossip.addr", "gossip.external_addr")}gossip.addr: without certificates a ` +
+        "node can only use loopback; create them with patina tls init and patina tls node, " +
+        "and set them under [gossip.tls]",
     );
   }
 }
@@ -67,14 +71,17 @@ function missingOf(
   const said = keys.filter((key) => value(key) !== null);
   if (said.length === 0 || said.length === keys.length) return null;
   const missing = keys.filter((key) => value(key) === null);
-  return `${origin(...said)}${said[0]} is given but ${missing.join(" and ")} not; give all`;
+  return `${origin(...said)}${said[0]} also requires ${missing.join(" and ")}`;
 }
 
 /** Returns an error if two tokens share a hash: they are one token, whose holder cannot have two sets of rights. */
 export function sameHashes(tokens: readonly TokenConfig[]): string | null {
   const same = [...Map.groupBy(tokens, ({ hash }) => hash).values()].find((all) => all.length > 1);
   if (same === undefined) return null;
-  return `api.tokens: ${same.map(({ name }) => name).join(" and ")} have the same hash; make a token for each with patina token create`;
+  return (
+    `api.tokens: ${same.map(({ name }) => name).join(" and ")} have the same hash; create a ` +
+    "separate token for each with patina token create"
+  );
 }
 
 /** Returns an error if two tokens share a name, because they could not be told apart or revoked separately. */
@@ -82,5 +89,8 @@ export function sameNames(tokens: readonly TokenConfig[]): string | null {
   const names = tokens.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
   if (twice === undefined) return null;
-  return `api.tokens: two are called ${twice}; give one of them another name, or take both out with patina token revoke`;
+  return (
+    `api.tokens: duplicate name ${twice}; rename one token, or remove both with patina token ` +
+    "revoke"
+  );
 }

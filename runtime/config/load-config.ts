@@ -160,7 +160,7 @@ function stopsInheriting(given: readonly Given[]): boolean {
 /** Validates a value and makes its paths absolute. @throws ConfigError */
 function read({ key, value, origin, folder }: Given): unknown {
   const setting = ownValue(settings, key);
-  if (setting === undefined) throw new ConfigError(`${origin}: there is no setting ${key}`);
+  if (setting === undefined) throw new ConfigError(`${origin}: unknown setting ${key}`);
   const filled = key === "api.tokens" ? withHashFiles(value, folder, origin) : value;
   const parsed = safeParse(setting.schema, filled);
   if (!parsed.success) {
@@ -182,8 +182,8 @@ function complaint(key: string, origin: string, issue: BaseIssue<unknown>): stri
   if (issue.expected === "never") {
     const known = ["name", "hash", "hash_file", "read", "write", "admin"];
     const near = nearest(String(path.at(-1)), known);
-    const mend = near === null ? `there are ${known.join(", ")}` : `did you mean ${near}?`;
-    return `${origin}: there is no setting ${where}; ${mend}`;
+    const mend = near === null ? `valid keys are ${known.join(", ")}` : `did you mean ${near}?`;
+    return `${origin}: unknown setting ${where}; ${mend}`;
   }
   const isMissing = path.length > 0 && issue.input === undefined;
   const isSecret = key === "api.tokens" && path.length > 0;
@@ -201,7 +201,8 @@ function withHashFiles(value: unknown, folder: string, origin: string): unknown 
     try {
       return { ...rest, hash: readText(absolute(path, folder)).trim() };
     } catch (error) {
-      const why = error instanceof NotTextError ? "no text" : (error as NodeJS.ErrnoException).code;
+      const why =
+        error instanceof NotTextError ? "not a string" : (error as NodeJS.ErrnoException).code;
       throw new ConfigError(`${origin}: api.tokens hash_file ${path}: cannot be read: ${why}`);
     }
   });

@@ -61,7 +61,10 @@ export function whyTooLittleMemory(
 ): string | null {
   const has = `the machine or container has ${Math.floor(machineBytes / mib)} MB of memory`;
   if (machineBytes < leastMemoryBytes)
-    return `${has}, and a node needs ${leastMemoryBytes / mib} MB; it may refuse requests or be killed: give it more`;
+    return (
+      `${has}, and a node needs ${leastMemoryBytes / mib} MB; it may refuse requests or be ` +
+      "killed: add memory"
+    );
   if (memoryBytes <= machineBytes) return null;
   return `limits.memory is ${Math.floor(memoryBytes / mib)} MB, but ${has}; the node may be killed: lower the limit`;
 }

@@ -23,7 +23,8 @@ export function textOf(bytes: Uint8Array): string {
     throw new NotTextError(
       encoding === "utf-8"
         ? `is not UTF-8 (${firstInvalidLine(bytes)}): save it as UTF-8`
-        : `begins as ${encoding.toUpperCase()} and is broken further on: save it as UTF-8`,
+        : `has a ${encoding.toUpperCase()} byte order mark but is not valid ` +
+            `${encoding.toUpperCase()}: save it as UTF-8`,
     );
   }
 }
@@ -53,5 +54,5 @@ function firstInvalidLine(bytes: Uint8Array): string {
     }
     from = to;
   }
-  return "its end is cut off";
+  return "the last character is truncated";
 }

@@ -24,7 +24,7 @@ export function readSchemaFiles(
     } catch (error) {
       if (error instanceof ConfigError) throw error;
       const { code } = error as NodeJS.ErrnoException;
-      const why = code === "ENOENT" ? "there is no such file or folder" : `cannot be read: ${code}`;
+      const why = code === "ENOENT" ? "no such file or folder" : `cannot be read: ${code}`;
       throw new ConfigError(`${origin}${path}: ${why}`);
     }
   });

@@ -21,33 +21,36 @@ export interface Setting {
   readonly about: string;
 }
 
-const hostPortForm = 'is "host:port", such as "127.0.0.1:8787"';
+const hostPortForm = 'must be "host:port", such as "127.0.0.1:8787"';
 const hostPort = v.config(
   v.pipe(
     v.string(hostPortForm),
     v.regex(/^(\[[0-9a-fA-F:.]+(%[\w.-]+)?\]|[^\s:[\]]+):\d{1,5}$/, hostPortForm),
-    v.check((text) => Number(/\d+$/.exec(text)?.[0]) <= 65_535, "has a port above 65535"),
+    v.check(
+      (text) => Number(/\d+$/.exec(text)?.[0]) <= 65_535,
+      "must have a port of at most 65535",
+    ),
   ),
   { abortPipeEarly: true },
 );
-const filePath = v.pipe(v.string("is the path of a file"), v.minLength(1, "is the path of a file"));
-const label = v.pipe(v.string("is a text"), v.maxBytes(63, "is at most 63 bytes long"));
+const filePath = v.pipe(v.string("must be a file path"), v.minLength(1, "must be a file path"));
+const label = v.pipe(v.string("must be a string"), v.maxBytes(63, "must be at most 63 bytes long"));
 const whole = (least: number, most: number): v.GenericSchema => {
-  const form = `is a whole number from ${least} to ${most}`;
+  const form = `must be an integer from ${least} to ${most}`;
   return v.config(
     v.pipe(
       v.number(form),
       v.safeInteger(form),
-      v.minValue(least, `is at least ${least}`),
-      v.maxValue(most, `is at most ${most}`),
+      v.minValue(least, `must be at least ${least}`),
+      v.maxValue(most, `must be at most ${most}`),
     ),
     { abortPipeEarly: true },
   );
 };
-const flag = v.boolean("is true or false");
+const flag = v.boolean("must be true or false");
 const choice = (...values: readonly string[]): v.GenericSchema =>
-  v.picklist(values, `is one of ${values.map((value) => JSON.stringify(value)).join(", ")}`);
-const names = v.array(v.string("is a table name"), "is a list of table names");
+  v.picklist(values, `must be one of ${values.map((value) => JSON.stringify(value)).join(", ")}`);
+const names = v.array(v.string("must be a table name"), "must be a list of table names");
 
 /** Accepts a single value in place of a list of one. */
 const oneOrMore = (one: v.GenericSchema, many: v.GenericSchema): v.GenericSchema =>
@@ -60,8 +63,7 @@ const oneOrMore = (one: v.GenericSchema, many: v.GenericSchema): v.GenericSchema
         ),
   );
 
-const originForm =
-  'is "*" or origins as browsers send them, without a path: "https://app.example.org"';
+const originForm = 'must be "*" or origins without a path, such as "https://app.example.org"';
 const origin = v.pipe(v.string(originForm), v.check(isOrigin, originForm));
 
 /** Also accepts the custom schemes of apps, for which a URL parser gives no origin. */
@@ -71,17 +73,17 @@ function isOrigin(text: string): boolean {
   return !/^https?:/.test(text) || URL.parse(text)?.origin === text;
 }
 
-const urlForm = "is a URL, such as http://127.0.0.1:4318/v1/traces";
-const hashForm = "is what `patina token create` prints: sha256: and 64 digits";
+const urlForm = "must be a URL, such as http://127.0.0.1:4318/v1/traces";
+const hashForm = "must be sha256: and 64 hex digits, as printed by `patina token create`";
 const token = v.strictObject({
-  name: v.pipe(v.string("is a text"), v.minLength(1, "is not empty")),
+  name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
   read: v.optional(names, []),
   write: v.optional(names, []),
   admin: v.optional(flag, false),
 });
 
-const sizeForm = `is "auto" or a size of at least ${leastMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
+const sizeForm = `must be "auto" or a size of at least ${leastMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
 const units: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
 /** "512MB", "512M" and "512MiB" are the same. */
 function bytesOf(text: string): number {
@@ -124,12 +126,12 @@ function isNetwork(text: string): boolean {
 }
 
 export const settings: Readonly<Record<string, Setting>> = {
-  name: { form: "text", schema: label, initial: hostname(), about: "name of the node, for people" },
+  name: { form: "text", schema: label, initial: hostname(), about: "the node's display name" },
   inherit: {
     form: "flag",
     schema: flag,
     initial: true,
-    about: "false: files that come after this one are not asked",
+    about: "false: ignore configuration files of lower precedence",
   },
   "db.path": {
     form: "text",
@@ -140,28 +142,28 @@ export const settings: Readonly<Record<string, Setting>> = {
   },
   "db.schema_paths": {
     form: "list",
-    schema: v.array(filePath, "is a list of files or folders"),
+    schema: v.array(filePath, "must be a list of files or folders"),
     initial: [],
     path: true,
-    about: "files or folders of .sql that say which tables there are",
+    about: ".sql files, or folders of them, that define the schema",
   },
   "db.synchronous": {
     form: "text",
     schema: choice("full", "normal"),
     initial: "full",
-    about: "full: a commit is on the disk when it is answered; normal: soon after",
+    about: "full: a commit is on disk before it is acknowledged; normal: shortly after",
   },
   "db.scrub_hours": {
     form: "number",
     schema: whole(0, 8760),
     initial: 24,
-    about: "the log is looked through for damage so often, a little at a time; 0: not",
+    about: "interval of the incremental check of the log for corruption; 0: never",
   },
   "db.idempotency_hours": {
     form: "number",
     schema: whole(1, 8760),
     initial: 24,
-    about: "for so long a transaction with the same idempotency key is answered, not run again",
+    about: "how long a repeated idempotency key returns the stored result instead of running again",
   },
   "db.forget_after_minutes": {
     form: "number",
@@ -183,31 +185,31 @@ export const settings: Readonly<Record<string, Setting>> = {
   "gossip.external_addr": {
     form: "text",
     schema: hostPort,
-    about: "what peers dial, where that is another address",
+    about: "the address that peers connect to, if it differs from gossip.addr",
   },
   "gossip.bootstrap": {
     form: "list",
-    schema: v.array(hostPort, 'is a list of "host:port"'),
+    schema: v.array(hostPort, 'must be a list of "host:port"'),
     initial: [],
-    about: "nodes to join through; names are looked up",
+    about: "nodes to join through; host names are resolved",
   },
   "gossip.cluster_id": {
     form: "number",
     schema: whole(0, 0xffff_ffff),
     initial: 0,
-    about: "nodes of different clusters turn each other away",
+    about: "nodes with different cluster ids reject each other",
   },
   "gossip.reseed_id": {
     form: "number",
     schema: whole(1, 0xffff_ffff),
-    about: "what patina reseed printed, for nodes that come later",
+    about: "the id printed by patina reseed, for nodes that join later",
   },
-  "gossip.region": { form: "text", schema: label, initial: "", about: "where the node stands" },
+  "gossip.region": { form: "text", schema: label, initial: "", about: "the node's region" },
   "gossip.profile": {
     form: "text",
     schema: choice("lan", "wan", "fast"),
     initial: "lan",
-    about: "what the timers are tuned for; the same on all nodes",
+    about: "the network that timers are tuned for; must be the same on all nodes",
   },
   "gossip.broadcast": {
     form: "text",
@@ -219,13 +221,13 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "text",
     schema: choice("auto", "quic", "tcp"),
     initial: "auto",
-    about: "auto: QUIC, and TLS over TCP to those whom UDP does not reach",
+    about: "auto: QUIC, with TLS over TCP for peers that UDP does not reach",
   },
   "gossip.plaintext": {
     form: "flag",
-    schema: v.union([v.boolean(), v.literal("force")], 'is true, false or "force"'),
+    schema: v.union([v.boolean(), v.literal("force")], 'must be true, false or "force"'),
     initial: false,
-    about: 'no TLS though certificates are at hand; "force": off loopback too',
+    about: 'run without TLS even if certificates are available; "force": also outside loopback',
   },
   "gossip.sign": {
     form: "flag",
@@ -245,54 +247,54 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "list",
     schema: oneOrMore(
       hostPort,
-      v.pipe(v.array(hostPort), v.minLength(1, "names one address at least")),
+      v.pipe(v.array(hostPort), v.minLength(1, "must have at least one address")),
     ),
     initial: ["127.0.0.1:8080"],
     about: "where the HTTP API listens, one address or a list",
   },
   "api.endpoint_name": {
     form: "text",
-    schema: v.string("is a text"),
-    about: "requests that ask for another endpoint get 421",
+    schema: v.string("must be a string"),
+    about: "requests for another endpoint name get status 421",
   },
   "api.body_limit_bytes": {
     form: "number",
     schema: whole(1024, 2 ** 30),
     initial: 64 * 1024 * 1024,
-    about: "the longest body of a request",
+    about: "maximum size of a request body",
   },
   "api.max_concurrent": {
     form: "number",
     schema: whole(1, 1_000_000),
     initial: 1024,
-    about: "requests in flight past which 503 is answered",
+    about: "maximum requests in progress; further ones get status 503",
   },
   "api.max_streams": {
     form: "number",
     schema: whole(1, 1_000_000),
     initial: 16_384,
-    about: "live streams open at once, subscriptions among them, past which 503 is answered",
+    about: "maximum open live streams, including subscriptions; further ones get status 503",
   },
   "api.workers": {
     form: "number",
     schema: v.union(
       [v.literal("auto"), whole(0, 256)],
-      'is "auto" or a whole number from 0 to 256',
+      'must be "auto" or an integer from 0 to 256',
     ),
     initial: "auto",
-    about: "processes that answer requests beside the main one; auto: as the cores have room",
+    about: "extra processes that serve requests; auto: depends on the number of cores",
   },
   "api.cors_origins": {
     form: "list",
     schema: oneOrMore(origin, v.array(origin)),
     initial: [],
-    about: 'whose web pages may use the API from a browser; "*": all',
+    about: 'origins allowed to use the API from a browser; "*": all',
   },
   "api.open": {
     form: "flag",
     schema: flag,
     initial: false,
-    about: "listen off loopback without tokens",
+    about: "allow listening outside loopback without tokens",
   },
   "api.tls.cert_file": {
     form: "text",
@@ -303,9 +305,9 @@ export const settings: Readonly<Record<string, Setting>> = {
   "api.tls.key_file": { form: "text", schema: filePath, path: true, about: "the API's key" },
   "api.tokens": {
     form: "tables",
-    schema: v.array(token, "is a list of [[api.tokens]]"),
+    schema: v.array(token, "must be a list of [[api.tokens]]"),
     initial: [],
-    about: "who may do what: name, hash (or hash_file), read, write, admin",
+    about: "API tokens and their rights: name, hash (or hash_file), read, write, admin",
   },
   "admin.path": {
     form: "text",
@@ -315,7 +317,10 @@ export const settings: Readonly<Record<string, Setting>> = {
   },
   "backup.target": {
     form: "text",
-    schema: v.pipe(v.string("is a folder or s3://BUCKET/PREFIX"), v.minLength(1, "is not empty")),
+    schema: v.pipe(
+      v.string("must be a folder or s3://BUCKET/PREFIX"),
+      v.minLength(1, "must not be empty"),
+    ),
     path: "place",
     about: "where backups are kept: a folder, or s3://BUCKET/PREFIX; without it none are made",
   },
@@ -323,19 +328,21 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "number",
     schema: whole(1, 525_600),
     initial: 60,
-    about: "a backup is made so often",
+    about: "interval between backups",
   },
   "backup.keep_days": {
     form: "number",
     schema: whole(1, 36_500),
     initial: 30,
-    about: "for so long one a day is kept, and all of the last two days",
+    about: "how long one backup per day is kept; all backups of the last two days are kept",
   },
   "backup.credentials_file": {
     form: "text",
     schema: filePath,
     path: true,
-    about: "for S3, in the form of ~/.aws/credentials; else AWS_* in the environment",
+    about:
+      "S3 credentials in the format of ~/.aws/credentials; default: the AWS_* environment " +
+      "variables",
   },
   "catalog.enabled": {
     form: "flag",
@@ -419,53 +426,53 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "number",
     schema: whole(1, 525_600),
     initial: 10,
-    about: "a subscription that nobody follows is kept for so long, and so are its changes",
+    about: "how long a subscription without subscribers is kept, with its changes",
   },
   "subscriptions.log_mb": {
     form: "number",
     schema: whole(1, 1_048_576),
     initial: 256,
-    about: "with more than this on disk, older changes go sooner",
+    about: "disk limit for those changes; above it the oldest are removed early",
   },
   "limits.memory": {
     form: "number",
     schema: memorySize,
     initial: "auto",
-    about: "what all processes of the node may take together; auto: half of the machine's memory",
+    about: "total memory limit of the node's processes; auto: half of the machine's memory",
   },
   "telemetry.prometheus_addr": {
     form: "text",
     schema: hostPort,
-    about: "a further address for /metrics, without tokens",
+    about: "an extra address that serves /metrics without a token",
   },
   "telemetry.otlp_endpoint": {
     form: "text",
     schema: v.pipe(v.string(urlForm), v.url(urlForm)),
-    about: "where OpenTelemetry spans go (OTLP over HTTP)",
+    about: "endpoint for OpenTelemetry spans (OTLP over HTTP)",
   },
   "log.format": {
     form: "text",
     schema: choice("json", "text"),
     initial: "json",
-    about: "of log lines",
+    about: "format of log lines",
   },
   "log.level": {
     form: "text",
     schema: choice("trace", "debug", "info", "warn", "error", "fatal"),
     initial: "info",
-    about: "what is logged",
+    about: "minimum level that is logged",
   },
   "watchdog.stuck_ms": {
     form: "number",
     schema: whole(1000, 3_600_000),
     initial: 10_000,
-    about: "a loop or store that stands still so long is reported",
+    about: "report an event loop or writer that makes no progress for this long",
   },
   "watchdog.restart": {
     form: "flag",
     schema: flag,
     initial: false,
-    about: "and what is stuck is started again",
+    about: "also restart whatever is stuck",
   },
 };
 

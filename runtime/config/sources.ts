@@ -38,8 +38,8 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
     if (!(error instanceof TomlError)) throw error;
     const why = (error.message.split("\n")[0] ?? "").replace(/^Invalid TOML document: /, "");
     const odd = oddSignIn(text.split("\n")[error.line - 1] ?? "");
-    const mend = odd === null ? "" : `; the line has ${odd}: type it anew`;
-    throw new ConfigError(`${shown}:${error.line}: is not TOML: ${why}${mend}`);
+    const mend = odd === null ? "" : `; the line contains ${odd}: retype it`;
+    throw new ConfigError(`${shown}:${error.line}: invalid TOML: ${why}${mend}`);
   }
   const folder = dirname(resolve(path));
   const given: Given[] = [];
@@ -85,7 +85,7 @@ export function fromFlags(
   return texts.flatMap((text) => {
     const at = text.indexOf("=");
     if (at < 1) {
-      complaints.tell(`--set ${text}: is KEY=VALUE, such as --set log.level=debug`);
+      complaints.tell(`--set ${text}: must be KEY=VALUE, such as --set log.level=debug`);
       return [];
     }
     const key = text.slice(0, at).trim();
@@ -136,8 +136,8 @@ function unknown(key: string, origin: string, isSection: boolean): string {
   if (isSection) return `${origin}: ${key} is a section; write [${key}] and its settings`;
   const near = nearest(key, [...Object.keys(settings), ...sections]) ?? nearestByLastPart(key);
   const mend =
-    near === null ? "docs/configuration.md lists all there are" : `did you mean ${near}?`;
-  return `${origin}: there is no setting ${key}; ${mend}`;
+    near === null ? "see docs/configuration.md for all settings" : `did you mean ${near}?`;
+  return `${origin}: unknown setting ${key}; ${mend}`;
 }
 
 /** Finds a setting whose name was put in the wrong section. */
@@ -169,7 +169,7 @@ export function lineOf(text: string, key: string): number | null {
 
 function reason(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException;
-  if (code === "ENOENT") return "there is no such file";
+  if (code === "ENOENT") return "no such file";
   if (code === "EACCES") return "permission denied";
   return code === "EISDIR" ? "it is a folder" : message;
 }

@@ -28,7 +28,7 @@ export class RequestCounts {
     };
     add("patina_http_requests_total", "Requests answered.", "counter", () => this.#answered());
     const duration = "patina_http_request_duration_seconds";
-    const help = "Time from reading the whole request to writing the whole answer.";
+    const help = "Time from the end of the request to the end of the response.";
     add(duration, help, "histogram", () => this.#durations(duration));
   }
 

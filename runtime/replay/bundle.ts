@@ -140,7 +140,7 @@ export function readAssets(live: string | null = null, folder: string = bundleFo
     for (const [, name = ""] of page.matchAll(/"\.\/(assets\/[^"]+)"/g))
       assets.set(name, read(name, true));
   } catch {
-    throw new BundleError("the visualizer is not built: npm run build:ui builds it");
+    throw new BundleError("the visualizer is not built; run npm run build:ui");
   }
   return assets;
 }

@@ -74,12 +74,12 @@ function answer(
     response.setHeader(name, value);
   if (!isOurHost(request.headers.host, options.host)) {
     // A name that somebody else resolved to this machine (DNS rebinding) must not read the trace.
-    fail(response, 421, "this server answers to its own address only");
+    fail(response, 421, "the Host header does not match this server's address");
     return;
   }
   if (request.method !== "GET" && request.method !== "HEAD") {
     response.setHeader("Allow", "GET, HEAD");
-    fail(response, 405, "only GET");
+    fail(response, 405, "method not allowed; use GET");
     return;
   }
   const path = (request.url ?? "/").replace(/[?#].*$/s, "");
@@ -93,7 +93,7 @@ function answer(
     void proxyLiveTrace(request, response, live, options.live?.token ?? null);
   else if (options.trace !== null && path === `/trace/${traceName(options.trace)}`)
     sendTrace(request, response, options.trace);
-  else fail(response, 404, "there is no such thing here");
+  else fail(response, 404, "not found");
 }
 
 /** Whether the Host header is acceptable: a server on loopback answers only to loopback names. */
@@ -121,7 +121,7 @@ function sendPage(request: IncomingMessage, response: ServerResponse, ui: Ui, pa
 function sendTrace(request: IncomingMessage, response: ServerResponse, path: string): void {
   const size = statSync(path, { throwIfNoEntry: false })?.size;
   if (size === undefined) {
-    fail(response, 404, "the trace is gone");
+    fail(response, 404, "the trace file no longer exists");
     return;
   }
   response.writeHead(200, {

@@ -18,7 +18,7 @@ export function whyNoTrace(path: string): string | null {
   try {
     text = (gzipped ? unzipHead(head) : head).toString("utf8");
   } catch {
-    return "it is gzipped and damaged from the beginning";
+    return "its gzip data is corrupt at the start";
   }
   if (/^\{\s*"trace"\s*:\s*1\s*[,}]/.test(text)) return null;
   return "its first line is not the header of a trace (patina sim --trace FILE writes one)";

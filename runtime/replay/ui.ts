@@ -64,7 +64,7 @@ export function uiOf(assets: Assets, connect?: string): Ui {
       const asset = assets.get(path);
       if (asset === undefined) {
         const headers = { ...safety, "Content-Type": "text/plain; charset=utf-8" };
-        return { status: 404, headers, body: Buffer.from("there is no such file here\n") };
+        return { status: 404, headers, body: Buffer.from("no such file\n") };
       }
       const headers = {
         ...safety,

@@ -84,7 +84,7 @@ export function clusterProperty<Params = Record<string, never>, State = undefine
   test: Omit<ClusterTest<Params, State>, "sometimes">,
 ): ClusterProperty {
   if ("sometimes" in test) {
-    throw new ScenarioError("sometimes", "is about all cases together: use assertCluster");
+    throw new ScenarioError("sometimes", "applies to all cases together: use assertCluster");
   }
   return propertyOf(test, () => {});
 }
@@ -234,10 +234,7 @@ function carryOut(client: Client, transaction: Transaction, drawn: number): Step
     return client.execute(at, required(sql, "sql") as string, params, options);
   }
   if ((sql ?? params) !== undefined) {
-    throw new ScenarioError(
-      "statements",
-      'takes the place of sql and params: write ["SQL", params] in it',
-    );
+    throw new ScenarioError("statements", 'replaces sql and params: write ["SQL", params] in it');
   }
   return client.transaction(at, statements, options);
 }
@@ -245,10 +242,10 @@ function carryOut(client: Client, transaction: Transaction, drawn: number): Step
 /** A mistake in the SQL fails the case: every property would hold, since nothing happens. */
 function whyFailed({ ok, violations: [first], errors = [] }: RunResult): string | null {
   const mistake = errors.find(({ code }) => isMistake(code));
-  if (mistake !== undefined) return `a statement is wrong: ${mistake.error}`;
+  if (mistake !== undefined) return `invalid statement: ${mistake.error}`;
   if (ok) return null;
   return first === undefined
-    ? "the cluster has not settled in time"
+    ? "the cluster did not settle in time"
     : `${first.check}: ${first.detail}`;
 }
 

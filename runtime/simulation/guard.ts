@@ -25,7 +25,8 @@ export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<Run
       const seconds = Math.round(timeout / 1000);
       throw new ScenarioError(
         running() ?? "the module",
-        `has kept the run from advancing for ${seconds} s of real time; a loop that waits needs yield* client.sleep(ms)`,
+        `has blocked the run for ${seconds} s of real time; a loop that waits must call ` +
+          "yield* client.sleep(ms)",
       );
     } finally {
       delete context.work;

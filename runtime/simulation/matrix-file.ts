@@ -90,7 +90,8 @@ function pairsOf(lines: readonly Line[]): Grid | null {
   const [delay, ...more] = columns.filter((i) => !named.includes(i));
   if (delay === undefined || more.length > 0) {
     throw new Error(
-      `line ${last.number}: has several names, and not one number; keep only the columns from, to and ms, or those of a square matrix`,
+      `line ${last.number}: has several names but no number; keep only the columns from, to ` +
+        "and ms, or those of a square matrix",
     );
   }
   const [from, to] = named as [number, number];
@@ -114,7 +115,7 @@ function pairsOf(lines: readonly Line[]): Grid | null {
     const before = row[column]?.line;
     if (before !== undefined)
       throw new Error(
-        `line ${number}: ${cells[from]} to ${cells[to]} is in line ${before} already`,
+        `line ${number}: ${cells[from]} to ${cells[to]} is already given in line ${before}`,
       );
     row[column] = { line: number, text: cells[delay] ?? "" };
   }

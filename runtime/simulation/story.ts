@@ -63,16 +63,19 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
     }
     case "link": {
       const trouble = fault.cut ? "is cut" : fault.loss > 0 ? "loses packets" : "is slow";
-      return `the link from ${name(fault.from)} to ${name(fault.to)} ${begins ? trouble : "is good again"}`;
+      return `the link from ${name(fault.from)} to ${name(fault.to)} ${begins ? trouble : "recovers"}`;
     }
     case "crash": {
       const disk = { kept: "", torn: " and loses its last writes", lost: " and loses its disk" };
-      return `${name(fault.node)} ${begins ? `crashes${disk[fault.disk]}` : "starts again"}`;
+      return `${name(fault.node)} ${begins ? `crashes${disk[fault.disk]}` : "restarts"}`;
     }
     case "pause":
       return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
     case "clock":
-      return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is right again"}`;
+      return (
+        `the clock of ${name(fault.node)} ` +
+        `${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`
+      );
     default:
       return `${fault.kind}${"node" in fault ? ` on ${name(fault.node)}` : ""} ${begins ? "begins" : "ends"}`;
   }

@@ -110,7 +110,9 @@ describe("in a browser", () => {
     node.cutAfter(0);
     await call((there) => there.write("INSERT INTO kv VALUES ('c', 3)"));
     await expect.poll(async () => (await seen()).length).toBe(28);
-    expect(await call((there) => there.authority())).toContain("cannot be named here");
+    expect(await call((there) => there.authority())).toContain(
+      "are not supported in this environment",
+    );
     expect(await call((there) => there.refused("SELEC"))).toBe("sql");
   });
 

@@ -7,8 +7,11 @@ export const add: AddCommand = (program, done) => {
   const agent = configOptions(
     program
       .command("agent")
-      .description("Runs one production node until it is told to stop.")
-      .option("--until-stdin-ends", "stop when standard input ends: for programs that start nodes"),
+      .description("Runs a node until it is stopped by SIGINT or SIGTERM.")
+      .option(
+        "--until-stdin-ends",
+        "stop when standard input is closed; for programs that start nodes",
+      ),
   ).action(async (options: AgentFlags & CommonFlags) => {
     const { agentCommand } = await import("../node/agent-command.ts");
     done(await agentCommand(options, await terminal(options)));

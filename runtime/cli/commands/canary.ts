@@ -5,16 +5,15 @@ import { common, terminal, withExamples } from "./shared.ts";
 import type { AddCommand, CommonFlags } from "./shared.ts";
 
 const orders = {
-  start:
-    "Has some nodes apply what is written to these tables from now on, and all others hold it back.",
-  release: "Has all nodes apply what was written to these tables so far.",
-  stop: "Has all nodes apply all that is written to these tables, as before.",
+  start: "Applies new writes to these tables on a few nodes only; the others hold them back.",
+  release: "Applies the writes held back so far on all nodes.",
+  stop: "Ends the canary: all nodes apply writes to these tables at once again.",
 } as const;
 
 export const add: AddCommand = (program, done) => {
   const canary = program
     .command("canary")
-    .description("Tries what is written to some tables on a few nodes first.")
+    .description("Tests writes to selected tables on a few nodes first.")
     .enablePositionalOptions();
   withExamples(canary, ["patina canary start services", "patina canary release services"]);
 
@@ -28,11 +27,12 @@ export const add: AddCommand = (program, done) => {
     if (order === "start") {
       command.option(
         "--first <NAMES>",
-        "the nodes that apply it, with commas between; without it one of each region, and there the one that is asked",
+        "comma-separated nodes that apply writes first (default: one per region, the " +
+          "contacted node in its own)",
       );
       command.option(
         "--release-after <TIME>",
-        "all others follow by themselves, so long after each write: 30s, 10m, 2h",
+        "release each write to the other nodes automatically after this time: 30s, 10m, 2h",
       );
     }
     const more =

@@ -6,16 +6,13 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const completion = program
     .command("completion")
-    .description("Prints what makes a shell complete patina's commands and options.")
+    .description("Prints a shell completion script.")
     .argument("<shell>", "bash, zsh or fish")
     .action(async (shell: string, flags: CommonFlags) => {
       const { completionFor } = await import("../completion.ts");
       const script = completionFor(shell, program);
       if (script === null) {
-        throw new CliError(
-          exitCodes.usage,
-          `there is no completion for ${shell}; there is bash, zsh and fish`,
-        );
+        throw new CliError(exitCodes.usage, `unsupported shell: ${shell}; use bash, zsh or fish`);
       }
       const text = flags.json === true ? JSON.stringify({ shell, script }) : script;
       (await terminal(flags)).print(text);

@@ -11,7 +11,7 @@ export const add: AddCommand = (program, done) => {
   const check = configOptions(
     config
       .command("check")
-      .description("Says whether the configuration, its schema and its certificates can be used."),
+      .description("Validates the configuration, its schema files and its certificates."),
   ).action(async (options: ConfigCheckFlags & CommonFlags) => {
     const { configCheck } = await import("../node/config-command.ts");
     done(configCheck(options, await terminal(options)));
@@ -20,8 +20,8 @@ export const add: AddCommand = (program, done) => {
   const show = configOptions(
     config
       .command("show")
-      .description("Prints every setting as it is in force.")
-      .option("--origin", "and where each value comes from"),
+      .description("Prints the effective value of every setting.")
+      .option("--origin", "also show where each value comes from"),
   ).action(async (options: ConfigShowFlags & CommonFlags) => {
     const { configShow } = await import("../node/config-command.ts");
     done(configShow(options, await terminal(options)));

@@ -7,16 +7,17 @@ export const add: AddCommand = (program, done) => {
   const demo = program
     .command("demo")
     .description(
-      "Cuts a simulated cluster in two and heals it; then starts a real one, kills a node, and proves that nothing was lost.",
+      "Partitions and heals a simulated cluster; then starts a real one, kills a node, and " +
+        "checks that no write was lost.",
     )
     .option(
       "--nodes <N>",
-      "how many nodes (default: 5 simulated, 3 real; of real ones at most 10)",
+      "number of nodes (default: 5 simulated, 3 real; at most 10 real)",
       wholeNumber("--nodes", 2, 100),
     )
-    .option("--dir <DIR>", "where trace, scenario and the nodes' files are written", "patina-demo")
+    .option("--dir <DIR>", "folder for the trace, the scenario and the nodes' files", "patina-demo")
     .option("--seed <S>", "any text; the same seed gives the same run", "demo")
-    .option("--once", "end when it is proved that all nodes hold the same data")
+    .option("--once", "exit after checking that all nodes hold the same data")
     .action(async (options: DemoFlags & CommonFlags) => {
       const { demoCommand } = await import("../demo/demo-command.ts");
       done(await demoCommand(options, await terminal(options)));

@@ -7,10 +7,10 @@ export const add: AddCommand = (program, done) => {
   const doctor = configOptions(
     program
       .command("doctor")
-      .description("Looks at everything that a node on this machine needs, and says what is wrong.")
+      .description("Checks that a node can run on this machine, and reports problems.")
       .option(
         "--deep",
-        "read the whole database and prove that it fits together; the node must not run",
+        "also check every row of the database for consistency; the node must be stopped",
       ),
   ).action(async (options: DoctorFlags & CommonFlags) => {
     const { doctorCommand } = await import("../node/doctor-command.ts");

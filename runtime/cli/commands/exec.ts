@@ -8,19 +8,33 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const exec = program
     .command("exec")
-    .description("Runs one statement that writes, through a node's API.")
-    .argument("<sql>", "one statement")
+    .description("Runs one SQL statement that writes, through a node's API.")
+    .argument("<sql>", "one SQL statement")
     .argument(
       "[param...]",
-      "for ?: as typed for TEXT columns, text functions and MATCH; else null, true, false and numbers as in JSON, and x'00ff' is a BLOB; after -- they may begin with -",
+      "values for ?: kept as text for TEXT columns, text functions and MATCH; otherwise " +
+        "null, true, false and numbers are read as JSON, and x'00ff' as a BLOB; put -- before " +
+        "values that begin with -",
     )
-    .option("--columns", "begin the rows of RETURNING with the names of their columns")
+    .option("--columns", "print column names above the rows of RETURNING")
     .addOption(rowFormat())
-    .option("--text", "every parameter is text, as it is typed")
-    .option("--timeout <SECONDS>", "0 is no limit (default: 300)", seconds("--timeout"))
-    .option("--wait <N|all|decided>", "until so many peers have applied it", peers)
-    .option("--must-change", "keep nothing if no row changes")
-    .option("--wait-timeout <SECONDS>", "for --wait (default: 5)", seconds("--wait-timeout"))
+    .option("--text", "treat every parameter as text")
+    .option(
+      "--timeout <SECONDS>",
+      "time limit of the statement; 0 for none (default: 300)",
+      seconds("--timeout"),
+    )
+    .option(
+      "--wait <N|all|decided>",
+      "wait until N peers or all peers have applied the write, or until it is decided",
+      peers,
+    )
+    .option("--must-change", "roll back if no row changes")
+    .option(
+      "--wait-timeout <SECONDS>",
+      "time limit of --wait (default: 5)",
+      seconds("--wait-timeout"),
+    )
     .action(async (sql: string, parameters: string[], options: ExecFlags & CommonFlags) => {
       const { execCommand } = await import("../node/sql-commands.ts");
       done(await execCommand(sql, parameters, options, await terminal(options)));
@@ -37,5 +51,5 @@ export const add: AddCommand = (program, done) => {
 function peers(text: string): number | "all" | "decided" {
   if (text === "all" || text === "decided") return text;
   if (/^\d{1,6}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError('--wait is a number of peers, "all" or "decided".');
+  throw new InvalidArgumentError('--wait must be a number of peers, "all" or "decided".');
 }

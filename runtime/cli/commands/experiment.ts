@@ -5,16 +5,18 @@ import { common, shardOf, terminal, wholeNumber, withExamples } from "./shared.t
 import type { AddCommand, CommonFlags, Done } from "./shared.ts";
 
 const outHelp =
-  "where results are written (by default the project's own experiments, and where Patina is installed ./patina-experiments)";
+  "folder for the results (default: experiments/ in a clone, otherwise ./patina-experiments)";
 
 export const add: AddCommand = (program, done) => {
   const experiment = program
     .command("experiment")
-    .description("Asks questions of the simulator and puts the answers beside published figures.");
+    .description(
+      "Runs experiments in the simulator and compares the results with published figures.",
+    );
   withExamples(experiment, ["patina experiment list", "patina experiment run all --quick"]);
   const list = experiment
     .command("list")
-    .description("Prints the experiments.")
+    .description("Lists the experiments.")
     .action(async (options: CommonFlags) => {
       const { listExperiments } = await import("../experiment/experiment-command.ts");
       done(await listExperiments(options, await terminal(options)));
@@ -28,16 +30,16 @@ export const add: AddCommand = (program, done) => {
 function addRun(experiment: Command, done: Done): void {
   const run = experiment
     .command("run")
-    .description("Runs an experiment, or all, and writes results, table, plot and page.")
-    .argument("<name>", "as listed, its number, or all")
-    .option("--quick", "smaller and with fewer seeds; writes nothing without --out")
+    .description("Runs one experiment or all, and writes the results, table, plot and page.")
+    .argument("<name>", "an experiment's name or number, or all")
+    .option("--quick", "run a smaller version with fewer seeds; writes nothing without --out")
     .option("--seed <S>", "any text; the same seed gives the same rows", "1")
     .option(
       "--jobs <J>",
-      "how many threads (all cores by default; one where the machine is measured)",
+      "number of threads (default: all cores; one for experiments that measure the machine)",
       wholeNumber("--jobs", 1, 1024),
     )
-    .option("--shard <I/N>", "only every N-th cell, beginning with the I-th (1 to N)", shardOf)
+    .option("--shard <I/N>", "run only every N-th cell, starting with the I-th (1 to N)", shardOf)
     .option("--out <DIR>", outHelp)
     .action(async (name: string, options: RunFlags & CommonFlags) => {
       const { runExperiments } = await import("../experiment/experiment-command.ts");
@@ -48,14 +50,14 @@ function addRun(experiment: Command, done: Done): void {
     "patina experiment run all --jobs 8 --out my-results",
     "patina experiment run 01-failure-detection --shard 3/20 --out shards",
   ]);
-  common(run, "print one JSON object an experiment");
+  common(run, "print one JSON object per experiment");
 }
 
 function addMerge(experiment: Command, done: Done): void {
   const merge = experiment
     .command("merge")
-    .description("Makes results of the shards of one experiment.")
-    .argument("<file...>", "one file a shard")
+    .description("Merges the shards of one experiment into its results.")
+    .argument("<file...>", "one file per shard")
     .option("--out <DIR>", outHelp)
     .action(async (files: string[], options: OutFlags & CommonFlags) => {
       const { mergeExperiments } = await import("../experiment/experiment-command.ts");
@@ -68,9 +70,9 @@ function addMerge(experiment: Command, done: Done): void {
 function addRender(experiment: Command, done: Done): void {
   const render = experiment
     .command("render")
-    .description("Makes pages, tables and plots anew from the results that are there.")
-    .argument("<name>", "as listed, its number, or all")
-    .option("--out <DIR>", "where results are (by default as experiment run has it)")
+    .description("Regenerates pages, tables and plots from stored results.")
+    .argument("<name>", "an experiment's name or number, or all")
+    .option("--out <DIR>", "folder with the results (default: as for experiment run)")
     .action(async (name: string, options: OutFlags & CommonFlags) => {
       const { renderExperiments } = await import("../experiment/experiment-command.ts");
       done(await renderExperiments(name, options, await terminal(options)));

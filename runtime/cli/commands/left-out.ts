@@ -33,8 +33,8 @@ export const add: AddCommand = (program, done) => {
       leftOut
         .command(order)
         .description(orders[order])
-        .argument("[ids...]", "as patina left-out list shows them")
-        .option("--all", "every entry"),
+        .argument("[ids...]", "entry ids, as shown by patina left-out list")
+        .option("--all", "select all entries"),
     ).action(async (ids: string[], options: LeftOutFlags & CommonFlags) => {
       const { leftOutCommand } = await import("../node/left-out-commands.ts");
       done(await leftOutCommand(order, ids, options, await terminal(options)));

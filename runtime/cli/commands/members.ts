@@ -8,11 +8,11 @@ export const add: AddCommand = (program, done) => {
   const members = program
     .command("members")
     .description("Lists the members that a node knows.")
-    .option("--watch", "and then each change, until Ctrl-C")
+    .option("--watch", "keep printing changes until Ctrl-C")
     .action(async (options: MembersFlags & CommonFlags) => {
       const { membersCommand } = await import("../node/node-commands.ts");
       done(await membersCommand(options, await terminal(options)));
     });
   withExamples(nodeOptions(members), ["patina members", "patina members --watch --json"]);
-  common(members, "print one JSON object; with --watch one a line");
+  common(members, "print one JSON object; with --watch, one per line");
 };

@@ -5,10 +5,14 @@ export function nodeOptions(command: Command): Command {
   return command
     .option(
       "--api-addr <ADDRESS>",
-      "the node's API (PATINA_API_ADDR, or as configured), or several with commas between: the next one is asked where one does not answer",
+      "the node's API address (default: PATINA_API_ADDR, or the configured one); a " +
+        "comma-separated list is tried in order",
     )
-    .option("--token <TOKEN>", "a token of the API; PATINA_TOKEN may hold it as well")
-    .option("--token-file <FILE>", "a file that holds the token")
-    .option("--api-ca <FILE>", "the authority of the API's certificate (PATINA_API_CA)")
-    .option("-c, --config <FILE>", "the node's configuration, where its address stands");
+    .option("--token <TOKEN>", "API token (default: PATINA_TOKEN)")
+    .option("--token-file <FILE>", "read the API token from this file")
+    .option(
+      "--api-ca <FILE>",
+      "CA certificate for verifying the API's certificate (default: PATINA_API_CA)",
+    )
+    .option("-c, --config <FILE>", "read the API address from this configuration file");
 }

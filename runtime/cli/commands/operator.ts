@@ -28,8 +28,8 @@ export const backup: AddCommand = (program, done) => {
   const list = configOptions(
     command
       .command("list")
-      .description("Lists the backups that nodes keep in a place, the newest first.")
-      .argument("[place]", "a folder or s3:// address; without it that of the configuration"),
+      .description("Lists the backups in a folder or bucket, newest first.")
+      .argument("[place]", "a folder or s3:// address (default: backup.target)"),
   ).action(async (place: string | undefined, options: BackupListFlags & CommonFlags) => {
     const { backupListCommand } = await import("../node/backup-list-command.ts");
     done(await backupListCommand(place, options, await terminal(options)));
@@ -42,13 +42,14 @@ export const backup: AddCommand = (program, done) => {
     command
       .command("verify")
       .description("Restores a backup into a temporary folder and checks every row.")
-      .argument("[source]", "as for patina restore; default: backup.target"),
+      .argument("[source]", "the backup, as for patina restore (default: backup.target)"),
   )
     .option(
       "--at <TIME>",
-      "the newest backup made by then: UTC unless a zone is given, or a time ago such as 10m",
+      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
+        "ago, such as 10m",
     )
-    .option("--name <NAME>", "this one, as patina backup list shows it")
+    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
     .action(async (source: string | undefined, options: BackupVerifyFlags & CommonFlags) => {
       const { backupVerifyCommand } = await import("../node/backup-verify-command.ts");
       done(await backupVerifyCommand(source, options, await terminal(options)));
@@ -63,7 +64,7 @@ export const reload: AddCommand = (program, done) => {
   const command = nodeOptions(
     program
       .command("reload")
-      .description("Has a running node read schema, tokens, certificates and log level anew."),
+      .description("Reloads a running node's schema files, tokens, certificates and log level."),
   ).action(async (options: ReloadFlags & CommonFlags) => {
     const { reloadCommand } = await import("../node/operator-commands.ts");
     done(await reloadCommand(options, await terminal(options)));

@@ -7,16 +7,21 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const query = program
     .command("query")
-    .description("Runs one statement that reads, through a node's API.")
-    .argument("<sql>", "one statement")
+    .description("Runs one read-only SQL statement through a node's API.")
+    .argument("<sql>", "one SQL statement")
     .argument(
       "[param...]",
-      "for ?: as typed for TEXT columns, text functions and MATCH; else null, true, false and numbers as in JSON, and x'00ff' is a BLOB",
+      "values for ?: kept as text for TEXT columns, text functions and MATCH; otherwise " +
+        "null, true, false and numbers are read as JSON, and x'00ff' as a BLOB",
     )
-    .option("--text", "every parameter is text, as it is typed")
-    .option("--columns", "begin with the names of the columns")
+    .option("--text", "treat every parameter as text")
+    .option("--columns", "print column names above the rows")
     .addOption(rowFormat())
-    .option("--timeout <SECONDS>", "0 is no limit (default: 60)", seconds("--timeout"))
+    .option(
+      "--timeout <SECONDS>",
+      "time limit of the query; 0 for none (default: 60)",
+      seconds("--timeout"),
+    )
     .action(async (sql: string, parameters: string[], options: QueryFlags & CommonFlags) => {
       const { queryCommand } = await import("../node/sql-commands.ts");
       done(await queryCommand(sql, parameters, options, await terminal(options)));

@@ -6,11 +6,15 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const record = program
     .command("record")
-    .description("Writes the live traces of running nodes as one trace, for patina replay.")
-    .argument("<addresses...>", "the nodes' HTTP addresses, with spaces or commas between")
+    .description("Records the live traces of running nodes into one file, for patina replay.")
+    .argument("<addresses...>", "the nodes' HTTP addresses, separated by spaces or commas")
     .requiredOption("--out <FILE>", "the trace to write; compressed if it ends in .gz")
-    .option("--seconds <N>", "stop after this long; without it, Ctrl-C stops", seconds("--seconds"))
-    .option("--token <TOKEN>", "the nodes' token; PATINA_TOKEN may hold it as well")
+    .option(
+      "--seconds <N>",
+      "stop after this many seconds (default: at Ctrl-C)",
+      seconds("--seconds"),
+    )
+    .option("--token <TOKEN>", "API token of the nodes (default: PATINA_TOKEN)")
     .action(async (addresses: string[], options: RecordFlags & CommonFlags) => {
       const { recordCommand } = await import("../record-command.ts");
       done(await recordCommand(addresses, options, await terminal(options)));

@@ -6,17 +6,23 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const replay = program
     .command("replay")
-    .description("Shows a trace in the browser: who knew what and when, and why two nodes differ.")
-    .argument("[trace]", "a file written by patina sim --trace; without it the page alone")
+    .description(
+      "Shows a trace in the browser: which node had which data when, and why two nodes differ.",
+    )
+    .argument(
+      "[trace]",
+      "a file written by patina sim --trace or patina record; without one, the page opens " +
+        "with no trace",
+    )
     .option("--out <FILE>", "write page and trace as one HTML file instead of serving them")
     .option(
       "--live <ADDRESSES>",
-      "follow a node's live trace instead, or those of several nodes with commas between",
+      "show the live trace of these comma-separated nodes instead of a file",
     )
-    .option("--token <TOKEN>", "for --live: the nodes' token; PATINA_TOKEN may hold it as well")
+    .option("--token <TOKEN>", "API token for --live (default: PATINA_TOKEN)")
     .option(
       "--port <N>",
-      "the port to listen on; 0 takes a free one",
+      "the port to listen on; 0 picks a free one",
       wholeNumber("--port", 0, 65_535),
       0,
     )

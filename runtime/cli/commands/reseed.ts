@@ -8,22 +8,24 @@ export const add: AddCommand = (program, done) => {
     program
       .command("reseed")
       .description(
-        "Brings a whole cluster back to a backup, under a new id; the node must not run.",
+        "Resets the entire cluster to a backup, under a new reseed id; the node must be stopped.",
       )
       .argument(
         "[source]",
-        "the backup, as for patina restore; with --join, one of this node's region, for its regional rows",
+        "the backup, as for patina restore; with --join, a backup of this node's region, to " +
+          "restore its regional rows",
       ),
   )
     .option(
       "--at <TIME>",
-      "the newest backup made by then: UTC unless a zone is given, or a time ago such as 10m",
+      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
+        "ago, such as 10m",
     )
-    .option("--name <NAME>", "this one, as patina backup list shows it")
+    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
     .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .option(
       "--join <ID>",
-      "on each other node: what the first one printed",
+      "on every other node: the reseed id that the first node printed",
       wholeNumber("--join", 1, 2 ** 32 - 1),
     )
     .action(async (source: string | undefined, options: ReseedFlags & CommonFlags) => {

@@ -7,17 +7,19 @@ export const add: AddCommand = (program, done) => {
   const restore = configOptions(
     program
       .command("restore")
-      .description("Makes the database of a new node from a backup; the node must not run.")
+      .description("Creates a new node's database from a backup; the node must be stopped.")
       .argument(
         "<source>",
-        "what patina backup wrote, a file or an https:// address; or the folder or s3:// address that nodes keep backups in",
+        "a file written by patina backup or its https:// address; or a backup folder or " +
+          "s3:// address",
       ),
   )
     .option(
       "--at <TIME>",
-      "the newest backup made by then: UTC unless a zone is given, or a time ago such as 10m",
+      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
+        "ago, such as 10m",
     )
-    .option("--name <NAME>", "this one, as patina backup list shows it")
+    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
     .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .action(async (source: string, options: RestoreFlags & CommonFlags) => {
       const { restoreCommand } = await import("../node/restore-command.ts");

@@ -4,19 +4,19 @@ import { nodeOptions } from "./node-options.ts";
 import { common, terminal, withExamples } from "./shared.ts";
 import type { AddCommand, CommonFlags } from "./shared.ts";
 
-const files = "schema files, or folders of them: all that there is to be";
+const files = "schema files, or folders of them, that together hold the complete schema";
 
 export const add: AddCommand = (program, done) => {
   const schema = program
     .command("schema")
-    .description("Changes the schema of the whole cluster, once.")
+    .description("Plans, applies and undoes schema changes for the entire cluster.")
     .enablePositionalOptions();
   withExamples(schema, ["patina schema plan schema.sql", "patina schema apply schema.sql"]);
 
   const plan = nodeOptions(
     schema
       .command("plan")
-      .description("Says what it would do to give the cluster this schema.")
+      .description("Shows what applying this schema would change, without changing anything.")
       .argument("<files...>", files),
   ).action(async (paths: string[], options: SchemaFlags & CommonFlags) => {
     const { schemaPlanCommand } = await import("../node/schema-commands.ts");
@@ -27,7 +27,7 @@ export const add: AddCommand = (program, done) => {
   const apply = nodeOptions(
     schema
       .command("apply")
-      .description("Gives all nodes this schema.")
+      .description("Applies this schema on all nodes.")
       .argument("<files...>", files)
       .option(
         "--allow-destructive",
@@ -35,7 +35,7 @@ export const add: AddCommand = (program, done) => {
       )
       .option(
         "--plan <ID>",
-        "only if the schema and the files are still those that this plan was made for",
+        "apply only if the schema and the files have not changed since this plan was made",
       ),
   ).action(async (paths: string[], options: ApplyFlags & CommonFlags) => {
     const { schemaApplyCommand } = await import("../node/schema-commands.ts");
@@ -47,14 +47,16 @@ export const add: AddCommand = (program, done) => {
     schema
       .command("undo")
       .description(
-        "Takes back the last change that was applied on any node, within seven days, with the data that it dropped. Again: the one before.",
+        "Undoes the last schema change of the past seven days, whichever node applied it, " +
+          "and restores the data that it dropped. Repeat to undo earlier changes.",
       )
       .option(
         "--allow-destructive",
-        "drop the tables and columns that came with it, even if they are empty here",
+        "allow dropping the tables and columns that the change added; needed even if they " +
+          "are empty on this node",
       )
-      .option("--allow-incomplete", "go ahead even if this node may lack some of the dropped rows")
-      .option("--change <ID>", "only if the last change that stands is this one"),
+      .option("--allow-incomplete", "proceed even if this node may lack some of the dropped rows")
+      .option("--change <ID>", "undo only if this is the last change still in effect"),
   ).action(async (options: UndoFlags & CommonFlags) => {
     const { schemaUndoCommand } = await import("../node/schema-commands.ts");
     done(await schemaUndoCommand(options, await terminal(options)));
@@ -65,7 +67,8 @@ export const add: AddCommand = (program, done) => {
     schema
       .command("adopt")
       .description(
-        "Takes over rows that wait for the node on which a key was changed, when that node is gone for good.",
+        "Takes over the rows that wait for the node that changed a primary key, if that " +
+          "node is permanently lost.",
       ),
   ).action(async (options: SchemaFlags & CommonFlags) => {
     const { schemaAdoptCommand } = await import("../node/schema-commands.ts");
@@ -74,7 +77,7 @@ export const add: AddCommand = (program, done) => {
   common(withExamples(adopt, ["patina schema adopt"]), "print one JSON object");
 
   const show = nodeOptions(
-    schema.command("show").description("Prints the schema that a node has, as a schema file."),
+    schema.command("show").description("Prints a node's current schema, as a schema file."),
   ).action(async (options: SchemaFlags & CommonFlags) => {
     const { schemaShowCommand } = await import("../node/schema-commands.ts");
     done(await schemaShowCommand(options, await terminal(options)));

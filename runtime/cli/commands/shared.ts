@@ -30,17 +30,12 @@ export function withExamples(command: Command, examples: readonly string[]): Com
 
 /** Adds `--json` and `--quiet`. `json` is the help text of `--json`. */
 export function common(command: Command, json: string): Command {
-  return command
-    .option("--json", json)
-    .option("--quiet", "no talk on standard error, only what went wrong");
+  return command.option("--json", json).option("--quiet", "print only errors on standard error");
 }
 
 /** For commands that print rows. */
 export function rowFormat(): Option {
-  return new Option(
-    "--format <FORMAT>",
-    "how rows are written; spreadsheet: CSV in which no text is a formula",
-  )
+  return new Option("--format <FORMAT>", "output format; spreadsheet is CSV with formulas escaped")
     .choices(["table", "csv", "spreadsheet", "json", "ndjson"])
     .default("table");
 }
@@ -55,7 +50,7 @@ export function wholeNumber(option: string, least: number, most: number): (text:
   return (text) => {
     const n = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (!(n >= least && n <= most)) {
-      throw new InvalidArgumentError(`${option} is a whole number from ${least} to ${most}.`);
+      throw new InvalidArgumentError(`${option} must be an integer from ${least} to ${most}.`);
     }
     return n;
   };
@@ -65,7 +60,7 @@ export function wholeNumber(option: string, least: number, most: number): (text:
 export function seconds(option: string): (text: string) => number {
   return (text) => {
     if (!/^\d{1,9}(\.\d{1,9})?$/.test(text)) {
-      throw new InvalidArgumentError(`${option} is a number of seconds, such as 2.5.`);
+      throw new InvalidArgumentError(`${option} must be a number of seconds, such as 2.5.`);
     }
     return Number(text);
   };
@@ -77,7 +72,7 @@ export function shardOf(text: string): readonly [shard: number, of: number] {
   const shard = Number(i);
   const of = Number(n);
   if (i === "" || shard < 1 || shard > of) {
-    throw new InvalidArgumentError("--shard is I/N with I from 1 to N, such as 1/4.");
+    throw new InvalidArgumentError("--shard must be I/N with I from 1 to N, such as 1/4.");
   }
   return [shard, of];
 }
@@ -92,11 +87,11 @@ export function configOptions(command: Command): Command {
   return command
     .option(
       "-c, --config <FILE>",
-      "goes before ./patina.toml, and that before /etc/patina/config.toml",
+      "configuration file; overrides ./patina.toml, which overrides /etc/patina/config.toml",
     )
     .option(
       "--set <KEY=VALUE>",
-      "a setting on top of file and environment; may be given again",
+      "override a setting of the files and the environment; may be repeated",
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
     );
 }

@@ -7,10 +7,10 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 const listed = (text: string, before: readonly string[] = []): string[] => [...before, text];
 const measureOption = [
   "--measure <NAME,…>",
-  "the columns of the CSV file that table and plot show",
+  "the CSV columns to show in the table and the plot",
   (text: string, before: readonly string[] = []) => [...before, ...text.split(/\s*,\s*/)],
 ] as const;
-const csvOption = ["--csv <FILE>", "write one row for each run"] as const;
+const csvOption = ["--csv <FILE>", "write one CSV row per run"] as const;
 const plotOption = ["--plot <FILE>", "write a plot of the study, as SVG"] as const;
 
 export const add: AddCommand = (program, done) => {
@@ -22,23 +22,23 @@ export const add: AddCommand = (program, done) => {
       "[scenario...]",
       "built-in names (see --list) or scenario files, run one after another",
     )
-    .option("--list", "print the built-in scenarios")
-    .option("--use <FILE>", "a module with clients, properties, faults and more of your own")
-    .option("--seed <S>", "any text; without it one is drawn and printed")
+    .option("--list", "list the built-in scenarios")
+    .option("--use <FILE>", "load a module with your own clients, properties, faults and more")
+    .option("--seed <S>", "any text (default: a random seed, which is printed)")
     .option("--runs <K>", "run K seeds derived from the seed", wholeNumber("--runs", 1, 1e9))
     .option(
       "--nodes <N>",
-      "how many nodes, or a range such as 3-9 from which each seed takes one",
+      "number of nodes, or a range such as 3-9 from which each seed picks one",
       nodeRange,
     )
     .option(
       "--set <KEY=VALUE>",
-      "replace a value of the scenario, such as network.loss=0.1; may be given again",
+      "override a value of the scenario, such as network.loss=0.1; may be repeated",
       listed,
     )
     .option(
       "--vary <KEY=A,B,…>",
-      "run every combination of these values, --runs times each (10 by default); may be given again",
+      "run every combination of these values, --runs times each (default: 10); may be repeated",
       listed,
     )
     .option(...measureOption)
@@ -46,30 +46,32 @@ export const add: AddCommand = (program, done) => {
     .option(...plotOption)
     .option(
       "--store <KIND>",
-      "what each node keeps its data in: memory, or sqlite, which scenarios with SQL take by themselves",
+      "the nodes' storage: memory or sqlite (the default for scenarios with SQL)",
     )
     .option(
       "--trace <FILE>",
-      "write the trace (.gz compresses); of several runs, only those that fail",
+      "write the trace (compressed if the name ends in .gz); with several runs, only for " +
+        "failed ones",
     )
     .option(
       "--dump <FILE>",
-      "write the final tables of every node; of several runs, only of those that fail",
+      "write the final tables of every node; with several runs, only for failed ones",
     )
     .option(
       "--shrink <FILE>",
-      "when a run fails (of a study: the first), look for a smaller scenario that still fails and write it",
+      "if a run fails, find and write a smaller scenario that still fails; in a study, for " +
+        "the first failed run",
     )
     .option(
       "--doublecheck",
-      "run twice and compare; finds a module that reads the real clock or Math.random",
+      "run twice and compare, to detect a module that uses the real clock or Math.random",
     )
     .option(
       "--shard <I/N>",
-      "of --runs, only every N-th, beginning with the I-th (1 to N)",
+      "run only every N-th of the --runs, starting with the I-th (1 to N)",
       shardOf,
     )
-    .option("--jobs <J>", "how many threads (all cores by default)", wholeNumber("--jobs", 1, 1024))
+    .option("--jobs <J>", "number of threads (default: all cores)", wholeNumber("--jobs", 1, 1024))
     .action(async (scenarios: string[], options: SimFlags & CommonFlags) => {
       const { simCommand } = await import("../sim/sim-command.ts");
       done(await simCommand(scenarios, options, await terminal(options)));
@@ -81,11 +83,11 @@ export const add: AddCommand = (program, done) => {
     "patina sim my-scenario.json --use mine.ts --runs 100",
     "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
   ]);
-  common(sim, "print one JSON object a scenario; with --list an array");
+  common(sim, "print one JSON object per scenario; with --list, an array");
   const merge = sim
     .command("merge")
-    .description("Merges what the shards of one sweep or study printed with --json.")
-    .argument("<file...>", "one file a shard")
+    .description("Merges the --json output of the shards of one sweep or study.")
+    .argument("<file...>", "one file per shard")
     .option(...measureOption)
     .option(...csvOption)
     .option(...plotOption)
@@ -94,7 +96,7 @@ export const add: AddCommand = (program, done) => {
       done(mergeCommand(files, options, await terminal(options)));
     });
   withExamples(merge, ["patina sim merge shard-1.json shard-2.json shard-3.json"]);
-  common(merge, "print one JSON object, as one sweep of all shards would");
+  common(merge, "print one JSON object, as an unsharded sweep would");
 };
 
 /** "5" or "3-9". */
@@ -103,9 +105,7 @@ function nodeRange(text: string): readonly [least: number, most: number] {
   const least = Number(from);
   const most = Number(to);
   if (from === "" || least < 1 || most < least) {
-    throw new InvalidArgumentError(
-      "--nodes is a number of nodes such as 5, or a range such as 3-9.",
-    );
+    throw new InvalidArgumentError("--nodes must be a number such as 5, or a range such as 3-9.");
   }
   return [least, most];
 }

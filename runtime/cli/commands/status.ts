@@ -7,11 +7,11 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const status = program
     .command("status")
-    .description("Tells how a node is: members, lag, gaps, queues, database.")
+    .description("Shows a node's status: members, lag, gaps, queues and database.")
     .action(async (options: StatusFlags & CommonFlags) => {
       const { statusCommand } = await import("../node/node-commands.ts");
       done(await statusCommand(options, await terminal(options)));
     });
   withExamples(nodeOptions(status), ["patina status", "patina status --json"]);
-  common(status, "print one JSON object, as /v1/status answers it");
+  common(status, "print one JSON object, as returned by /v1/status");
 };

@@ -7,7 +7,7 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const subs = program
     .command("subs")
-    .description("Lists the queries that are followed: by how many, how late, and what each costs.")
+    .description("Lists the live queries with their subscribers, lag and cost.")
     .action(async (options: SubsFlags & CommonFlags) => {
       const { subsCommand } = await import("../node/subs-command.ts");
       done(await subsCommand(options, await terminal(options)));

@@ -8,11 +8,12 @@ export const add: AddCommand = (program, done) => {
   const subscribe = program
     .command("subscribe")
     .description(
-      "Shows the rows of a query and keeps them up to date, until Ctrl-C; in a pipe, each change as a line of JSON.",
+      "Shows the rows of a query and keeps them up to date until Ctrl-C; in a pipe, prints " +
+        "each change as a line of JSON.",
     )
-    .argument("<sql>", "one statement that reads")
-    .argument("[param...]", "for ?, as for patina query")
-    .option("--text", "every parameter is text, as it is typed")
+    .argument("<sql>", "one read-only SQL statement")
+    .argument("[param...]", "values for ?, as for patina query")
+    .option("--text", "treat every parameter as text")
     .action(async (sql: string, parameters: string[], options: SubscribeFlags & CommonFlags) => {
       const { subscribeCommand } = await import("../node/subscribe-command.ts");
       done(await subscribeCommand(sql, parameters, options, await terminal(options)));
@@ -21,5 +22,5 @@ export const add: AddCommand = (program, done) => {
     "patina subscribe 'SELECT name, port FROM services ORDER BY name'",
     "patina subscribe 'SELECT * FROM services' | jq -c 'select(.type == \"delete\")'",
   ]);
-  common(subscribe, "each change as a line of JSON, on a terminal too");
+  common(subscribe, "print each change as a line of JSON, even on a terminal");
 };

@@ -7,7 +7,7 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const state = program
     .command("sync-state")
-    .description("Tells which versions of which authors a node holds.")
+    .description("Shows which versions of each author a node holds.")
     .action(async (options: StatusFlags & CommonFlags) => {
       const { syncStateCommand } = await import("../node/node-commands.ts");
       done(await syncStateCommand(options, await terminal(options)));

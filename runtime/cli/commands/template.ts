@@ -8,13 +8,16 @@ export const add: AddCommand = (program, done) => {
   const template = program
     .command("template")
     .description(
-      "Writes files from templates and the rows of queries, and again whenever these change.",
+      "Renders files from templates and query results, and again whenever the results change.",
     )
-    .argument("<src:dst[:command]...>", "a template, the file that it makes, and what to run then")
-    .option("--once", "write each file once, and end")
+    .argument(
+      "<src:dst[:command]...>",
+      "a template, its output file, and an optional command to run after each change",
+    )
+    .option("--once", "write each file once and exit")
     .option(
       "--gather <SECONDS>",
-      "how long changes are gathered before a file is written",
+      "how long to collect changes before writing a file",
       seconds("--gather"),
       0.1,
     )
@@ -25,11 +28,11 @@ export const add: AddCommand = (program, done) => {
     )
     .option(
       "--command-timeout <SECONDS>",
-      "end a command or a check that runs longer; 0 is no limit",
+      "kill a command or check that runs longer than this; 0 for no limit",
       seconds("--command-timeout"),
       300,
     )
-    .option("--allow-empty", "replace files even with the rows of a node that holds no data")
+    .option("--allow-empty", "replace files even if the node holds no data")
     .action(async (specs: string[], options: TemplateFlags & CommonFlags) => {
       const { templateCommand } = await import("../template/template-command.ts");
       done(await templateCommand(specs, options, await terminal(options)));

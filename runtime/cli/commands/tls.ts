@@ -9,7 +9,7 @@ export const add: AddCommand = (program, done) => {
   const tls = withExamples(
     program
       .command("tls")
-      .description("Makes the certificates by which nodes know each other.")
+      .description("Creates the certificates with which nodes authenticate each other.")
       .enablePositionalOptions(),
     [
       "patina tls init --dir certs --cluster payments",
@@ -19,11 +19,20 @@ export const add: AddCommand = (program, done) => {
   );
   const init = tls
     .command("init")
-    .description("Makes the cluster's authority: ca.pem, which every node has, and ca.key.")
-    .requiredOption("--dir <DIR>", "where the files are written")
-    .requiredOption("--cluster <NAME>", "stands in every certificate; other clusters are refused")
-    .option("--days <N>", "how long it is valid (default: 3652)", wholeNumber("--days", 1, maxDays))
-    .option("--force", "replace what is there: nodes with its certificates lose each other")
+    .description(
+      "Creates the cluster's certificate authority: ca.pem, which every node needs, and ca.key.",
+    )
+    .requiredOption("--dir <DIR>", "folder to write the files to")
+    .requiredOption(
+      "--cluster <NAME>",
+      "cluster name, written into every certificate; nodes of other clusters are refused",
+    )
+    .option("--days <N>", "validity in days (default: 3652)", wholeNumber("--days", 1, maxDays))
+    .option(
+      "--force",
+      "overwrite an existing authority; certificates of the old and the new one do not accept " +
+        "each other",
+    )
     .action(async (flags: InitFlags & CommonFlags) => {
       const { tlsInit } = await import("../tls/tls-command.ts");
       done(await tlsInit(flags, await terminal(flags)));
@@ -33,15 +42,15 @@ export const add: AddCommand = (program, done) => {
 
   const node = tls
     .command("node")
-    .description("Makes a node's certificate and key: NAME.pem and NAME.key.")
-    .requiredOption("--dir <DIR>", "where ca.pem and ca.key are, and the files are written")
-    .requiredOption("--name <NAME>", "the node's name, its own in the cluster")
+    .description("Creates a node's certificate and key: NAME.pem and NAME.key.")
+    .requiredOption("--dir <DIR>", "folder with ca.pem and ca.key; the new files are written there")
+    .requiredOption("--name <NAME>", "the node's name, unique in the cluster")
     .requiredOption(
       "--address <HOST,…>",
-      "IP addresses and DNS names, without ports, at which peers dial it",
+      "IP addresses and DNS names, without ports, that peers connect to",
     )
-    .option("--days <N>", "how long it is valid (default: 365)", wholeNumber("--days", 1, maxDays))
-    .option("--force", "replace what is there")
+    .option("--days <N>", "validity in days (default: 365)", wholeNumber("--days", 1, maxDays))
+    .option("--force", "overwrite existing files")
     .action(async (flags: NodeFlags & CommonFlags) => {
       const { tlsNode } = await import("../tls/tls-command.ts");
       done(await tlsNode(flags, await terminal(flags)));
@@ -54,14 +63,14 @@ export const add: AddCommand = (program, done) => {
 
   const rotate = tls
     .command("rotate")
-    .description("Replaces a node's certificate and key by new ones for the same addresses.")
-    .requiredOption("--dir <DIR>", "where ca.pem, ca.key, NAME.pem and NAME.key are")
+    .description("Renews a node's certificate and key for the same addresses.")
+    .requiredOption("--dir <DIR>", "folder with ca.pem, ca.key, NAME.pem and NAME.key")
     .requiredOption("--name <NAME>", "the node's name")
-    .option("--address <HOST,…>", "other addresses than before")
-    .option("--days <N>", "how long it is valid (default: 365)", wholeNumber("--days", 1, maxDays))
+    .option("--address <HOST,…>", "use these addresses instead of the current ones")
+    .option("--days <N>", "validity in days (default: 365)", wholeNumber("--days", 1, maxDays))
     .option(
       "-c, --config <FILE>",
-      "the node's configuration: its files are replaced, and the running node takes them over",
+      "the node's configuration: replace the files that it names, and reload the running node",
     )
     .action(async (flags: RotateFlags & CommonFlags) => {
       const { tlsRotate } = await import("../tls/tls-command.ts");

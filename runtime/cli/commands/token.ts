@@ -6,19 +6,19 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const token = program
     .command("token")
-    .description("Makes, lists and revokes tokens of the API.")
+    .description("Creates, lists and revokes API tokens.")
     .enablePositionalOptions();
   withExamples(token, ["patina token create deployer --read '*' --write services,checks"]);
 
   const create = token
     .command("create")
     .description(
-      "Makes a token: prints it once, and its lines for the configuration on standard error.",
+      "Creates a token and prints it once; prints its configuration lines on standard error.",
     )
-    .argument("<name>", "what the token is for")
-    .option("--read <TABLES>", "tables that it may read, with commas between; * for all")
-    .option("--write <TABLES>", "tables that it may write, with commas between; * for all")
-    .option("--admin", "everything")
+    .argument("<name>", "a name that says what the token is for")
+    .option("--read <TABLES>", "comma-separated tables that it may read; * for all")
+    .option("--write <TABLES>", "comma-separated tables that it may write; * for all")
+    .option("--admin", "allow everything")
     .action(async (name: string, options: TokenCreateFlags & CommonFlags) => {
       const { tokenCreateCommand } = await import("../node/token-commands.ts");
       done(tokenCreateCommand(name, options, await terminal(options)));
@@ -40,7 +40,7 @@ export const add: AddCommand = (program, done) => {
 
   const revoke = token
     .command("revoke")
-    .description("Takes a token out of a configuration.")
+    .description("Removes a token from a configuration file.")
     .argument("<name>", "the token's name")
     .option("-c, --config <FILE>", "the node's configuration")
     .action(async (name: string, options: TokenFlags & CommonFlags) => {

@@ -7,9 +7,12 @@ import type { AddCommand, CommonFlags } from "./shared.ts";
 export const add: AddCommand = (program, done) => {
   const types = program
     .command("types")
-    .description("Writes the TypeScript types of the rows of each table and view.")
-    .argument("[schema...]", "schema files, or folders of them; without them a node is asked")
-    .option("--bigint", 'an INTEGER is a bigint, as with the client\'s { integers: "bigint" }')
+    .description("Prints TypeScript types for the rows of each table and view.")
+    .argument(
+      "[schema...]",
+      "schema files, or folders of them (default: the schema of a running node)",
+    )
+    .option("--bigint", 'use bigint for INTEGER, to match the client\'s { integers: "bigint" }')
     .action(async (paths: string[], options: TypesFlags & CommonFlags) => {
       const { typesCommand } = await import("../node/types-command.ts");
       done(await typesCommand(paths, options, await terminal(options)));

@@ -80,8 +80,9 @@ export class DemoCluster {
     await this.#startAll();
     await this.#write(firstRows, this.#nodes);
     this.#say(
-      `${plural(firstRows, "row")} written through ${plural(this.#nodes.length, "node")} in turn; ` +
-        `each was on all of them ${formatDuration(median(this.#spread))} after its answer (median)`,
+      `${plural(firstRows, "row")} written through ${plural(this.#nodes.length, "node")} in ` +
+        "turn; median time from acknowledgement to all nodes: " +
+        `${formatDuration(median(this.#spread))}`,
     );
     const killed = await this.#killAndRestart();
     const nodes = await this.#waitForAgreement();
@@ -119,13 +120,16 @@ export class DemoCluster {
     const marker = join(dir, markerName);
     if (existsSync(dir)) {
       if (!existsSync(marker) && readdirSync(dir).length > 0) {
-        throw usageError(`--dir: ${dir} is not of a demo; name another folder, or move it away`);
+        throw usageError(
+          `--dir: ${dir} was not created by a demo; choose another folder, or move it away`,
+        );
       }
       for (const name of readdirSync(dir).filter((file) => file.endsWith(".pid"))) {
         const pid = runningPid(join(dir, name.slice(0, -".pid".length)));
         if (pid === null) continue;
         throw usageError(
-          `--dir: a node of another demo still runs there (process ${pid}); end it, or name another folder`,
+          `--dir: a node of another demo is still running there (process ${pid}); stop it, ` +
+            "or choose another folder",
         );
       }
       rmSync(dir, { recursive: true });
@@ -164,7 +168,7 @@ export class DemoCluster {
   }
 
   async #waitForMembers(node: NodeProcess): Promise<void> {
-    await this.#waitUntil(`${node.name} to know all others`, async () => {
+    await this.#waitUntil(`${node.name} to find all other nodes`, async () => {
       const { members } = await node.get<{ members: { alive: number } }>("/v1/status");
       return members.alive === this.#nodes.length;
     });
@@ -186,7 +190,7 @@ export class DemoCluster {
       const tookMs = performance.now() - from;
       if (answer.version === null) {
         const why = answer.results[0]?.error ?? "no version";
-        throw new CliError(exitCodes.failure, `${node.name} did not take a row: ${why}`);
+        throw new CliError(exitCodes.failure, `${node.name} rejected a row: ${why}`);
       }
       if (everybody) this.#spread.push(Math.max(0, tookMs - answer.time * 1000));
       this.#written++;
@@ -200,7 +204,8 @@ export class DemoCluster {
     const rest = this.#nodes.slice(0, at);
     await this.#write(missedRows, rest);
     this.#say(
-      `${victim.name} was killed (kill -9 ${victim.pid}); the others took ${plural(missedRows, "row")} meanwhile`,
+      `${victim.name} was killed (kill -9 ${victim.pid}); the others accepted ` +
+        `${plural(missedRows, "row")} meanwhile`,
     );
     const from = performance.now();
     const back = await this.#start(this.#plans[at] as NodePlan);
@@ -210,7 +215,7 @@ export class DemoCluster {
       return db.rows === this.#written;
     });
     const caughtUpMs = performance.now() - from;
-    this.#say(`${back.name} was started again and had them ${formatDuration(caughtUpMs)} later`);
+    this.#say(`${back.name} was restarted and caught up ${formatDuration(caughtUpMs)} later`);
     return { name: victim.name, missed: missedRows, caughtUpMs };
   }
 
@@ -242,7 +247,7 @@ export class DemoCluster {
         const seconds = agreeWithinMs / 1000;
         throw new CliError(
           exitCodes.timeout,
-          `waited ${seconds} s for ${what}; ${this.#dir} has the logs`,
+          `timed out after ${seconds} s waiting for ${what}; the logs are in ${this.#dir}`,
         );
       }
       await pause();
@@ -260,7 +265,8 @@ export function clusterText(story: ClusterStory, once: boolean, terminal: Termin
   const { nodes, agreed, killed } = story;
   const mark = agreed ? paint("green", "✓") : paint("red", "✗");
   const words = agreed
-    ? `All ${nodes.length} nodes hold the same ${formatCount(story.acknowledged)} rows, ${killed.name} included, which was killed amid the writes.`
+    ? `All ${nodes.length} nodes hold the same ${formatCount(story.acknowledged)} rows, ` +
+      `including ${killed.name}, which was killed during the writes.`
     : "The nodes do not hold the same rows.";
   const width = Math.max(4, ...nodes.map(({ name }) => name.length));
   const line = (cells: readonly string[]): string =>
@@ -277,7 +283,8 @@ export function clusterText(story: ClusterStory, once: boolean, terminal: Termin
     ...lines,
     `  look    ${paint("cyan", story.ui)}  shows what happens on ${nodes[0]?.name ?? ""}`,
     `  ask     ${story.curl}`,
-    `  kill    any of them: kill -9 its process, and see the others go on; logs are in ${story.dir}`,
+    "  kill    any of them: kill -9 its process and watch the others continue; logs are in " +
+      `${story.dir}`,
     "",
     "The nodes run until you press Ctrl-C.",
   ];

@@ -85,7 +85,7 @@ function runSimulation(flags: DemoFlags, terminal: Terminal): DemoStory {
   try {
     mkdirSync(flags.dir, { recursive: true });
   } catch (error) {
-    throw usageError(`--dir: cannot make ${flags.dir}: ${systemReason(error)}`);
+    throw usageError(`--dir: cannot create ${flags.dir}: ${systemReason(error)}`);
   }
   assertWritable("--dir", traceFile);
   assertWritable("--dir", scenarioFile);
@@ -143,7 +143,7 @@ function watch(run: Run, terminal: Terminal): Moment[] {
       printEvent(
         terminal,
         moment,
-        `the network is cut: ${sides?.join(" | ") ?? ""}; both sides are written to`,
+        `the network is cut: ${sides?.join(" | ") ?? ""}; both sides accept writes`,
       );
     } else if (inForce.length < cuts) {
       const before = moments.at(-2);

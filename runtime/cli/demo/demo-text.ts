@@ -59,7 +59,8 @@ function picture(story: DemoStory, columns: number, paint: Paint): string[] {
   lines.push(
     `  ${"rows apart".padEnd(label)}${paint("red", sparkline(apart))}`.trimEnd(),
     `  ${"".padEnd(label)}${paint("dim", timeScale(endMs, width, [{ atMs: 0, label: "0 s" }, ...cuts]))}`,
-    `  ${"".padEnd(label)}${paint("dim", "█ has all but what is on its way; ▓ ▒ ░ lacks more and more")}`,
+    "  " +
+      `${"".padEnd(label)}${paint("dim", "█ up to date except for writes in transit; ▓ ▒ ░ increasingly behind")}`,
   );
   return lines;
 }
@@ -152,7 +153,10 @@ function togetherText(result: RunResult): string {
 
 function writesText(result: RunResult): string {
   const { acked, failed, lost } = result.writes;
-  return `${formatCount(acked)} acknowledged, ${formatCount(lost)} lost; ${formatCount(failed)} refused (inserts of rows that were there)`;
+  return (
+    `${formatCount(acked)} acknowledged, ${formatCount(lost)} lost; ${formatCount(failed)} ` +
+    "refused (inserts of rows that already existed)"
+  );
 }
 
 function trafficTable(result: RunResult): string[] {

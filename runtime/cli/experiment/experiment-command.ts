@@ -138,7 +138,9 @@ export async function renderExperiments(
     terminal.talk(join(folder, experiment.name));
   }
   if (rendered === 0) {
-    throw usageError(`${folder} holds no results of ${word}: \`patina experiment run\` makes them`);
+    throw usageError(
+      `${folder} holds no results of ${word}; create them with \`patina experiment run\``,
+    );
   }
   writeGathered(folder, await loadAll());
   if (flags.json === true) terminal.print(JSON.stringify({ folder, rendered }));
@@ -149,7 +151,9 @@ function resultsIn(folder: string, name: string): Results | null {
   try {
     return readResults(folder, name);
   } catch (error) {
-    throw usageError(`${(error as Error).message}: \`patina experiment run ${name}\` makes them`);
+    throw usageError(
+      `${(error as Error).message}; create them with \`patina experiment run ${name}\``,
+    );
   }
 }
 
@@ -161,8 +165,8 @@ async function selectExperiments(word: string): Promise<Experiment[]> {
   );
   if (name !== undefined) return [await loadExperiment(name)];
   const near = nearest(word, experimentNames);
-  const hint = near === null ? "`patina experiment list` prints them all" : `did you mean ${near}?`;
-  throw usageError(`no experiment is called ${word}; ${hint}`);
+  const hint = near === null ? "see `patina experiment list`" : `did you mean ${near}?`;
+  throw usageError(`no such experiment: ${word}; ${hint}`);
 }
 
 /**
@@ -175,7 +179,8 @@ function refreshOverview(folder: string, all: readonly Experiment[], terminal: T
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     terminal.complain(
-      `README.md and report.html in ${folder} are as before (${why}): \`patina experiment render all\` makes them`,
+      `README.md and report.html in ${folder} were not updated (${why}); regenerate them ` +
+        "with `patina experiment render all`",
     );
   }
 }
@@ -214,7 +219,9 @@ function printResults(
   terminal.print(terminal.paint("bold", experiment.title));
   for (const { text, holds } of results.claims) {
     terminal.print(
-      `  ${holds ? terminal.paint("green", "✓") : terminal.paint("red", "✗ not so:")} ${text}`,
+      "  " +
+        `${holds ? terminal.paint("green", "✓") : terminal.paint("red", "✗ not confirmed:")} ` +
+        `${text}`,
     );
   }
   const { rows, run } = results;

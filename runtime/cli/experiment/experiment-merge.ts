@@ -37,17 +37,18 @@ export function mergeShards(
     for (const key of ["experiment", "size", "seed"] as const) {
       if (shard[key] === first.shard[key]) continue;
       throw usageError(
-        `${file}: ${key} is ${shard[key]}, in ${first.file} it is ${first.shard[key]}: shards of one run agree`,
+        `${file}: ${key} is ${shard[key]}, but ${first.shard[key]} in ${first.file}; all ` +
+          "shards must come from the same run",
       );
     }
     const { index, of } = shard.shard;
     if (of !== first.shard.shard.of) {
       throw usageError(
-        `${file}: one of ${of} shards, ${first.file} is one of ${first.shard.shard.of}`,
+        `${file}: is one of ${of} shards, but ${first.file} is one of ${first.shard.shard.of}`,
       );
     }
     const other = seen.get(index);
-    if (other !== undefined) throw usageError(`${file}: shard ${index} is in ${other} already`);
+    if (other !== undefined) throw usageError(`${file}: shard ${index} is already in ${other}`);
     seen.set(index, file);
   }
   const { of, node } = first.shard.shard;
@@ -59,13 +60,15 @@ export function mergeShards(
   const cells = experiment.cells(size, seed);
   if (done.length !== cells.length) {
     throw usageError(
-      `the shards hold ${done.length} cells, the experiment has ${cells.length}: they were made by another version`,
+      `the shards hold ${done.length} cells, but the experiment has ${cells.length}: they ` +
+        "were made by another version of Patina",
     );
   }
   for (const { index, row } of done) {
     if (matchesCell(row, cells[index])) continue;
     throw usageError(
-      `cell ${index} of the shards is not one of this experiment: they were made by another version`,
+      `cell ${index} of the shards does not belong to this experiment: they were made by ` +
+        "another version of Patina",
     );
   }
   return resultsOf(experiment, { experiment: experiment.name, size, seed }, done, node);

@@ -32,7 +32,7 @@ export async function backupListCommand(
     ),
   );
   if (flags.json === true) terminal.print(JSON.stringify(found.map(jsonOf)));
-  else if (found.length === 0) terminal.talk("there is no backup yet");
+  else if (found.length === 0) terminal.talk("no backups found");
   else {
     for (const line of table(found)) terminal.print(line);
     for (const { why } of found) if (why !== null) terminal.complain(why);

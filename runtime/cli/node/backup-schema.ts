@@ -70,13 +70,17 @@ function tryFiles(
     restored.migrate(Date.now(), files, { lacking });
   } catch (error) {
     if (!(error instanceof SchemaRefusedError)) throw error;
-    const remark = `the schema files do not fit this backup (${error.message}); the node keeps the backup's schema until patina schema apply, here or on a peer, has changed it`;
+    const remark =
+      `the schema files do not match this backup (${error.message}); the node keeps the ` +
+      "backup's schema until you run patina schema apply on it or on a peer";
     return { remarks: [remark], unfit: error.message };
   }
   const changes = describeSchemaChange(before, storedSchema(restored.engine.db));
   const remarks = [
-    ...kept.map((what) => `the backup's schema stays in force: ${what}`),
-    ...changes.map((what) => `at the first start the schema files change the backup: ${what}`),
+    ...kept.map((what) => `the backup's schema remains in effect: ${what}`),
+    ...changes.map(
+      (what) => `the schema files will change the backup's schema at the first start: ${what}`,
+    ),
   ];
   const lasting = schemaDifferences(restored.tables, joined.tables).find((one) => one.lasting);
   const unfit =
@@ -103,6 +107,8 @@ export function unfitFilesError(backup: string, path: string, why: string): CliE
   writeFileSync(file, statements.map((sql) => `${sql};\n`).join("\n"));
   return new CliError(
     exitCodes.schemaRefused,
-    `the schema files do not fit this backup, so the nodes that join would not show its rows (${why}). Nothing was changed. The backup's schema is in ${file}: put it in place of the schema files on all nodes, and run this again`,
+    "the schema files do not match this backup, so the nodes that join would not show its " +
+      `rows (${why}). Nothing was changed. The backup's schema is in ${file}: replace the ` +
+      "schema files with it on all nodes, and run this again",
   );
 }

@@ -159,8 +159,8 @@ function withAdvice({ pack, message }: DamagedPackError, { earlier }: ChosenBack
   const other = earlier.find(({ head }) => head.packs.every(({ name }) => name !== pack));
   const older =
     other === undefined
-      ? "No earlier backup can take this one's place"
-      : `To take the newest backup that does not need it, add --name ${other.name}`;
+      ? "No earlier backup can be used instead"
+      : `To use the newest backup that does not need it, add --name ${other.name}`;
   return new BackupError(
     "damaged",
     `${message}. ${older}. For a new one, run patina backup --full on a node`,
@@ -173,8 +173,7 @@ function isBackupTarget(from: string): boolean {
 
 function refuseLater(file: string, origin: BackupOrigin | null, atMs: number | null): void {
   if (atMs === null) return;
-  const why =
-    origin === null ? "does not say when it was made" : `was made later, at ${origin.made}`;
+  const why = origin === null ? "has no creation time" : `was made later, at ${origin.made}`;
   // In whole seconds, as the time is printed.
   if (origin !== null && Math.floor(Date.parse(origin.made) / 1000) * 1000 <= atMs) return;
   throw new CliError(exitCodes.notFound, `--at: ${file} ${why}; name another backup`);

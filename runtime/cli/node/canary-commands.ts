@@ -46,7 +46,7 @@ export async function canaryListCommand(flags: CanaryFlags, terminal: Terminal):
     const rows = canaries.map(({ table, first, held, after }) => [
       table,
       first.join(", "),
-      after === undefined ? "when told" : `after ${formatDuration(after * 1000)}`,
+      after === undefined ? "manually" : `after ${formatDuration(after * 1000)}`,
       formatCount(held),
     ]);
     const all = [["TABLE", "FIRST ON", "RELEASED", "HELD BACK HERE"], ...rows];

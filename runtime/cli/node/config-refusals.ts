@@ -187,7 +187,7 @@ function checkApiTls({ certFile, keyFile }: { certFile: string; keyFile: string 
     privateKeyFor(parseCertificate(readFileSync(certFile)), readFileSync(keyFile, "utf8"));
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    const why = code === "ENOENT" ? "there is no such file" : message;
+    const why = code === "ENOENT" ? "no such file" : message;
     throw new ConfigError(`api.tls: ${certFile}, ${keyFile}: ${why}`);
   }
 }

@@ -40,6 +40,6 @@ export function sourcesOf({ config, set }: ConfigFlags): ConfigSources {
 export function asCliError(error: unknown): unknown {
   if (!(error instanceof ConfigError)) return error;
   const more = error.all.length - 1;
-  const rest = more === 0 ? "" : ` (${more} more: patina config check tells all)`;
+  const rest = more === 0 ? "" : ` (and ${more} more; patina config check lists all)`;
   return new CliError(exitCodes.configuration, error.message + rest);
 }

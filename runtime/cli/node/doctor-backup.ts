@@ -30,7 +30,7 @@ export async function checkBackups({ backup, gossip, name }: NodeConfig): Promis
     if (ageMs < latePast * intervalMinutes * 60_000) return finding("ok", what);
     return finding(
       "warning",
-      `${what}, and one is due every ${intervalMinutes} minutes: its log says why`,
+      `${what}, but one is due every ${intervalMinutes} minutes: see the node's log`,
     );
   } catch (error) {
     if (error instanceof BackupError) return finding("problem", error.message);

@@ -58,8 +58,10 @@ export function* checkRuntime(): Generator<Finding> {
 export function checkSources({ files, settings }: LoadedConfig): Finding {
   if (files.length > 0) return finding("settings", "ok", `read from ${files.join(", ")}`);
   const isGiven = settings.some(({ origin }) => origin !== "default");
-  if (isGiven) return finding("settings", "ok", "from the command line and the environment alone");
-  const what = `all are the defaults, as there is no ${usualFiles.join(" or ")}: name the node's file with -c`;
+  if (isGiven) return finding("settings", "ok", "from the command line and the environment only");
+  const what =
+    `using defaults because no ${usualFiles.join(" or ")} was found: specify the node's file ` +
+    "with -c";
   return finding("settings", "warning", what);
 }
 
@@ -70,12 +72,14 @@ export function* checkDisk({ db }: NodeConfig): Generator<Finding> {
     const { bavail, bsize } = statfsSync(folder);
     const free = bavail * bsize;
     const what = `${formatBytes(free)} free in ${folder}`;
-    if (free < lowDiskBytes) yield finding("disk", "warning", `${what}: make room`);
+    if (free < lowDiskBytes) yield finding("disk", "warning", `${what}: free some disk space`);
     else yield finding("disk", "ok", what);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") {
-      const what = `${folder} is not there: make it, unless the node's service does (StateDirectory= of systemd)`;
+      const what =
+        `${folder} does not exist: create it, unless the node's service does (StateDirectory= ` +
+        "in systemd)";
       yield finding("disk", "warning", what);
       return;
     }
@@ -89,8 +93,8 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
   if (size === null || size === 0) {
     const what =
       size === null
-        ? "not there yet; the first start makes it"
-        : "empty; it is filled by the first start";
+        ? "does not exist yet; it is created at the first start"
+        : "empty; it is initialized at the first start";
     yield finding("database", "ok", `${path} is ${what}`);
     return;
   }
@@ -103,13 +107,13 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
     const db = openReader(path);
     const problems = quickCheck(db, 1).filter((line) => !line.startsWith("***"));
     db.close();
-    const who = pid === null ? "no node runs on it" : `process ${pid} runs on it`;
+    const who = pid === null ? "not in use by a node" : `in use by process ${pid}`;
     if (problems.length > 0) {
       const what = problems.join("; ");
       yield finding("database", "problem", `${path} is damaged: ${what}; ${afterDamage}`);
     } else if (deep)
       yield finding("database", "warning", `${path}: ${who}; --deep needs the node stopped`);
-    else yield finding("database", "ok", `${path}: SQLite finds nothing wrong; ${who}`);
+    else yield finding("database", "ok", `${path}: SQLite's quick check passed; ${who}`);
     const former = problems.length === 0 ? formerSignatures(path, config) : null;
     if (former !== null) yield finding("signatures", "ok", former);
   } catch (error) {
@@ -125,7 +129,7 @@ function* checkEveryRow(path: string): Generator<Finding> {
     const problems = store.check();
     if (problems.length === 0) {
       const { rows } = store.summary();
-      yield finding("database", "ok", `${path}: all ${rows} rows fit together`);
+      yield finding("database", "ok", `${path}: all ${rows} rows are consistent`);
     }
     for (const { where, what } of problems)
       yield finding("database", "problem", `${where}: ${what}`);
@@ -139,7 +143,7 @@ function* checkEveryRow(path: string): Generator<Finding> {
 export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
   const { gossip, db } = config;
   const pid = runningPid(db.path);
-  if (pid !== null) return [finding("ports", "ok", `the node runs (process ${pid}) and has them`)];
+  if (pid !== null) return [finding("ports", "ok", `in use by the running node (process ${pid})`)];
   const findings: Finding[] = [];
   for (const [check, addr, bind] of [
     ["gossip.addr", gossip.addr, bindUdp] as const,
@@ -160,7 +164,7 @@ export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
 
 function bindUdp(addr: string): Promise<string | null> {
   const parsed = parseHostPort(addr);
-  if (parsed === null) return Promise.resolve("it is no address");
+  if (parsed === null) return Promise.resolve("invalid address");
   return new Promise((resolve) => {
     const socket = createSocket(parsed.host.includes(":") ? "udp6" : "udp4");
     socket.once("error", (error) => resolve(bindReason(error)));
@@ -170,7 +174,7 @@ function bindUdp(addr: string): Promise<string | null> {
 
 function bindTcp(addr: string): Promise<string | null> {
   const parsed = parseHostPort(addr);
-  if (parsed === null) return Promise.resolve("it is no address");
+  if (parsed === null) return Promise.resolve("invalid address");
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", (error) => resolve(bindReason(error)));
@@ -180,9 +184,9 @@ function bindTcp(addr: string): Promise<string | null> {
 
 function bindReason(error: Error): string {
   const { code } = error as NodeJS.ErrnoException;
-  if (code === "EADDRINUSE") return "in use by another process; stop that one or take another port";
+  if (code === "EADDRINUSE") return "in use by another process; stop it or choose another port";
   if (code === "EADDRNOTAVAIL") return "this machine has no such address";
-  return code === "EACCES" ? "it takes a privilege; take a port above 1023" : error.message;
+  return code === "EACCES" ? "permission denied; choose a port above 1023" : error.message;
 }
 
 export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Finding> {
@@ -190,7 +194,7 @@ export function* checkCertificates({ gossip, api }: NodeConfig): Generator<Findi
     yield finding(
       "certificates",
       gossip.plaintext === "force" ? "warning" : "ok",
-      "none: the node talks plaintext",
+      "none: the node uses plaintext",
     );
   } else {
     const { caFile, certFile } = gossip.tls;
@@ -223,7 +227,7 @@ function expiry(check: string, file: string, caFile: string | null): Finding {
     }
     const what = `${file} (${name}) is valid for ${days} more days`;
     if (days < 0)
-      return finding(check, "problem", `${file} has ended: renew it with patina tls rotate`);
+      return finding(check, "problem", `${file} has expired: renew it with patina tls rotate`);
     if (days * dayMs < expiryWarningMs)
       return finding(check, "warning", `${what}: renew it with patina tls rotate`);
     return finding(check, "ok", what);
@@ -251,7 +255,7 @@ export function* checkSchemaFiles(config: NodeConfig): Generator<Finding> {
   if (unlike.length === 0) return;
   const what = unlike.map((one) => one.what).join("; ");
   const mend =
-    "patina schema apply FILE… gives all nodes what the files say, or leave out db.schema_paths";
+    "apply the files to all nodes with patina schema apply FILE…, or remove db.schema_paths";
   yield finding(
     "schema",
     "warning",

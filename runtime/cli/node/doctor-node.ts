@@ -33,11 +33,14 @@ export async function checkReady(config: NodeConfig): Promise<Finding[]> {
 /** Checks the clock. A running node compares it with its peers' stamps. */
 export async function checkClock(config: NodeConfig): Promise<Finding[]> {
   const year = new Date().getUTCFullYear();
-  if (year < 2024) return [finding("clock", "problem", `it is ${year} here: set the clock`)];
+  if (year < 2024)
+    return [finding("clock", "problem", `the system clock shows the year ${year}: set the clock`)];
   const { clock_off_seconds: off, unasked } = await askNode(config, "/livez");
   if (unasked !== undefined) return [notCompared("clock", unasked)];
   if (off !== undefined) return [finding("clock", "problem", clockOff(off))];
-  return [finding("clock", "ok", `${new Date().toISOString()}; keep it with NTP or chrony`)];
+  return [
+    finding("clock", "ok", `${new Date().toISOString()}; keep it synchronized with NTP or chrony`),
+  ];
 }
 
 /** Nothing where no node runs, or all have the same. */
@@ -46,12 +49,14 @@ export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
   if (unasked !== undefined) return [notCompared("schema", unasked)];
   if (peers === 0) return [];
   const who = peers === 1 ? "1 peer has" : `${peers} peers have`;
-  const what = `${who} other tables or UNIQUE indexes than this node: patina status says in what`;
+  const what =
+    `${who} different tables or UNIQUE indexes from this node: see patina status for the ` +
+    "differences";
   return [finding("schema", "warning", what)];
 }
 
 function notCompared(check: string, why: string): Finding {
-  return finding(check, "warning", `not compared with the peers': ${why}`);
+  return finding(check, "warning", `not compared with peers: ${why}`);
 }
 
 /** Empty if no node runs. */
@@ -71,7 +76,7 @@ async function askNode(config: NodeConfig, path: string): Promise<Health> {
   } catch (error) {
     if (runningPid(config.db.path) === null) return {};
     const isTold = error instanceof PatinaError || error instanceof CliError;
-    return { unasked: isTold ? error.message : "the node gives no answer; try patina status" };
+    return { unasked: isTold ? error.message : "the node does not respond; try patina status" };
   } finally {
     connection?.close();
   }

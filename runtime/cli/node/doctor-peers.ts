@@ -14,7 +14,7 @@ import type { Finding } from "./doctor-command.ts";
 const probesAtMs = [0, 150, 400] as const;
 const probeBytes = 64;
 const waitMs = 1000;
-const nobody = "nobody listens there";
+const nobody = "connection refused";
 const silence = "no answer";
 
 /** Why a peer is unreachable; null if it is reachable. */
@@ -24,13 +24,17 @@ type WhyNot = string | null;
 export async function checkPeers({ gossip }: NodeConfig): Promise<Finding[]> {
   if (gossip.bootstrap.length === 0) {
     return [
-      finding("peers", "ok", "no gossip.bootstrap: the node begins alone or is joined by others"),
+      finding(
+        "peers",
+        "ok",
+        "no gossip.bootstrap: the node starts alone and waits for others to join it",
+      ),
     ];
   }
   const self = address(gossip.externalAddr ?? gossip.addr);
   const seeds = await resolveSeeds(gossip.bootstrap, self);
   const failed = seeds.failed.map(({ name, why }) =>
-    finding("peers", "problem", `${name} cannot be looked up: ${why}`),
+    finding("peers", "problem", `could not resolve ${name}: ${why}`),
   );
   const found = [...new Set([...seeds.found.values()].flat())];
   return [...failed, ...(await Promise.all(found.map((seed) => peerFinding(seed, gossip))))];
@@ -41,23 +45,25 @@ async function peerFinding(
   { tls, transport }: NodeConfig["gossip"],
 ): Promise<Finding> {
   const place = parseHostPort(seed);
-  if (place === null) return finding("peers", "warning", `${seed}: it is no address`);
+  if (place === null) return finding("peers", "warning", `${seed}: invalid address`);
   const tcp = (): Promise<WhyNot> => probeTcp(place.host, place.port);
   if (tls === null || transport === "tcp") {
     const why = await tcp();
     return why === null
-      ? finding("peers", "ok", `${seed}: TCP passes`)
+      ? finding("peers", "ok", `${seed}: reachable over TCP`)
       : finding("peers", "warning", `${seed}: ${why}`);
   }
   const why = await probeUdp(place.host, place.port);
-  if (why === null) return finding("peers", "ok", `${seed}: UDP passes, there and back`);
+  if (why === null)
+    return finding("peers", "ok", `${seed}: reachable over UDP, in both directions`);
   const whyNoTcp = transport === "quic" ? why : await tcp();
   if (whyNoTcp === null) {
-    const what = `TCP passes, UDP does not (${why}): open the port for UDP; until then TCP is used`;
+    const what = `reachable over TCP but not UDP (${why}): open the port for UDP; TCP is used until then`;
     return finding("peers", "warning", `${seed}: ${what}`);
   }
-  const both = why === whyNoTcp ? why : `${why} by UDP, ${whyNoTcp} by TCP`;
-  const mend = both === nobody ? "" : ": does it run, and is the port open on the way?";
+  const both = why === whyNoTcp ? why : `UDP: ${why}; TCP: ${whyNoTcp}`;
+  const mend =
+    both === nobody ? "" : "; check that the peer is running and that no firewall blocks the port";
   return finding("peers", "warning", `${seed}: ${both}${mend}`);
 }
 
@@ -106,7 +112,5 @@ function probeTcp(host: string, port: number): Promise<WhyNot> {
 function reasonOf(error: Error): string {
   const { code } = error as NodeJS.ErrnoException;
   if (code === "ECONNREFUSED") return nobody;
-  return code === "ENETUNREACH" || code === "EHOSTUNREACH"
-    ? "there is no way to it"
-    : error.message;
+  return code === "ENETUNREACH" || code === "EHOSTUNREACH" ? "no route to host" : error.message;
 }

@@ -130,7 +130,7 @@ export async function withNode<T>(
 /** Replaces the node's hints, written for HTTP clients, with ones that name options and commands. */
 export function hintOf({ code, hint }: PatinaError): string | null {
   if (code === "unauthorized") return "give one with --token, --token-file or PATINA_TOKEN";
-  return code === "not_readonly" ? "what writes goes through patina exec" : hint;
+  return code === "not_readonly" ? "use patina exec for statements that write" : hint;
 }
 
 export function exitCodeOf({ code, status }: PatinaError): ExitCode {

@@ -30,7 +30,8 @@ export async function backupToTarget(
 ): Promise<ExitCode> {
   if (isAddressGiven(flags)) {
     const why =
-      "a backup to a folder or bucket is made on the node's machine: name its configuration with -c";
+      "a backup to a folder or bucket must be made on the node's machine: specify its " +
+      "configuration with -c";
     throw new CliError(exitCodes.usage, why);
   }
   const { db, gossip, name, backup } = runningConfigOf(flags).config;
@@ -62,7 +63,7 @@ export async function backupToTarget(
     // This may be a place in which no node collects.
     await collectUnfinished(target, Date.now()).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
-      terminal.talk(`what interrupted backups have left is not removed: ${error.message}`);
+      terminal.talk(`could not remove the files left by interrupted backups: ${error.message}`);
     });
     for (const pack of made.damagedPacks) {
       terminal.complain(
@@ -74,7 +75,7 @@ export async function backupToTarget(
     if (flags.json === true) terminal.print(JSON.stringify({ place: target.place, ...made }));
     else
       terminal.print(
-        `${target.place}: ${made.name}, ${stored}; patina restore makes a new node from it`,
+        `${target.place}: ${made.name}, ${stored}; use patina restore to create a node from it`,
       );
     return exitCodes.ok;
   });

@@ -80,7 +80,8 @@ export async function leftOutCommand(
     const errors = [...failed].map(([{ id }, error]) => ({ id, error }));
     if (flags.json === true) terminal.print(JSON.stringify({ [done]: count, failed: errors }));
     else {
-      for (const { id, error } of errors) terminal.print(`entry ${id} stays: ${error}`);
+      for (const { id, error } of errors)
+        terminal.print(`entry ${id} was not applied and remains in the list: ${error}`);
       terminal.print(`${plural(count, "entry", "entries")} ${done}`);
     }
     return failed.size === 0 ? exitCodes.ok : exitCodes.failure;

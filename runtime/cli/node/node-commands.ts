@@ -75,7 +75,7 @@ function statusLines(status: Status): string[] {
   const { counters, db, members, queues, schema } = status;
   const states = Object.entries(members).filter(([, count]) => count > 0);
   const busy = queues.filter(({ size }) => size > 0);
-  const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "it does not say why"}`;
+  const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
   const { left_out: leftOut = 0 } = db;
   const fresh = status.fresh_author ?? null;
   const rows = [

@@ -60,7 +60,7 @@ export async function reseedCommand(
   const { join: id } = flags;
   if (from === null && id === undefined) {
     throw usageError(
-      "on the first node name a backup; on all others say --join with the id that it printed",
+      "specify a backup on the first node, and --join with the id that it printed on all others",
     );
   }
   const loaded = stoppedConfigOf(flags);
@@ -105,7 +105,8 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   ];
   if (regional !== null) {
     lines.push(
-      `This backup has the regional rows (${regional.tables.join(", ")}) of ${regionText(regional.region)} alone. Those of any other region are left behind,`,
+      `This backup has the regional rows (${regional.tables.join(", ")}) of ` +
+        `${regionText(regional.region)} only. Those of any other region are not restored,`,
       `unless one of its nodes names a backup made there in step 2: patina reseed --join ${id} BACKUP`,
     );
   }
@@ -132,8 +133,10 @@ async function joinEmpty({ path }: Reseed, id: number): Promise<Outcome> {
 
 function leftBehindText({ region, tables }: Regional, id: number): readonly string[] {
   return [
-    `The regional rows (${tables.join(", ")}) of ${regionText(region)} are left behind, unless the first node or another one`,
-    `brings them. To bring them here, name a backup made there: patina reseed --join ${id} BACKUP`,
+    `The regional rows (${tables.join(", ")}) of ${regionText(region)} are not restored, ` +
+      "unless the first node or another one",
+    "restores them. To restore them here, specify a backup of that region: patina reseed " +
+      `--join ${id} BACKUP`,
   ];
 }
 
@@ -152,8 +155,10 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
     const rows = tables.map(({ name, rows: count }) => `${name}: ${formatCount(count)}`).join(", ");
     const taken = `the regional rows of ${regionText(regional.region)} (${rows})`;
     const what = {
-      taken: `took ${taken}, and nothing else`,
-      held: "has every regional write of this backup already, and maybe later ones; nothing was changed",
+      taken: `restored only ${taken}`,
+      held:
+        "already has every regional write of this backup, and possibly later ones; nothing " +
+        "was changed",
       waits: `${taken} wait in ${waitingRegionOf(path)} for the cluster's tables. If that file is still there once the node has them, stop the node and run this again`,
     }[outcome];
     return {

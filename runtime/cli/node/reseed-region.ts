@@ -44,7 +44,7 @@ export function regionalOfBackup(backup: string, region: string): Regional {
   if (regional?.region === region) return regional;
   const why =
     regional === null
-      ? "this backup has no regional tables, and --join takes nothing else from it; leave it out"
+      ? "this backup has no regional tables, and --join restores nothing else; omit the backup"
       : `this backup has the regional rows of ${regionText(regional.region)}; name a backup of ${regionText(region)}, or correct gossip.region`;
   throw new CliError(exitCodes.failure, why);
 }
@@ -74,7 +74,10 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
       outcome = takeRegionBackup(from, into);
     else outcome = regionalVersions(into).length === 0 ? "waits" : "refused";
     if (outcome === "refused") {
-      const why = `${regionText(into.region)} has rows from another backup already, or has forgotten deleted rows since the reseed; restore this backup to another file, and copy its rows by SQL`;
+      const why =
+        `${regionText(into.region)} already has rows from another backup, or has purged ` +
+        "deleted rows since the reseed; restore this backup to another file, and copy its " +
+        "rows with SQL";
       throw new CliError(exitCodes.failure, why);
     }
   } finally {

@@ -35,7 +35,7 @@ export async function restoreCommand(
   giveToNode(path);
   if (flags.json === true)
     terminal.print(JSON.stringify({ path, bytes, ...backupContentsJson(contents) }));
-  else terminal.print(`${path}: ${formatBytes(bytes)}; a node that opens it takes fresh ids`);
+  else terminal.print(`${path}: ${formatBytes(bytes)}; a node that opens it gets new ids`);
   for (const text of remarks) terminal.talk(text);
   warnOfRegion(contents, loaded, terminal);
   const remark = formerSignatures(path, config);
@@ -78,7 +78,9 @@ export function placeFor(loaded: LoadedConfig): string {
   }
   const file = fileLackingDbPath(loaded);
   if (file === null) return path;
-  const why = `${file} does not say where the database is; name it with --set db.path=FILE, as the node's service has it (in packaging/patina.service: /var/lib/patina/state.db)`;
+  const why =
+    `${file} does not set db.path; use --set db.path=FILE with the path that the node's ` +
+    "service uses (in packaging/patina.service: /var/lib/patina/state.db)";
   throw new CliError(exitCodes.configuration, why);
 }
 

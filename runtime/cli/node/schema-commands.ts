@@ -40,18 +40,21 @@ export async function schemaPlanCommand(
   for (const line of plan.steps) terminal.print(line);
   for (const [i, line] of plan.loses.entries()) {
     const kind = plan.effects?.[i]?.kind ?? "dropped";
-    terminal.print(`${kind === "dropped" ? "goes for good" : "changes rows"}: ${line}`);
+    terminal.print(`${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`);
   }
   for (const line of plan.notes ?? []) terminal.print(line);
-  for (const table of plan.anew) terminal.print(`made anew: table ${table}; writes wait meanwhile`);
+  for (const table of plan.anew)
+    terminal.print(`rewrites table ${table}; writes are blocked meanwhile`);
   for (const line of plan.nodes) terminal.print(line);
   for (const { id, sql, node } of plan.subscriptions) {
     const where = node === undefined ? "" : ` on ${node}`;
-    terminal.print(`subscription ${id}${where} reads what changes: ${sql.replace(/\s+/g, " ")}`);
+    terminal.print(
+      `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`,
+    );
   }
   const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
-  terminal.print(`to do this: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
+  terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
   return exitCodes.ok;
 }
 
@@ -94,7 +97,7 @@ export async function schemaAdoptCommand(
 ): Promise<ExitCode> {
   const changes = await withNode(flags, (client) => client.adoptRows(), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ changes }));
-  else if (changes.length === 0) terminal.print("no rows wait on this node");
+  else if (changes.length === 0) terminal.print("no rows are waiting on this node");
   else for (const change of changes) terminal.print(change);
   return exitCodes.ok;
 }

@@ -17,7 +17,7 @@ export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise
     const all = await client.subscriptions();
     const subscriptions = all.toSorted((a, b) => b.cost - a.cost || b.lag - a.lag);
     if (flags.json === true) terminal.print(JSON.stringify({ subscriptions }));
-    else if (all.length === 0) terminal.talk("nobody follows a query of this node");
+    else if (all.length === 0) terminal.talk("this node has no live queries");
     else {
       const rows = [head, ...subscriptions.map(cellsOf)];
       const aligns = ["right", "right", "right", "right", "left", "left", "left"] as const;

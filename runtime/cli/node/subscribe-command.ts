@@ -60,7 +60,7 @@ async function printChanges(
   const onConnection = ({ connected, error }: LiveConnection): void => {
     if (!isReady) return;
     if (connected && wasCut) terminal.talk("connected again");
-    else if (!connected && !wasCut) terminal.talk(`${error?.message}; trying again`);
+    else if (!connected && !wasCut) terminal.talk(`${error?.message}; retrying`);
     wasCut = !connected;
   };
   for await (const { columns, changes } of client.subscribe(statement, {
@@ -131,7 +131,7 @@ function renderTable(
   return [
     paint("bold", head),
     ...lines.map((line, i) => (changed.has(shown[i] as Row) ? paint("green", line) : line)),
-    trouble === null ? paint("dim", sum) : paint("red", `${sum}, as of before: ${trouble}`),
+    trouble === null ? paint("dim", sum) : paint("red", `${sum}, possibly stale: ${trouble}`),
   ];
 }
 

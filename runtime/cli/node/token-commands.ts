@@ -31,7 +31,7 @@ export function tokenCreateCommand(
   flags: TokenCreateFlags,
   terminal: Terminal,
 ): ExitCode {
-  if (name === "") throw usageError("a token has a name");
+  if (name === "") throw usageError("the token name must not be empty");
   const read = tablesOf(flags.read);
   const write = tablesOf(flags.write);
   const admin = flags.admin === true;
@@ -42,7 +42,7 @@ export function tokenCreateCommand(
   terminal.talk("# for the node's configuration; the token itself is not shown again");
   for (const line of tomlLines({ name, hash, read, write, admin })) terminal.complain(line);
   if (!admin && read.length === 0 && write.length === 0) {
-    terminal.talk("# it may touch no table: give --read, --write or --admin");
+    terminal.talk("# this token has no access to any table: use --read, --write or --admin");
   }
   return exitCodes.ok;
 }
@@ -73,7 +73,7 @@ export function tokenListCommand(flags: TokenFlags, terminal: Terminal): ExitCod
     return exitCodes.ok;
   }
   if (tokens.length === 0) {
-    terminal.talk("no tokens: the API is open to whoever reaches it");
+    terminal.talk("no tokens: the API is open to anyone who can reach it");
     return exitCodes.ok;
   }
   const rows = tokens.map(({ name, read, write, admin }) => [
@@ -92,21 +92,21 @@ export function tokenRevokeCommand(name: string, flags: TokenFlags, terminal: Te
   const { tokens, file } = configured(flags);
   if (!tokens.some((token) => token.name === name)) {
     const names = tokens.map((token) => token.name).join(", ");
-    const known = names === "" ? "there are no tokens" : `there are ${names}`;
-    throw new CliError(exitCodes.notFound, `there is no token ${name}; ${known}`);
+    const known = names === "" ? "no tokens are configured" : `configured tokens: ${names}`;
+    throw new CliError(exitCodes.notFound, `no such token: ${name}; ${known}`);
   }
   const text = readText(file);
   const without = withoutToken(text, name);
   if (without === null) {
     throw new CliError(
       exitCodes.configuration,
-      `${file}: the lines of the token ${name} cannot be told apart from others; take them out by hand`,
+      `${file}: could not isolate the lines of token ${name}; remove them by hand`,
     );
   }
   if (!replaceFile(file, without)) terminal.complain(ownerWarning(file));
   if (flags.json === true) terminal.print(JSON.stringify({ revoked: name, file }));
   else terminal.print(`revoked ${name} in ${file}`);
-  terminal.talk("a running node takes it over with: patina reload");
+  terminal.talk("to apply this to a running node, run: patina reload");
   const hashes = new Set(tokens.filter((token) => token.name === name).map(({ hash }) => hash));
   for (const other of tokens.filter((token) => token.name !== name && hashes.has(token.hash))) {
     terminal.complain(
@@ -130,7 +130,7 @@ function configured(flags: TokenFlags): {
     if (first === undefined) {
       throw new CliError(
         exitCodes.configuration,
-        "there is no configuration here; name it with -c",
+        "no configuration file found; specify one with -c",
       );
     }
     const file = settings.find(({ key }) => key === "api.tokens")?.file ?? first;

@@ -39,7 +39,8 @@ export function setWord(key: string, value: unknown): string {
 
 function keyAndText(option: string, word: string, example: string): [string, string] {
   const at = word.indexOf("=");
-  if (at < 1) throw usageError(`${option} ${word}: write it as in ${option} ${example}`);
+  if (at < 1)
+    throw usageError(`${option} ${word}: invalid format; for example: ${option} ${example}`);
   return [word.slice(0, at).trim(), word.slice(at + 1)];
 }
 
@@ -64,6 +65,6 @@ function valueOf(given: string, where: string): unknown {
     return JSON.parse(text);
   } catch {
     if (!/^["[{]/.test(text)) return text;
-    throw usageError(`${where}: ${text} is not JSON; put the whole word in single quotes`);
+    throw usageError(`${where}: ${text} is not JSON; put the entire argument in single quotes`);
   }
 }

@@ -33,7 +33,7 @@ async function load(path: string): Promise<SimModule> {
     throw usageError(`--use: cannot read ${path}: ${systemReason(error)}`);
   }
   const invalid = (why: string) => new CliError(exitCodes.configuration, `${path}: ${why}`);
-  if (!/^\.[cm]?[jt]s$/.test(extname(path))) throw invalid("a module is a .ts or .js file");
+  if (!/^\.[cm]?[jt]s$/.test(extname(path))) throw invalid("a module must be a .ts or .js file");
   const hooks = registerHooks({
     resolve(specifier, context, next) {
       // So that a file in any folder works, and with the program that runs it.

@@ -18,7 +18,7 @@ export function runFacts(result: RunResult, paint: Paint): Fact[] {
     const times =
       medianMs === null || p99Ms === null
         ? ""
-        : `; ${formatDuration(medianMs)} in the median, ${formatDuration(p99Ms)} at the 99th percentile`;
+        : `; median ${formatDuration(medianMs)}, 99th percentile ${formatDuration(p99Ms)}`;
     facts.push(["calls", callsText(calls) + times]);
   }
   if (filtered !== undefined) facts.push(["filtered", countsText(filtered)]);
@@ -55,7 +55,8 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
       Object.entries(metrics).map(([name, all]) =>
         all === null
           ? `${name}: none`
-          : `${name}: ${numberText(all.median)} in the median, from ${numberText(all.least)} to ${numberText(all.most)}`,
+          : `${name}: median ${numberText(all.median)}, from ${numberText(all.least)} to ` +
+            `${numberText(all.most)}`,
       ),
     ),
   ];
@@ -66,9 +67,9 @@ export function ownVerdict({ converged, convergedAfterMs, violations }: RunResul
   if (convergedAfterMs !== null) {
     return `settled ${formatDuration(convergedAfterMs)} after the last disturbance`;
   }
-  if (converged) return "ran to its end";
+  if (converged) return "ran to completion";
   const hasThrown = violations.some(({ check }) => check === "module");
-  return hasThrown ? "the run was ended by an error in the module" : "has not settled in time";
+  return hasThrown ? "the run was aborted by an error in the module" : "did not settle in time";
 }
 
 /** For a module's own protocol: without the facts about Patina's data. */

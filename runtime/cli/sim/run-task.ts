@@ -100,7 +100,8 @@ export function checkStoreFits(scenario: Scenario, plan: RunPlan): void {
   const sql = firstSqlEntry(scenario);
   if (sql === null || plan.store === "sqlite") return;
   throw usageError(
-    `${sourceName(plan.source)}: ${sql} is SQL, which --store ${plan.store} does not understand: use --store sqlite`,
+    `${sourceName(plan.source)}: ${sql} is SQL, which --store ${plan.store} does not ` +
+      "support: use --store sqlite",
   );
 }
 

@@ -44,7 +44,7 @@ export function openScenario(word: string): ScenarioSource {
   if (!looksLikePath && statSync(word, { throwIfNoEntry: false })?.isFile() !== true) {
     const near = suggestScenario(word);
     const mend =
-      near === null ? "`patina sim --list` prints the built-in ones" : `did you mean ${near}?`;
+      near === null ? "see `patina sim --list` for the built-in ones" : `did you mean ${near}?`;
     throw usageError(`unknown scenario ${word}: ${mend}`);
   }
   try {
@@ -63,7 +63,7 @@ function textOf(word: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw usageError("the scenario behind json: is neither JSON nor percent-encoded JSON");
+    throw usageError("the scenario after json: is neither JSON nor percent-encoded JSON");
   }
 }
 

@@ -98,7 +98,10 @@ function announce(
 ): void {
   terminal.talk(terminal.paintTalk("dim", summary === "" ? name : `${name}: ${summary}`));
   terminal.talk(
-    terminal.paintTalk("dim", `seed ${seed}${seedDrawn ? " (drawn; --seed repeats the run)" : ""}`),
+    terminal.paintTalk(
+      "dim",
+      `seed ${seed}${seedDrawn ? " (random; use --seed to repeat the run)" : ""}`,
+    ),
   );
   for (const note of notes) terminal.complain(terminal.paintTalk("yellow", note));
 }

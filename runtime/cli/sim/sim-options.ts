@@ -65,7 +65,7 @@ export async function planScenarios(
   flags: SimFlags,
 ): Promise<PlannedScenario[]> {
   if (words.length === 0)
-    throw usageError("which scenario? `patina sim --list` prints the built-in ones");
+    throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
   const isStudy = (flags.vary ?? flags.csv ?? flags.measure) !== undefined;
   if (flags.vary === undefined) {
     if (flags.plot !== undefined)
@@ -76,10 +76,11 @@ export async function planScenarios(
   if (flags.shard !== undefined && flags.plot !== undefined)
     throw usageError("--plot needs all runs: give it to patina sim merge, not to a shard");
   if (flags.shard !== undefined && flags.runs === undefined && !isStudy)
-    throw usageError("--shard needs --runs: it takes a part of them");
+    throw usageError("--shard needs --runs: it selects a part of the runs");
   if (flags.shrink !== undefined && flags.runs !== undefined && !isStudy) {
     throw usageError(
-      "--shrink takes one run: repeat a failing run of the sweep by its own seed with --shrink",
+      "--shrink works on a single run: repeat a failing run of the sweep with its own seed " +
+        "and --shrink",
     );
   }
   if (flags.store !== undefined) checkStoreName(flags.store);
@@ -94,7 +95,7 @@ export async function planScenarios(
   for (const { plan, shrink, study, seedDrawn } of planned) {
     if (study !== null) checkStudyFiles(study);
     if (study !== null && seedDrawn && flags.shard !== undefined)
-      throw usageError("--shard needs --seed: all shards of a study must have the same");
+      throw usageError("--shard needs --seed: all shards of a study must use the same seed");
     if (plan.trace !== null) assertWritable("--trace", plan.trace);
     if (plan.dump !== null) assertWritable("--dump", plan.dump);
     if (shrink !== null) assertWritable("--shrink", shrink);

@@ -32,7 +32,7 @@ export async function shrinkRun(
   );
   terminal.clearProgress();
   if (shrunk === null) {
-    terminal.talk("nothing to shrink: no check was broken");
+    terminal.talk("nothing to shrink: no check failed");
     return;
   }
   writeFileSync(file, `${JSON.stringify(shrunk.scenario, null, 2)}\n`);

@@ -25,7 +25,7 @@ export function runText(result: TaskResult, files: readonly string[], paint: Pai
           `${ackedText(writes)}, ${formatCount(writes.failed)} failed, ${lost}` +
             (writes.lostWithDisk === 0
               ? ""
-              : `, ${formatCount(writes.lostWithDisk)} gone with the only disk that held them`),
+              : `, ${formatCount(writes.lostWithDisk)} lost with the only disk that held them`),
         ],
         ...runFacts(result, paint),
         ["messages", trafficText(result)],
@@ -54,10 +54,12 @@ function windowFacts({ window }: RunResult): (readonly [string, string])[] {
     medianMs === null || p99Ms === null
       ? []
       : [
-          `${what} ${formatDuration(medianMs)} in the median, ${formatDuration(p99Ms)} at the 99th percentile`,
+          `${what} ${formatDuration(medianMs)} (median), ${formatDuration(p99Ms)} (99th ` +
+            "percentile)",
         ];
   return [
-    `${formatDuration(fromMs)} to ${formatDuration(toMs)}: ${plural(messages, "message")} (${formatBytes(bytes)}), ${formatBytes(bytesPerNodeSec)}/s a node`,
+    `${formatDuration(fromMs)} to ${formatDuration(toMs)}: ${plural(messages, "message")} ` +
+      `(${formatBytes(bytes)}), ${formatBytes(bytesPerNodeSec)}/s per node`,
     ...timed(`${plural(writes, "write")}, on the last node after`, spread),
     ...(calls === undefined
       ? []
@@ -78,11 +80,12 @@ function doublecheckLines({ doublecheck, traceHash: first }: TaskResult, paint: 
   const { equal, traceHash, outside = [] } = doublecheck;
   const lines = outside.map((call) => `the module does not depend on the seed alone: ${call}`);
   const other =
-    traceHash === first ? "it gave other results" : `it was another run: trace hash ${traceHash}`;
-  if (!equal) lines.unshift(`run again, ${other}`);
+    traceHash === first ? "the results differed" : `the trace differed: trace hash ${traceHash}`;
+  if (!equal) lines.unshift(`on a second run, ${other}`);
   if (!equal && outside.length === 0) {
     lines.push(
-      "a module must keep what changes in its `state`: other variables carry over to the next run",
+      "a module must keep mutable data in its `state`: other variables carry over to the " +
+        "next run",
     );
   }
   return lines.map((line) => paint("red", `  ${line}`));
@@ -94,8 +97,8 @@ function verdict(result: TaskResult, paint: Paint): string {
     result.doublecheck === undefined
       ? ""
       : result.doublecheck.equal
-        ? "; twice the same"
-        : "; NOT the same twice";
+        ? "; both runs identical"
+        : "; the two runs DIFFER";
   const agreement =
     result.ownProtocol === true
       ? ownVerdict(result)
@@ -175,7 +178,9 @@ export function sweepText(report: SweepReport, paint: Paint): string[] {
           "agreement",
           after === null
             ? "never"
-            : `after ${formatDuration(after.median)} in the median, ${formatDuration(after.p99)} at the 99th percentile, ${formatDuration(after.worst)} at worst (run ${after.worstRun})${leftOut}`,
+            : `after ${formatDuration(after.median)} (median), ${formatDuration(after.p99)} ` +
+              `(99th percentile), ${formatDuration(after.worst)} at worst (run ` +
+              `${after.worstRun})${leftOut}`,
         ],
         ["writes", `${ackedText(report.writes)}, ${formatCount(report.writes.lost)} lost`],
         ...sweepFacts(report, paint),
@@ -205,7 +210,7 @@ export function failedLines(
   const more = count - listed.length;
   return more === 0
     ? lines
-    : [...lines, `and ${plural(more, "more failed run")}; --json has them all`];
+    : [...lines, `and ${plural(more, "more failed run")}; --json lists them all`];
 }
 
 function facts(

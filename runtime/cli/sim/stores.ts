@@ -27,7 +27,7 @@ export function checkStoreName(name: string): void {
   if (Object.hasOwn(openers, name)) return;
   const names = Object.keys(openers);
   const near = nearest(name, names);
-  const mend = near === null ? `there are ${names.join(" and ")}` : `did you mean ${near}?`;
+  const mend = near === null ? `valid stores are ${names.join(" and ")}` : `did you mean ${near}?`;
   throw usageError(`--store: unknown store ${name}: ${mend}`);
 }
 

@@ -31,7 +31,8 @@ export function studyText(report: StudyReport, files: readonly string[], paint: 
   const caption =
     report.shard === undefined
       ? `${captionOf(study, measures)}${study.runs < 6 ? " A confidence interval needs --runs 6." : ""}`
-      : "This shard alone; patina sim merge joins what all shards print with --json.";
+      : "Results of this shard only; use patina sim merge to combine the --json output of all " +
+        "shards.";
   // One failure of each cell says more than ten of the first.
   const cellOf = (run = 1) => study.cells[Math.floor((run - 1) / study.runs)]?.values ?? {};
   const firsts = Array.from(

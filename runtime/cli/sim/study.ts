@@ -72,7 +72,7 @@ export async function studyCommand(
   if (shrink !== null) {
     const first = report.failed.find(({ violations }) => violations.length > 0);
     const { shrinkRun } = await import("./sim-shrink.ts");
-    if (first === undefined) terminal.talk("nothing to shrink: no check was broken");
+    if (first === undefined) terminal.talk("nothing to shrink: no check failed");
     else await shrinkRun(cellOf(first.run as number).plan, first.seed, shrink, terminal);
   }
   return report.ok;
@@ -123,7 +123,9 @@ export function mergeStudies(
     throw usageError("these shards have no rows: run them with --vary or --csv");
   const other = parts.find(({ report }) => report.study?.inputs !== study.inputs);
   if (other !== undefined)
-    throw usageError(`${other.file}: has another scenario, module or --vary than ${first?.file}`);
+    throw usageError(
+      `${other.file}: has a different scenario, module or --vary from ${first?.file}`,
+    );
   asUsage(() => measures?.forEach((name) => readOneOf(name, "measure", study.columns)));
   const rows = parts.flatMap(({ report }) => report.study?.rows ?? []);
   const data = summed({ ...study, measures: measures ?? study.measures }, rows);

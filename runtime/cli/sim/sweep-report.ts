@@ -166,16 +166,17 @@ export function mergeReports(
       );
     const other = seen.get(shard.index);
     if (other !== undefined)
-      throw usageError(`${file}: shard ${shard.index} is in ${other} already`);
+      throw usageError(`${file}: shard ${shard.index} is already in ${other}`);
     for (const key of ["scenario", "seed", "store", "nodes"] as const) {
       if (report[key] !== first.report[key]) {
         throw usageError(
-          `${file}: ${key} is ${report[key]}, in ${first.file} it is ${first.report[key]}: shards of one sweep agree`,
+          `${file}: ${key} is ${report[key]}, but ${first.report[key]} in ${first.file}; ` +
+            "all shards must come from the same sweep",
         );
       }
     }
     if (shard.of !== first.report.shard?.of || shard.runs !== first.report.shard.runs) {
-      throw usageError(`${file}: a shard of another sweep than ${first.file}`);
+      throw usageError(`${file}: belongs to a different sweep from ${first.file}`);
     }
     seen.set(shard.index, file);
     wallMs += report.wallMs;

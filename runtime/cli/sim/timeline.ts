@@ -83,7 +83,7 @@ export function slots(
   endMs: number,
   columns: number,
 ): (Moment | null)[] {
-  assert(endMs > 0 && columns > 0, "a strip has a length");
+  assert(endMs > 0 && columns > 0, "a strip must have a positive length");
   const strip: (Moment | null)[] = Array.from({ length: columns }, () => null);
   for (const moment of moments) {
     const column = Math.min(columns - 1, Math.floor((moment.atMs / endMs) * columns));

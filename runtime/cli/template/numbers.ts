@@ -75,7 +75,7 @@ function valueOf({ digits, scale, isFloat }: Decimal): bigint | number | WholeFl
 type Operation = (a: bigint, b: bigint, scale: number) => readonly [digits: bigint, scale?: number];
 
 function remainder(a: bigint, b: bigint): bigint {
-  if (b === 0n) throw new Error("divided by 0");
+  if (b === 0n) throw new Error("division by zero");
   return ((a % b) + b) % b;
 }
 

@@ -55,7 +55,9 @@ export class RowSource<Client extends Node = PatinaClient> {
     if (!isSame(status, before))
       throw new NoSourceError(`the node at ${client.url} has been replaced`);
     if (doubt !== null && overwrites)
-      throw new NoSourceError(`the node at ${client.url} ${doubt} (--allow-empty uses its rows)`);
+      throw new NoSourceError(
+        `the node at ${client.url} ${doubt} (use --allow-empty to render its rows anyway)`,
+      );
     this.#choice = { client, status, doubt: null };
     this.#last = status;
   }
@@ -87,7 +89,7 @@ export class RowSource<Client extends Node = PatinaClient> {
     const hadPeers = last !== null && Object.values(last.members).reduce((a, b) => a + b) > 1;
     const isCutOff =
       hadPeers && status.members.alive <= 1 && !authors.some((one) => one in last.heads);
-    return isCutOff ? "is alone, and has none of the cluster's data" : null;
+    return isCutOff ? "has no peers and none of the cluster's data" : null;
   }
 }
 

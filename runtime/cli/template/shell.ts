@@ -41,19 +41,19 @@ export function runShell(
       };
       timers.push(setTimeout(end, Math.min(ms, longestTimerMs)));
     };
-    const stop = (): void => endIn(graceMs, "was ended: patina is being stopped");
+    const stop = (): void => endIn(graceMs, "was killed: patina is being stopped");
     const finish = (outcome: Outcome): void => {
       for (const timer of timers) clearTimeout(timer);
       stopped.removeEventListener("abort", stop);
       if (whyEnded !== null) signalAll(child.pid, "SIGKILL");
       resolve(whyEnded ?? outcome);
     };
-    if (seconds > 0) endIn(seconds * 1000, `was ended after ${seconds} s (--command-timeout)`);
+    if (seconds > 0) endIn(seconds * 1000, `timed out after ${seconds} s (--command-timeout)`);
     stopped.addEventListener("abort", stop);
     child.on("error", (error) => finish(`could not be run: ${error.message}`));
     child.on("exit", (code, signal) => {
       if (code === 0) finish(null);
-      else finish(code === null ? `was ended by ${signal}` : `ended with ${code}`);
+      else finish(code === null ? `was killed by ${signal}` : `exited with code ${code}`);
     });
   });
 }

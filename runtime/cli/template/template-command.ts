@@ -242,5 +242,5 @@ function complain({ target }: Job, error: unknown, { terminal, flags }: Shared):
   const why = isTold ? error.message : `${shownPath(target)}: ${systemReason(error)}`;
   if (flags.json === true)
     terminal.print(JSON.stringify({ file: target, changed: false, error: why }));
-  else terminal.complain(`patina: ${why}; ${target} stays as it is`);
+  else terminal.complain(`patina: ${why}; ${target} was not changed`);
 }

@@ -153,7 +153,7 @@ function textOf(value: unknown): string {
   if (value === null || value === undefined) return "";
   if (Array.isArray(value)) return value.map(textOf).join("");
   if (typeof value === "object") {
-    throw new Error("a row cannot be written as a whole: name one of its columns");
+    throw new Error("cannot output an entire row: name one of its columns");
   }
   return String(value as Shown);
 }
@@ -167,7 +167,7 @@ function sqlTag(ask: (...query: [string, Parameters]) => Promise<readonly object
     constructor(token: TagToken, remaining: Token[], liquid: Engine) {
       super(token, remaining, liquid);
       this.#name = this.tokenizer.readIdentifier().content;
-      if (this.#name === "") throw new Error("{% sql %} names what the rows are called");
+      if (this.#name === "") throw new Error("{% sql %} requires a variable name for the rows");
       this.#parameters = new Hash(this.tokenizer);
       this.#sql = textUntil("endsql", token, remaining);
     }
@@ -194,7 +194,10 @@ function textUntil(end: string, from: TagToken, remaining: Token[]): string {
     if (token.kind === TokenKind.Tag && (token as TagToken).name === end) return text;
     if (token.kind !== TokenKind.HTML) {
       const mend = "write {% sql NAME x: VALUE %}, and :x in the statement";
-      throw new ParseError(new Error(`a statement takes values as parameters: ${mend}`), token);
+      throw new ParseError(
+        new Error(`values must be passed to a statement as parameters: ${mend}`),
+        token,
+      );
     }
     text += token.getText();
   }

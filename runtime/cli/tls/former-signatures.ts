@@ -16,9 +16,7 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   const { credentials, written } = signaturesIn(path);
   if (credentials.length === 0) {
     const mend = "set gossip.sign to false in the whole cluster, or insert the rows again";
-    return written
-      ? `its versions are not signed, so other nodes will not take them: ${mend}`
-      : null;
+    return written ? `its versions are not signed, so other nodes will reject them: ${mend}` : null;
   }
   let former: number;
   try {
@@ -33,7 +31,10 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   }
   if (former === 0) return null;
   const who = former === 1 ? "one author" : `${former} authors`;
-  return `${who} signed under an authority that ${tls.caFile} does not have: their rows stay, and nodes that join take them from members`;
+  return (
+    `${who} signed under an authority that ${tls.caFile} does not contain: their rows are ` +
+    "kept, and joining nodes copy them from members"
+  );
 }
 
 export function signaturesIn(path: string): {

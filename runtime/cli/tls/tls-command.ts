@@ -29,7 +29,8 @@ const reloadLookMs = 50;
 /** Where systemd puts the credentials of a system service, and of a user's. */
 const credentialsFolder = /^\/run\/(?:user\/\d+\/)?credentials\//;
 const copiesHint =
-  "it has copies that systemd made (LoadCredential=); systemctl reload patina gives it new ones from systemd 260 on, before that systemctl restart patina";
+  "the node reads copies made by systemd (LoadCredential=); run systemctl reload patina " +
+  "(systemd 260 or later) or systemctl restart patina to update them";
 
 interface OutputFlags {
   readonly json?: true;
@@ -71,11 +72,12 @@ export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<Exi
     cert,
     made,
     flags.force === true,
-    "with --force it is replaced, and its cluster's nodes lose each other",
+    "--force replaces it, but nodes with old and new certificates cannot connect to each other",
   );
   report(flags, terminal, { cert, key, info: readCertificate(made.cert) });
   terminal.talk(
-    "Give ca.pem to every node. Keep ca.key away from them: whoever has it can issue node certificates.",
+    "Copy ca.pem to every node. Keep ca.key off the nodes: anyone who has it can issue node " +
+      "certificates.",
   );
 
   return exitCodes.ok;
@@ -110,7 +112,7 @@ export async function tlsNode(flags: NodeFlags, terminal: Terminal): Promise<Exi
 export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise<ExitCode> {
   const { cert, key } = pathsOf(flags);
   const old = await withUsageErrors(async () =>
-    readCertificate(readTextFile(cert, 'make it with "patina tls node"')),
+    readCertificate(readTextFile(cert, 'create it with "patina tls node"')),
   );
   const node = flags.config === undefined ? null : configuredNode(flags, flags.config);
   const hosts = flags.address === undefined ? old.hosts : hostsOf(flags.address);
@@ -118,7 +120,7 @@ export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise
   const places = [{ cert, key }];
   if (node !== null) {
     const refusal = addressRefusal(parseCertificate(made.cert), node.advertised);
-    if (refusal !== null) throw usageError(`peers would turn the node away: ${refusal}`);
+    if (refusal !== null) throw usageError(`peers would reject the node: ${refusal}`);
     await withUsageErrors(async () => checkAuthority(made.cert, node.ca));
     const own = node.copied ? originalsOf(node, flags.config ?? "") : node;
     if (own !== null && (resolve(cert) !== own.cert || resolve(key) !== own.key)) places.push(own);
@@ -134,9 +136,10 @@ export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise
     node === null ? {} : { pid, changes: taken?.changes ?? [] },
   );
   if (node?.copied === true && pid !== null) throw oldFilesInUse(pid, copiesHint);
-  if (pid !== null) terminal.talk(`The running node (process ${pid}) has taken them over.`);
-  else if (node !== null) terminal.talk("The node does not run; it will begin with them.");
-  else terminal.talk("A running node takes them over when it reloads (patina reload, SIGHUP).");
+  if (pid !== null) terminal.talk(`The running node (process ${pid}) has loaded the new files.`);
+  else if (node !== null)
+    terminal.talk("The node is not running; it will use the new files when it starts.");
+  else terminal.talk("A running node loads the new files on reload (patina reload or SIGHUP).");
   return exitCodes.ok;
 }
 
@@ -148,7 +151,8 @@ async function askToReload(db: string, pid: number): Promise<NotedReload> {
   if (process.platform === "win32") {
     throw new CliError(
       exitCodes.failure,
-      "the new files are in place; there are no signals here: have the node take them over with patina reload",
+      "the new files are in place, but this platform has no signals: run patina reload to " +
+        "load them",
     );
   }
   const before = lastReload(db, pid)?.count ?? 0;
@@ -165,7 +169,7 @@ async function askToReload(db: string, pid: number): Promise<NotedReload> {
     if (runningPid(db) !== pid) {
       throw new CliError(
         exitCodes.unreachable,
-        `the node (process ${pid}) ended meanwhile; it begins with the new files`,
+        `the node (process ${pid}) has exited; it will use the new files when it starts`,
       );
     }
     if (performance.now() > untilMs) {
@@ -182,7 +186,7 @@ async function askToReload(db: string, pid: number): Promise<NotedReload> {
 function oldFilesInUse(pid: number, why: string): CliError {
   return new CliError(
     exitCodes.failure,
-    `the new files are in place, but the node (process ${pid}) goes on with the old ones: ${why}`,
+    `the new files are in place, but the node (process ${pid}) still uses the old ones: ${why}`,
   );
 }
 
@@ -201,7 +205,7 @@ function configuredNode(
 } {
   const { gossip, db } = runningConfigOf({ config }).config;
   if (gossip.tls === null) {
-    throw usageError(`${config}: there is no [gossip.tls] whose files could be replaced`);
+    throw usageError(`${config}: no [gossip.tls] section, so there are no files to replace`);
   }
   const { caFile: ca, certFile: cert, keyFile: key } = gossip.tls;
   let there: string | null = null;
@@ -231,7 +235,7 @@ function originalsOf(
 function checkAuthority(cert: string, caFile: string): void {
   const text = readTextFile(caFile, "it is the ca_file of the node");
   const why = refusalOf(parseCertificate(cert), parseCertificates(text), Date.now());
-  if (why !== null) throw new CertificateError(`peers would turn the node away: ${why}`);
+  if (why !== null) throw new CertificateError(`peers would reject the node: ${why}`);
 }
 
 function pathsOf(flags: { readonly dir: string; readonly name: string }): {
@@ -248,7 +252,7 @@ function makeNode(
   flags: { readonly dir: string; readonly name: string; readonly days?: number },
   hosts: readonly string[],
 ): Promise<KeyAndCertificate> {
-  const hint = 'make the authority with "patina tls init"';
+  const hint = 'create the authority with "patina tls init"';
   const authority = {
     cert: readTextFile(join(flags.dir, "ca.pem"), hint),
     key: readTextFile(join(flags.dir, "ca.key"), hint),

@@ -33,7 +33,7 @@ export function writeFiles(
   hint: string,
 ): readonly string[] {
   const there = files.find(({ path }) => existsSync(path));
-  if (there !== undefined && !replace) throw usageError(`${there.path} is there already: ${hint}`);
+  if (there !== undefined && !replace) throw usageError(`${there.path} already exists: ${hint}`);
   const targets: string[] = [];
   const disowned: string[] = [];
   let path = "";

@@ -108,7 +108,7 @@ function withValue(
   }
   // The module's default is not known here, and would lose its other keys.
   if (json === undefined && depth > 1 && path[0] === "params")
-    throw refuse("is not in the scenario: set it as a whole, in JSON");
+    throw refuse("is not in the scenario: set the entire object, as JSON");
   // `network.latencyMs.max` needs the default of `min`, whereas the keys of `network` have defaults of their own.
   const object = json ?? (depth > 1 && usualOfKey !== undefined ? usual : {});
   if (typeof object !== "object") throw refuse(`is ${show(object)}, which has no keys`);

@@ -60,14 +60,14 @@ CREATE TABLE c (k TEXT PRIMARY KEY);
   const { status, stderr } = await run("config check", toml, schema);
   expect(status).toBe(3);
   expect(stderr.trim().split("\n")).toEqual([
-    expect.stringMatching(/^patina: node\.toml:1: there is no setting nmae; did you mean name\?$/),
-    expect.stringMatching(/^patina: node\.toml:3: db\.path is the path of a file, not 5$/),
+    expect.stringMatching(/^patina: node\.toml:1: unknown setting nmae; did you mean name\?$/),
+    expect.stringMatching(/^patina: node\.toml:3: db\.path must be a file path, not 5$/),
     expect.stringMatching(/^patina: node\.toml:4: db\.synchronous is one of /),
     expect.stringMatching(/^patina: node\.toml:7: gossip\.addr is "host:port"/),
     expect.stringMatching(/^patina: node\.toml:16: log\.level is one of /),
     expect.stringMatching(/^patina: node\.toml:9: gossip\.tls\.ca_file is given but .* not/),
     expect.stringMatching(/^patina: the API would be open to everybody who reaches 0\.0\.0\.0:0/),
-    expect.stringMatching(/^patina: api\.tls: .*there is no such file$/),
+    expect.stringMatching(/^patina: api\.tls: .*no such file$/),
     expect.stringMatching(/^patina: schema\.sql:4: INSERT: /),
     expect.stringMatching(/^patina: schema\.sql:1: table a has no primary key/),
     expect.stringMatching(/^patina: schema\.sql:5: column k of c: /),
@@ -79,7 +79,9 @@ CREATE TABLE c (k TEXT PRIMARY KEY);
   const started = await run("agent", toml, schema);
   expect([started.status, started.stderr.trim()]).toEqual([
     3,
-    expect.stringMatching(/^patina: node\.toml:1: .*\(5 more: patina config check tells all\)$/),
+    expect.stringMatching(
+      /^patina: node\.toml:1: .*\(and 5 more; patina config check lists all\)$/,
+    ),
   ]);
 });
 

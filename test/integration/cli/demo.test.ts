@@ -34,7 +34,7 @@ test("the demo tells what was cut, how far the sides drifted, and that all agree
   expect(trace.lines.at(-1)).toMatchObject({ k: "end", converged: true, hash: hashes[0] });
 
   // The real cluster after it.
-  expect(stderr).toMatch(/n2 was killed \(kill -9 \d+\); the others took 50 rows meanwhile/);
+  expect(stderr).toMatch(/n2 was killed \(kill -9 \d+\); the others accepted 50 rows meanwhile/);
   expect(stdout).toContain("✓ All 3 nodes hold the same 80 rows, n2 included");
   const rows = [...stdout.matchAll(/^ +(n\d) +80 +([0-9a-f]{16}) +http:/gm)];
   expect(rows.map(([, name]) => name)).toEqual(["n0", "n1", "n2"]);
@@ -72,5 +72,5 @@ test("a folder that cannot be made is told before the run", async () => {
   writeFileSync(file, "");
   const { status, stdout, stderr } = await patina(["demo", "--dir", file]);
   expect([status, stdout]).toEqual([2, ""]);
-  expect(stderr).toMatch(/^patina: --dir: cannot make [^\n]+\n$/);
+  expect(stderr).toMatch(/^patina: --dir: cannot create [^\n]+\n$/);
 });

@@ -46,7 +46,7 @@ test("one thread, three threads and two shards give the same results", async () 
   const other = await patina(["experiment", "merge", folder.path("changed.json"), files[1] ?? ""]);
   expect(other.stderr).toContain("made by another version");
   const twice = await patina(["experiment", "merge", ...files, files[0] ?? ""]);
-  expect(twice.stderr).toContain("shard 1 is in");
+  expect(twice.stderr).toContain("shard 1 is already in");
 });
 
 test("results are written to --out, and pages are made anew from them", async () => {
@@ -85,7 +85,7 @@ test("mistakes are told in one line, with exit code 2", async () => {
   for (const [args, says] of [
     [["run", "05-partition-and-heel", "--quick"], `did you mean ${name}?`],
     [["run", "nothing-like-it", "--quick"], "patina experiment list"],
-    [["run", name, "--shard", "3/2"], "--shard is I/N"],
+    [["run", name, "--shard", "3/2"], "--shard must be I/N"],
     [["run", name, "--quick", "--out", file], "cannot write"],
     [["merge", file], "not a shard"],
     [["merge", folder.path("nowhere.json")], "no such file"],

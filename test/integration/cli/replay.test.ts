@@ -77,7 +77,7 @@ describe("patina replay", () => {
     await once(child, "close");
   });
 
-  test("refuses what is not there, what is no trace, and paths and ports that cannot be had", async () => {
+  test("refuses what is not there, what is not a trace, and paths and ports that cannot be had", async () => {
     const text = folder.path("notes.txt");
     writeFileSync(text, "not a trace\n");
     const empty = folder.path("empty.ndjson");
@@ -92,16 +92,16 @@ describe("patina replay", () => {
         ["replay", folder.path("none.ndjson")],
         /cannot read .*none\.ndjson: no such file or folder/,
       ],
-      [["replay", text], /notes\.txt is no trace: its first line is not the header/],
-      [["replay", empty], /empty\.ndjson is no trace: it is empty/],
-      [["replay", "--out", folder.path("x.html")], /--out needs a trace/],
+      [["replay", text], /notes\.txt is not a trace: its first line is not the header/],
+      [["replay", empty], /empty\.ndjson is not a trace: it is empty/],
+      [["replay", "--out", folder.path("x.html")], /--out requires a trace/],
       [["replay", good, "--out", folder.path("no/such/x.html")], /--out: cannot write/],
       [
         ["replay", good, "--port", String(port)],
-        /cannot listen on 127\.0\.0\.1, port \d+: it is in use/,
+        /cannot listen on 127\.0\.0\.1, port \d+: address already in use/,
       ],
-      [["replay", good, "--live", "127.0.0.1:1"], /--live needs no trace/],
-      [["replay", "--live", "ftp://x"], /--live ftp:\/\/x: not an address such as/],
+      [["replay", good, "--live", "127.0.0.1:1"], /--live cannot be combined/],
+      [["replay", "--live", "ftp://x"], /--live ftp:\/\/x: invalid address/],
       [["replay", good, "--port", "99999"], /--port is a whole number/],
     ];
     for (const [args, message] of cases) {

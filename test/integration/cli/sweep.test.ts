@@ -64,7 +64,7 @@ test("shards merge to the whole, failures included, whatever order they are name
   expect([missing.status, missing.stdout]).toEqual([2, ""]);
   expect(missing.stderr).toContain("shard 3 of 3 is missing");
   const twice = await patina(["sim", "merge", ...files, files[0] ?? ""]);
-  expect(twice.stderr).toContain("shard 3 is in ");
+  expect(twice.stderr).toContain("shard 3 is already in ");
 });
 
 test("what is no shard is refused by merge", async () => {
@@ -121,7 +121,7 @@ test("a sweep for people tells the faults by kind and how long agreement took", 
   expect(status).toBe(0);
   expect(stdout).toContain("✓ small: 3 runs, none failed");
   expect(stdout).toMatch(/faults +3 crash, 3 partition/);
-  expect(stdout).toMatch(/agreement +after .* in the median/);
+  expect(stdout).toMatch(/agreement +after .* \(median\)/);
 });
 
 test("a run that fails without a violation names the file that repeats it", async () => {

@@ -155,10 +155,13 @@ test("--once writes each file once; a broken one keeps its old text, its rights 
 
   const broken: readonly (readonly [string, string])[] = [
     ["{% sql a %}\nSELECT 1", ":1: {% sql a %} has no {% endsql %}"],
-    ["\n{% sql a %}SELECT {{ 1 }}{% endsql %}", ":2: a statement takes values as parameters"],
+    [
+      "\n{% sql a %}SELECT {{ 1 }}{% endsql %}",
+      ":2: values must be passed to a statement as parameters",
+    ],
     ["\n\n{% sql a %}SELECT nope{% endsql %}", ":3: no such column: nope"],
     ["{% sql a %}DELETE FROM backends{% endsql %}", ":1: statement is not readonly"],
-    [`{% sql a %}${sql}{% endsql %}\n{{ a[0] }}`, ":2: a row cannot be written as a whole"],
+    [`{% sql a %}${sql}{% endsql %}\n{{ a[0] }}`, ":2: cannot output an entire row"],
     ["{{ 1 | upper }}", ":1: undefined filter: upper"],
     ["{% render '../real/file' %}", ":1: ENOENT"],
     ["{% for %}", ":1: "],

@@ -91,7 +91,7 @@ key_file = "${copies}/d.key"
   writeFileSync(`${dir}/d.db.pid`, `${agent.pid}\n`);
   const rotated = await patina(words);
   expect(rotated.status).toBe(1);
-  expect(rotated.stderr).toContain("goes on with the old ones");
+  expect(rotated.stderr).toContain("still uses the old ones");
   expect(rotated.stderr).toContain("systemctl restart patina");
 });
 
@@ -115,7 +115,7 @@ test("nothing is overwritten unasked", async () => {
   const key = text("kept/ca.key");
   const again = await patina(init);
   expect(again.status).toBe(2);
-  expect(again.stderr).toContain("is there already");
+  expect(again.stderr).toContain("already exists");
   expect(text("kept/ca.key")).toBe(key);
   expect((await patina([...init, "--force"])).status).toBe(0);
   expect(text("kept/ca.key")).not.toBe(key);

@@ -38,16 +38,16 @@ test.each([
 
 test.each([
   [[], "Usage: patina"],
-  [["sim"], "which scenario?"],
-  [["sim", "split-heal", "--runs", "none"], "--runs is a whole number"],
-  [["sim", "split-heal", "--nodes", "9-3"], "--nodes is a number of nodes"],
+  [["sim"], "no scenario given"],
+  [["sim", "split-heal", "--runs", "none"], "--runs must be an integer"],
+  [["sim", "split-heal", "--nodes", "9-3"], "--nodes must be a number"],
   [["sim", "split-heal", "--nodes", "1"], "split-heal takes at least 2 nodes"],
-  [["sim", "split-heal", "--runs", "9", "--shard", "4/3"], "--shard is I/N"],
+  [["sim", "split-heal", "--runs", "9", "--shard", "4/3"], "--shard must be I/N"],
   [["sim", "split-heal", "--shard", "1/3"], "--shard needs --runs"],
-  [["sim", "split-heal", "--jobs", "0"], "--jobs is a whole number"],
+  [["sim", "split-heal", "--jobs", "0"], "--jobs must be an integer"],
   [["sim", "nowhere/scenario.json"], "nowhere/scenario.json: no such file"],
   [["sim", "merge", "nowhere.json"], "nowhere.json: no such file"],
-  [["demo", "--nodes", "1"], "--nodes is a whole number from 2"],
+  [["demo", "--nodes", "1"], "--nodes must be an integer from 2"],
 ])("wrong use ends with exit 2 and says what is wrong: %j", async (words, sentence) => {
   const { status, stdout, stderr } = await patina(words);
   expect(stderr).toContain(sentence);

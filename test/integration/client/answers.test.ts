@@ -59,7 +59,7 @@ describe("answers", () => {
     const asked = client.query(`${endless} FROM n`, { timeout: 0 }).objects().all();
     await expect(asked).rejects.toMatchObject({
       code: "bad_parameter",
-      message: "two columns are called i",
+      message: "duplicate column name: i",
     });
     await expect.poll(() => served.node.openQueries).toBe(0);
     client.close();

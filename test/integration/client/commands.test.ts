@@ -154,7 +154,7 @@ export interface ServiceChecks {
   test("says what is wrong with schema files", () => {
     expect(types(join(folder, "none.sql"))).toMatchObject({
       status: 2,
-      stderr: expect.stringContaining("there is no such file"),
+      stderr: expect.stringContaining("no such file"),
     });
     writeFileSync(file, "CREATE TABLE t (a);");
     expect(types(file)).toMatchObject({

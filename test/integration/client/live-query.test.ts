@@ -70,7 +70,7 @@ describe("a live query", () => {
     expect(() => client.subscribe(7 as unknown as string)).toThrow("a statement is");
     await expect(
       client.subscribe("SELECT id, id FROM account").objects()[Symbol.asyncIterator]().next(),
-    ).rejects.toThrow("two columns are called id");
+    ).rejects.toThrow("duplicate column name: id");
     const nobody = new PatinaClient({ address: "127.0.0.1:1", retries: 1 });
     const asked = nobody.subscribe("SELECT 1")[Symbol.asyncIterator]().next();
     await expect(asked).rejects.toMatchObject({ code: "unreachable" });

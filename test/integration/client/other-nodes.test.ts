@@ -109,7 +109,7 @@ test("what is no node is told from one", async () => {
   const { rows, client } = await play(page, page, page, page);
   const told = {
     code: "unreachable",
-    message: expect.stringContaining("no node answers like that"),
+    message: expect.stringContaining("not a valid response from a Patina node"),
   };
   await expect(rows()).rejects.toMatchObject(told);
   await expect(client.query("SELECT 1")).rejects.toMatchObject(told);

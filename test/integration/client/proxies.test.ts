@@ -31,7 +31,7 @@ describe("behind a proxy", () => {
   test("a path alone is an address only in a page, and no part of an address is dropped", () => {
     expect(clientOf({ address: "/db" }, true).url).toBe("https://app.example.org/db");
     for (const address of ["/db", "ws://node:8080", "node:8080/db?key=1", "node:8080/#db"]) {
-      expect(() => clientOf({ address }), address).toThrow(/is no address|must not have/);
+      expect(() => clientOf({ address }), address).toThrow(/invalid address|must not have/);
     }
     expect(() => clientOf({ address: "8080", stallTimeout: Number.NaN })).toThrow(
       "stallTimeout must be",

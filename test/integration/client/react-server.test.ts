@@ -19,7 +19,9 @@ test("a page is made of the rows that it was given, without a request", () => {
   expect(page(createElement(Names, {}))).toBe("<p>true </p>");
   const given = [{ name: "a" }, { name: "b" }];
   expect(page(createElement(Names, { given }))).toBe("<p>true a,b</p>");
-  expect(() => renderToString(createElement(Names, {}))).toThrow("no <PatinaProvider client={…}>");
+  expect(() => renderToString(createElement(Names, {}))).toThrow(
+    "inside a <PatinaProvider client={…}>",
+  );
 });
 
 function Due({ after }: { readonly after: unknown }) {

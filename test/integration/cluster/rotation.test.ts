@@ -8,7 +8,7 @@ import { readCertificate } from "../../../runtime/security/certificate-info.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 
-test("a running node takes new certificates over, and goes on with its peers and its writes", async () => {
+test("a running node takes new certificates over, and keeps its peers and its writes", async () => {
   const cluster = await startedCluster({ nodes: 2 });
   const [a, b] = [cluster.node(0), cluster.node(1)];
   const [plan] = cluster.plans;
@@ -70,7 +70,7 @@ test("under load, new certificates on all nodes cost no connection and no write"
     const rotated = await patina(words);
     expect([rotated.status, rotated.stderr]).toEqual([
       0,
-      expect.stringContaining("has taken them over"),
+      expect.stringContaining("has loaded the new files"),
     ]);
   }
   load.over = true;
@@ -117,7 +117,7 @@ test("what keeps a node from taking new certificates over is told by the command
   const refused = await patina([...words, "--dir", cluster.dir]);
   expect([refused.status, refused.stderr]).toEqual([
     1,
-    expect.stringMatching(/goes on with the old ones: db.schema_paths: .*no such file/),
+    expect.stringMatching(/still uses the old ones: db.schema_paths: .*no such file/),
   ]);
   expect(await shownBy(plan.gossip)).toBe(before);
 });

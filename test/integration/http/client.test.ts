@@ -171,7 +171,7 @@ describe("the client", () => {
       "https://10.0.0.1:8081",
     ]);
     for (const address of ["http://8081", "808100", "99999", "10.1:8080", "0x7f000001:8080", ""]) {
-      expect(() => url(address)).toThrow("is no address such as 127.0.0.1:8080");
+      expect(() => url(address)).toThrow("expected host:port, such as 127.0.0.1:8080");
     }
   });
 

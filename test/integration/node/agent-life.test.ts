@@ -25,7 +25,7 @@ test("a node that cannot start says why in one line, with an exit code of its ow
 
   const mistyped = await refused(cluster, ["--set", "gosip.addr=127.0.0.1:1"]);
   expect(mistyped.message).toBe(
-    "patina: --set: there is no setting gosip.addr; did you mean gossip.addr?",
+    "patina: --set: unknown setting gosip.addr; did you mean gossip.addr?",
   );
   expect(mistyped.exitCode).toBe(3);
 
@@ -137,7 +137,7 @@ test("a backup of a running node is a new node's beginning", async () => {
   const backup = await patina(["backup", file, "--api-addr", node.api]);
   expect([backup.status, backup.stdout]).toEqual([
     0,
-    `${file}: written; patina restore makes a new node from it\n`,
+    `${file}: written; use patina restore to create a node from it\n`,
   ]);
   await node.transact(["INSERT INTO kv VALUES ('b', '2')"]);
 

@@ -66,9 +66,11 @@ test("a place that fails is told in the log and the metrics, and tried again", a
   await cluster.start(0, ["--set", `backup.target=${folder}`]);
   await expect.poll(() => metric(cluster, "backup_failures_total"), { timeout: 60_000 }).toBe(1);
   expect(await metric(cluster, "backup_failing")).toBe(1);
-  expect(cluster.log(0)).toMatch(/not-there: it is not there; make it, or mount its disk/);
+  expect(cluster.log(0)).toMatch(
+    /not-there: the folder does not exist; create it, or mount its disk/,
+  );
   const doctor = await patina(["doctor", "-c", settingsOf(cluster, 0)]);
-  expect(doctor.stdout).toMatch(/problem +backup +.*not-there: it is not there/);
+  expect(doctor.stdout).toMatch(/problem +backup +.*not-there: the folder does not exist/);
 });
 
 test(

@@ -150,7 +150,7 @@ test(
     mkdirSync(kept);
     const node = await cluster.start(0, ["--set", `backup.target=${kept}`]);
     await node.transact(["INSERT INTO kv VALUES ('large', hex(randomblob(2000000)))"]);
-    await expect.poll(() => cluster.log(0), { timeout: 60_000 }).toContain("a backup was made");
+    await expect.poll(() => cluster.log(0), { timeout: 60_000 }).toContain("backup completed");
     const file = join(cluster.dir, "copy.db");
     expect((await node.post("/v1/backup", { path: file })).status).toBe(200);
     await node.end("SIGTERM");
@@ -160,13 +160,13 @@ test(
       patina(["restore", from, "--set", `db.path=${join(disk.path, "state.db")}`], { cwd: kept });
     const results = [await restore(file), await restore(kept)];
     expect(results.map(({ status }) => status)).toEqual([1, 1]);
-    expect(results[0]?.stderr).toMatch(/state\.db: the disk is full; make room/);
-    expect(results[1]?.stderr).toMatch(/needs \d+ MB more, and 0 MB are free; make room/);
+    expect(results[0]?.stderr).toMatch(/state\.db: the disk is full; free some space/);
+    expect(results[1]?.stderr).toMatch(/needs another \d+ MB, but only 0 MB are free/);
     expect(readdirSync(disk.path).filter((name) => !name.endsWith(".partial"))).toEqual([]);
     const full = await cluster.start(0, ["--set", `backup.target=${disk.path}`]);
     await expect
       .poll(() => cluster.log(0), { timeout: 60_000 })
-      .toMatch(/no backup could be made.*the disk is full; make room there/);
+      .toMatch(/backup failed.*the disk is full; free some space/);
     await full.end("SIGTERM");
     disk.makeRoom();
     expect((await restore(kept)).status).toBe(0);

@@ -46,7 +46,7 @@ test("is looked at, given certificates, backed up and restored from a shell that
   };
   expect(await run("doctor")).toEqual([0, expect.stringContaining(`process ${node.pid} runs`)]);
   const rotated = await run("tls", "rotate", "--dir", at(""), "--name", "n0");
-  expect(rotated).toEqual([0, expect.stringContaining("has taken them over")]);
+  expect(rotated).toEqual([0, expect.stringContaining("has loaded the new files")]);
   expect((await run("backup", at("copy.db")))[0]).toBe(0);
   expect(await run("backup", at("none/copy.db"))).toEqual([1, expect.stringContaining("make it")]);
   expect(await run("restore", at("copy.db"))).toEqual([1, expect.stringContaining("stop it")]);

@@ -82,7 +82,7 @@ test.each([
   [
     "let runs = 0; export default { metrics: { runs: () => runs++ } };",
     1,
-    "must keep what changes in its `state`",
+    "must keep mutable data in its `state`",
   ],
   ["export default {\n  always: { a: () => ;\n};", 3, "(bad.ts:2)"],
   ["export const always = {};", 3, "bad.ts: has no default export"],

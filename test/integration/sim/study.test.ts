@@ -42,7 +42,7 @@ test("shards merge into the rows and the plot of the whole study, unless they di
   expect((await patina(["sim", "merge", two, one, ...outputs("merged")])).status).toBe(0);
   expect(read("whole.csv").split("\n")).toHaveLength(6);
   expect([read("merged.csv"), read("merged.svg")]).toEqual([read("whole.csv"), read("whole.svg")]);
-  expect((await patina(["sim", "merge", one, other])).stderr).toContain("has another scenario");
+  expect((await patina(["sim", "merge", one, other])).stderr).toContain("has a different scenario");
 });
 
 test("the printed line repeats a failed run, and --shrink keeps its matrix", async () => {

@@ -68,7 +68,7 @@ test.each([
   [`${plain}Total,1,2,3`, 'line 5: no column is named "Total"'],
   ["0;1,200\n1,200;0", "may mark decimals or thousands"],
   ["0,1,5\n1,0,5", "2 rows of delays from line 1 on, and 3 columns"],
-  ["a,b,1\na,b,2", "line 2: a to b is in line 1 already"],
+  ["a,b,1\na,b,2", "line 2: a to b is already given in line 1"],
   ["from,to,ms\na,b,inf\nb,a,2", '"inf" is not'],
   ["from,to,min,max\na,b,1,2", "keep only the columns from, to and ms"],
 ])("%j is refused", (content, message) => {

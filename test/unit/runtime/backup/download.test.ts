@@ -54,7 +54,7 @@ test("a download that is cut off goes on where it was, and a refusal shows no se
   expect(asked).toEqual([undefined, "bytes=60000-"]);
   const refused = download(`${at}/none?X-Amz-Signature=secret`, file, () => {});
   await expect(refused).rejects.toThrow(
-    /^http:\/\/127\.0\.0\.1:\d+\/none: the server answers with 403/,
+    /^http:\/\/127\.0\.0\.1:\d+\/none: the server returned status 403/,
   );
 });
 

@@ -124,7 +124,7 @@ describe("a reseed with regional tables", () => {
 
   test("RG07: says which rows it leaves behind, and the command that it names brings them later", async () => {
     await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
-    expect(printed).toMatch(/\(r\) of region a alone.*left behind.*reseed --join \d+ BACKUP/s);
+    expect(printed).toMatch(/\(r\) of region a only.*not restored.*reseed --join \d+ BACKUP/s);
     await join(null);
     expect(printed).toMatch(/\(r\) of region b are left behind.*reseed --join \d+ BACKUP/s);
     const meanwhile = open("b");

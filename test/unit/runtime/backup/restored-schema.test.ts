@@ -115,7 +115,7 @@ describe("the schema of a restored node", () => {
     async (_, next) => {
       original([table(plain)], true);
       await reseedCommand(at("backup"), withFiles([next]), terminal);
-      expect(said()).toContain("the backup's schema stays in force");
+      expect(said()).toContain("the backup's schema remains in effect");
       const joined = start("c", "joined", [next]);
       sync(start("b", "new", [next]), joined);
       expect(joined.engine.db.prepare("SELECT id, v FROM t").raw().all()).toEqual([["x", "1"]]);

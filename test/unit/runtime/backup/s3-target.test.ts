@@ -68,10 +68,10 @@ describe("an S3 store", () => {
   });
 
   test.each([
-    [refuse(500, "InternalError"), "the store cannot answer (InternalError, status 500)", 3],
-    [refuse(403, "AccessDenied"), "refuses (AccessDenied, status 403): look at the credentials", 1],
-    [refuse(403, "RequestTimeTooSkewed"), "set this machine's clock", 1],
-    [refuse(404, "NoSuchBucket"), "make the bucket, or name another", 1],
+    [refuse(500, "InternalError"), "the store is unavailable (InternalError, status 500)", 3],
+    [refuse(403, "AccessDenied"), "refuses (AccessDenied, status 403): check the credentials", 1],
+    [refuse(403, "RequestTimeTooSkewed"), "correct this machine's clock", 1],
+    [refuse(404, "NoSuchBucket"), "create the bucket, or specify another", 1],
     [refuse(301, "PermanentRedirect"), "name its region", 1],
     [refuse(400, "ExpiredToken"), "credentials have expired; renew them", 1],
     [refuse(400, "TokenRefreshRequired"), "credentials have expired; renew them", 1],
@@ -81,7 +81,7 @@ describe("an S3 store", () => {
     [refuse(403, "InvalidObjectState"), "the file is archived", 1],
     [refuse(400, "KMS.DisabledException"), "(KMS.DisabledException, status 400): check that", 1],
     [refuse(507, "XMinioStorageFull"), "the store is full", 1],
-    [refuse(501, "NotImplemented"), "lacks a part of the S3 API", 1],
+    [refuse(501, "NotImplemented"), "does not implement a part of the S3 API", 1],
     [refuse(400, "RequestTimeout"), "(RequestTimeout, status 400); gave up after 3", 3],
     [refuse(400, "IncompleteBody"), "gave up after 3", 3],
     [refuse(400, "BadDigest"), "gave up after 3", 3],
@@ -89,10 +89,10 @@ describe("an S3 store", () => {
     [refuse(409, "OperationAborted"), "gave up after 3", 3],
     [refuse(301, "PermanentRedirect", "eu-west-1"), "?region=eu-west-1", 2],
     [refuse(400, "AuthorizationHeaderMalformed", "eu-west-1"), "?region=eu-west-1", 2],
-    [refuse(403, "AccessDenied", "eu-west-1"), "look at the credentials", 1],
+    [refuse(403, "AccessDenied", "eu-west-1"), "check the credentials", 1],
     [
       ((_, response) => response.end("x".repeat(100))) satisfies Handler,
-      "more than was asked for",
+      "more data than requested",
       3,
     ],
     [
@@ -175,9 +175,7 @@ describe("an S3 store", () => {
     "that answers %j is none",
     async (text) => {
       const { target } = await storeWith((_, response) => response.end(text));
-      expect(await failureOf(target.list("backups"))).toContain(
-        "what answers there is no S3 store",
-      );
+      expect(await failureOf(target.list("backups"))).toContain("the endpoint is not an S3 store");
     },
   );
 
@@ -245,11 +243,11 @@ describe("the address of a bucket", () => {
   });
 
   test.each([
-    ["https://someone:never-told@keep/a", "is a folder or s3://BUCKET/PREFIX"],
-    ["s3://someone:never-told@keep/a", "holds credentials: take them out"],
-    ["s3://keep?secret=never-told", "has an option that there is not"],
-    ["s3://", "is s3://BUCKET/PREFIX"],
-    ["s3://keep?endpoint=ftp://x", "has an endpoint that is no http(s) URL"],
+    ["https://someone:never-told@keep/a", "must be a folder or s3://BUCKET/PREFIX"],
+    ["s3://someone:never-told@keep/a", "must not contain credentials"],
+    ["s3://keep?secret=never-told", "has an unknown option"],
+    ["s3://", "must be s3://BUCKET/PREFIX"],
+    ["s3://keep?endpoint=ftp://x", "has an endpoint that is not an http(s) URL"],
   ])("that cannot be used is refused without being shown: %#", (address, message) => {
     const set = [`backup.target=${address}`];
     const load = () => loadConfig({ file: null, set, env: {}, cwd: "/", usualFiles: [] });

@@ -207,7 +207,7 @@ describe("backups in a folder", () => {
   test("a place that is not there is named, with what to do", async () => {
     files.open("a", quick);
     await expect(make(new FolderTarget(files.path("none")))).rejects.toThrow(
-      /none: it is not there; make it, or mount its disk/,
+      /none: the folder does not exist; create it, or mount its disk/,
     );
   });
 

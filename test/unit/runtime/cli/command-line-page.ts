@@ -1,4 +1,4 @@
-/** `docs/command-line.md`, made from the program itself, so that it tells what there is and nothing else. */
+/** `docs/command-line.md`, made from the program itself, so that it always matches the help. */
 import { Command } from "commander";
 import { nodeOptions } from "../../../../runtime/cli/commands/node-options.ts";
 import { common, configOptions } from "../../../../runtime/cli/commands/shared.ts";
@@ -6,22 +6,22 @@ import { exitCodes } from "../../../../runtime/cli/exit-codes.ts";
 import { buildProgram } from "../../../../runtime/cli/program.ts";
 
 const codeMeaning: Readonly<Record<keyof typeof exitCodes, string>> = {
-  ok: "done; the answer is yes",
+  ok: "success",
   failure:
-    "the command ran and the answer is no: a check failed, nodes did not agree, a statement was refused",
-  usage: "wrong use: an unknown command, option or file",
+    "the command ran but failed: a check failed, nodes did not agree, or a statement was refused",
+  usage: "usage error: an unknown command, option or file",
   configuration: "a configuration or scenario file that is not valid",
   unreachable: "no node answers at this address",
-  unauthorized: "the node wants a token, or this one lacks a right",
-  notFound: "what was asked for is not there",
+  unauthorized: "the node requires a token, or the token lacks a right",
+  notFound: "not found",
   schemaRefused: "the schema files cannot be applied",
-  timeout: "not done in time",
-  invariant: "a bug in Patina: please report it with what was printed",
-  interrupted: "a second Ctrl-C cut an orderly stop short",
-  terminated: "a second SIGTERM did",
+  timeout: "timed out",
+  invariant: "a bug in Patina: please report it with the output",
+  interrupted: "a second Ctrl-C interrupted a graceful shutdown",
+  terminated: "a second SIGTERM interrupted a graceful shutdown",
 };
 
-/** Options that many commands have are told once. */
+/** Options shared by many commands are listed once. */
 const groups = [
   {
     title: "Every command",
@@ -30,12 +30,12 @@ const groups = [
   },
   {
     title: "Commands that ask a running node",
-    link: "[where the node is](#commands-that-ask-a-running-node)",
+    link: "[connecting to a node](#commands-that-ask-a-running-node)",
     command: nodeOptions(new Command()),
   },
   {
     title: "Commands that read a node's configuration",
-    link: "[which configuration](#commands-that-read-a-nodes-configuration)",
+    link: "[reading the configuration](#commands-that-read-a-nodes-configuration)",
     command: configOptions(new Command()),
   },
 ] as const;
@@ -50,7 +50,7 @@ What \`patina exec\` and \`patina query\` do with parameters and with the rows t
 - Elsewhere numbers, \`true\`, \`false\`, \`null\` and \`"…"\` are what they are in JSON, and \`x'00ff'\` is a BLOB.
 - \`--format csv\` is exact, for programs. In \`--format spreadsheet\` text that a spreadsheet would run as a formula (\`=\`,
   \`+\`, \`-\`, \`@\` at its beginning) has an apostrophe before it.
-- On a terminal, control characters and marks of direction in names and values are shown as \`\\u001b\`.
+- On a terminal, control characters and text direction marks in names and values are shown as \`\\u001b\`.
 
 \`patina subscribe\` shows a table that changes in place. In a pipe each change is a line:
 \`{"type":"insert","row":{"name":"web","port":8080}}\`, an \`update\` with \`old\` beside \`row\`, a \`delete\`. The first rows
@@ -63,7 +63,7 @@ export function commandLinePage(): string {
   );
   return [
     "# The command line",
-    "`patina --help` and `patina COMMAND --help` say the same. In a clone it is `npx patina`.",
+    "`patina --help` and `patina COMMAND --help` print the same texts. In a clone, run `npx patina`.",
     table(["command", ""], leavesOf(program).map(indexRow)),
     "## Exit codes",
     `| code | meaning |\n| ---: | --- |\n${codes.join("\n")}`,
@@ -77,7 +77,7 @@ export function commandLinePage(): string {
     .concat("\n");
 }
 
-/** Commands that do something, with their whole names. */
+/** Commands that do something, with their full names. */
 function leavesOf(command: Command, above = ""): { name: string; command: Command }[] {
   return command.commands.flatMap((one) => {
     const name = `${above}${one.name()}`;
@@ -115,7 +115,7 @@ function section({ name, command }: Leaf): string[] {
     command.description(),
     examples.join("\n"),
     words.length + own.length === 0 ? "" : table(["", ""], [...words, ...own]),
-    links.length === 0 ? "" : `Also the options that say ${links.join(", ")}.`,
+    links.length === 0 ? "" : `Also takes the options for ${links.join(", ")}.`,
   ];
 }
 

@@ -40,8 +40,12 @@ const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
 describe("a node that runs", () => {
   test("answers over UDP and over TCP, and takes nobody for a stranger", async () => {
     const node = await nodes.node();
-    expect(await said(node.address, "auto")).toEqual(["ok it: UDP passes, there and back"]);
-    expect(await said(node.address, "quic")).toEqual(["ok it: UDP passes, there and back"]);
+    expect(await said(node.address, "auto")).toEqual([
+      "ok it: reachable over UDP, in both directions",
+    ]);
+    expect(await said(node.address, "quic")).toEqual([
+      "ok it: reachable over UDP, in both directions",
+    ]);
     expect(await said(node.address, "tcp")).toEqual(["ok it: TCP passes"]);
     expect(node.rejected).toEqual([]);
   });
@@ -55,14 +59,14 @@ describe("a node that runs", () => {
   test("that UDP does not reach: the port is to be opened for it", async () => {
     const node = await nodes.node({ kind: "tcp" });
     expect(await said(node.address, "auto")).toEqual([
-      "warning it: TCP passes, UDP does not (nobody listens there): open the port for UDP; until then TCP is used",
+      "warning it: reachable over TCP but not UDP (connection refused): open the port for UDP; TCP is used until then",
     ]);
     await deaf(portOf(node));
     expect(await said(node.address, "auto")).toEqual([
-      "warning it: TCP passes, UDP does not (no answer): open the port for UDP; until then TCP is used",
+      "warning it: reachable over TCP but not UDP (no answer): open the port for UDP; TCP is used until then",
     ]);
     expect(await said(node.address, "quic")).toEqual([
-      "warning it: no answer: does it run, and is the port open on the way?",
+      "warning it: no answer; check that the peer is running and that no firewall blocks the port",
     ]);
   });
 });
@@ -78,10 +82,10 @@ test("where nobody is, that is told, and what answers neither way", async () => 
   });
   const seed = `127.0.0.1:${port}`;
   for (const transport of ["auto", "quic", "tcp", null] as const) {
-    expect(await said(seed, transport)).toEqual(["warning it: nobody listens there"]);
+    expect(await said(seed, transport)).toEqual(["warning it: connection refused"]);
   }
   await deaf(port);
   expect(await said(seed, "auto")).toEqual([
-    "warning it: no answer by UDP, nobody listens there by TCP: does it run, and is the port open on the way?",
+    "warning it: UDP: no answer; TCP: connection refused; check that the peer is running and that no firewall blocks the port",
   ]);
 });

@@ -39,7 +39,7 @@ async function replace(source: RowSource<Node>, meanwhile = () => {}): Promise<N
 test.each([
   ["is not ready: it catches up", { ...wiped, ready: false, unready: "it catches up" }],
   ["is empty", wiped],
-  ["is alone, and has none of the cluster's data", { ...wiped, heads: { c: 1 } }],
+  ["has no peers and none of the cluster's data", { ...wiped, heads: { c: 1 } }],
   ["no answer", null],
 ])(
   "a node that has lost its database replaces no file until it has caught up: %s",

@@ -47,8 +47,8 @@ test.each([
   ["nil", ""],
   ["r | concat: r | uniq: 'id' | map: 'part' | join", "0.5 10"],
   ["r | compact: 'data' | size", "1"],
-  ["1 | divided_by: 0", "divided by 0"],
-  ["1 | modulo: 0.0", "divided by 0"],
+  ["1 | divided_by: 0", "division by zero"],
+  ["1 | modulo: 0.0", "division by zero"],
 ])("{{ %s }} is %s", async (expression, text) => {
   const folder = mkdtempSync(join(tmpdir(), "patina-filters-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -44,7 +44,7 @@ test("a command that takes too long is ended with its children", async () => {
   const at = folder();
   const limits = { seconds: 0.05, stopped: new AbortController().signal };
   expect(await runShell(`mkfifo ${at("pipe")}; (cat ${at("pipe")}; true); true`, limits)).toContain(
-    "ended after 0.05 s",
+    "timed out after 0.05 s",
   );
   expect(await runShell('test "$A" = b', { ...limits, seconds: 0 }, { A: "b" })).toBeNull();
 });
@@ -60,7 +60,7 @@ test("a hanging command holds up only its own next run, and ends with patina, ch
   expect(await followUps.run("exit 0")).toBeNull();
   stopping.abort();
   expect([await first, await second]).toEqual([
-    expect.stringContaining("was ended"),
+    expect.stringContaining("was killed"),
     expect.stringContaining("not run"),
   ]);
   const pid = Number(readFileSync(at("pids"), "utf8"));
@@ -68,5 +68,5 @@ test("a hanging command holds up only its own next run, and ends with patina, ch
   const limits = { seconds: 0, stopped: new AbortController().signal };
   await expect
     .poll(() => runShell(`ps -o stat= -p ${pid} | grep -qv Z`, limits))
-    .toBe("ended with 1");
+    .toBe("exited with code 1");
 });

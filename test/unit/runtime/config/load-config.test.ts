@@ -44,7 +44,9 @@ describe("limits.memory", () => {
 
   test.each(["512", "100MB", "much", "-1GB"])("%s is refused, with what it may be", (text) => {
     const said = complaint({ set: [`limits.memory=${text}`] });
-    expect(said).toContain('limits.memory is "auto" or a size of at least 256 MB, such as "512MB"');
+    expect(said).toContain(
+      'limits.memory must be "auto" or a size of at least 256 MB, such as "512MB"',
+    );
   });
 });
 
@@ -198,19 +200,16 @@ describe("layers", () => {
 });
 
 describe("mistakes are one line with place, key and mend", () => {
-  const loopback = "without certificates a node talks on loopback only";
+  const loopback = "without certificates a node can only use loopback";
   test.each([
     [
       '[gossip]\nadr = "127.0.0.1:1"\n',
-      "node.toml:2: there is no setting gossip.adr; did you mean gossip.addr?",
+      "node.toml:2: unknown setting gossip.adr; did you mean gossip.addr?",
     ],
-    [
-      '[gosip]\naddr = "127.0.0.1:1"\n',
-      "node.toml:1: there is no setting gosip; did you mean gossip?",
-    ],
+    ['[gosip]\naddr = "127.0.0.1:1"\n', "node.toml:1: unknown setting gosip; did you mean gossip?"],
     [
       "[api]\nbootstrap = []\n",
-      "node.toml:2: there is no setting api.bootstrap; did you mean gossip.bootstrap?",
+      "node.toml:2: unknown setting api.bootstrap; did you mean gossip.bootstrap?",
     ],
     ["gossip = 3\n", "node.toml:1: gossip is a section; write [gossip] and its settings"],
     [
@@ -218,15 +217,18 @@ describe("mistakes are one line with place, key and mend", () => {
       'node.toml:2: log.level is one of "trace", "debug", "info", "warn", "error", "fatal", not "loud"',
     ],
     ["[db]\npath = 3\n", "node.toml:2: db.path "],
-    ["[db]\npath = \n", "node.toml:2: is not TOML: "],
-    ["[db]\npath\u00a0= 'a'\n", "the line has a space that is no plain one (U+00A0)"],
-    ["[db]\npath = \u201ca\u201d\n", "the line has a typographic quote (U+201C)"],
+    ["[db]\npath = \n", "node.toml:2: invalid TOML: "],
+    ["[db]\npath\u00a0= 'a'\n", "the line contains a space that is no plain one (U+00A0)"],
+    ["[db]\npath = \u201ca\u201d\n", "the line contains a typographic quote (U+201C)"],
     [
       '[gossip]\naddr = "nowhere"\n',
-      'node.toml:2: gossip.addr is "host:port", such as "127.0.0.1:8787", not "nowhere"',
+      'node.toml:2: gossip.addr must be "host:port", such as "127.0.0.1:8787", not "nowhere"',
     ],
-    ['[gossip]\naddr = "127.0.0.1:99999"\n', "node.toml:2: gossip.addr has a port above 65535"],
-    ["[watchdog]\nstuck_ms = 1\n", "node.toml:2: watchdog.stuck_ms is at least 1000, not 1"],
+    [
+      '[gossip]\naddr = "127.0.0.1:99999"\n',
+      "node.toml:2: gossip.addr must have a port of at most 65535",
+    ],
+    ["[watchdog]\nstuck_ms = 1\n", "node.toml:2: watchdog.stuck_ms must be at least 1000, not 1"],
     ['[gossip]\naddr = "10.0.0.1:1"\n', `node.toml:2: gossip.addr: ${loopback}`],
     ['[gossip]\naddr = "0.0.0.0:1"\n', "node.toml:2: gossip.addr: peers cannot dial 0.0.0.0:1"],
     [
@@ -235,7 +237,7 @@ describe("mistakes are one line with place, key and mend", () => {
     ],
     [
       '[[api.tokens]]\nname = "a"\nhash = "secret"\n',
-      "node.toml:1: api.tokens[0].hash is what `patina token create` prints",
+      "node.toml:1: api.tokens[0].hash must be sha256: and 64 hex digits",
     ],
     ['[[api.tokens]]\nname = "a"\nhsh = "x"\n', "node.toml:1: "],
   ])("%j", (text, expected) => {
@@ -246,11 +248,11 @@ describe("mistakes are one line with place, key and mend", () => {
 
   test("what the environment and the command line say is checked alike", () => {
     expect(complaint({ env: { PATINA__GOSSIP__CLUSTER_ID: "many" } })).toBe(
-      'PATINA__GOSSIP__CLUSTER_ID: gossip.cluster_id is a whole number from 0 to 4294967295, not "many"',
+      'PATINA__GOSSIP__CLUSTER_ID: gossip.cluster_id must be an integer from 0 to 4294967295, not "many"',
     );
     expect(complaint({ env: { PATINA__GOSIP__ADDR: "x" } })).toContain("did you mean gossip.addr?");
     expect(complaint({ set: ["log.level"] })).toBe(
-      "--set log.level: is KEY=VALUE, such as --set log.level=debug",
+      "--set log.level: must be KEY=VALUE, such as --set log.level=debug",
     );
   });
 

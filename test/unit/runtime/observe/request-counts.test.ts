@@ -17,7 +17,7 @@ test("counts and durations read as those of prom-client, as text and as what pro
   });
   const durations = new Histogram({
     name: "patina_http_request_duration_seconds",
-    help: "Time from reading the whole request to writing the whole answer.",
+    help: "Time from the end of the request to the end of the response.",
     labelNames: ["endpoint"],
     buckets,
     registers,
