@@ -32,7 +32,7 @@ test("CN01, CN02: what is written to a canary table is applied on one node first
   expect(await kv(again)()).toEqual([]);
   const list = await patina(["canary", "list", "--api-addr", again.api]);
   expect(list.stdout).toBe(
-    "TABLE  FIRST ON  RELEASED   HELD BACK HERE\nkv     n0        when told               1\n",
+    "TABLE  FIRST ON  RELEASED  HELD BACK HERE\nkv     n0        manually               1\n",
   );
 
   await expect(client.canary("start", ["no"])).rejects.toMatchObject({ code: "not_found" });

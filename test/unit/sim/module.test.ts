@@ -562,10 +562,10 @@ describe("mistakes", () => {
       step((c) => c.transaction(0, [["SELECT 1", [], { wait: 1 }] as never])),
     ],
     [
-      'c: invalid statement: no such column: w, in "SELECT w FROM kv"',
+      'c: a statement is wrong: no such column: w, in "SELECT w FROM kv"',
       step((c) => c.query(0, "SELECT w FROM kv")),
     ],
-    ["c: invalid statement: UPDTE", step((c) => c.execute(0, "UPDTE kv SET v = 1"))],
+    ["c: a statement is wrong: UPDTE", step((c) => c.execute(0, "UPDTE kv SET v = 1"))],
     [
       "query() does nothing by itself: write yield* before it (module.test.ts:",
       client(function* (c) {
