@@ -26,8 +26,8 @@ const lookMs = 5000;
 const slackMs = 2000;
 
 /**
- * A process that does no work for this long waits for a disk or mount that hangs. It would stop all later backups, and
- * its open read would keep the write-ahead log growing.
+ * A process that makes no progress for this long is stuck on a hung disk or mount. It would block
+ * all later backups, and its open read transaction would keep the write-ahead log growing.
  */
 const stalledMs = 600_000;
 const leastWorkMs = 5;

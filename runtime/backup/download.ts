@@ -24,7 +24,8 @@ export function isWebAddress(text: string): boolean {
 /** The address without the parts that may be secret. @throws BackupError */
 export function shownAddress(text: string): string {
   const { origin, pathname, search, hash } = urlOf(text);
-  // After an unescaped slash or question mark in a password, parts of it are taken for the host and the path.
+  // After an unescaped slash or question mark in a password, parts of it are parsed as the host and
+  // the path.
   return `${pathname}${search}${hash}`.includes("@") ? "the web address" : `${origin}${pathname}`;
 }
 
@@ -47,7 +48,7 @@ function requestOf(address: string): { url: URL; login: Record<string, string> }
 /**
  * Resumes an interrupted download if the remote file is unchanged.
  * @param progress receives the number of bytes so far.
- * @param retrying told why the request is sent again.
+ * @param retrying called with the reason for each retry.
  * @throws BackupError
  */
 export async function download(

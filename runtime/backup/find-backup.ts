@@ -41,11 +41,14 @@ export interface BackupSelector {
   readonly byMs: number | null;
   /** Picks the backup of this name; null to pick by time. */
   readonly name: string | null;
-  /** Picks by time among the backups made in this region alone. */
+  /** Considers only backups made in this region. */
   readonly region?: string | null;
-  /** Passes over the backups that the cluster has made since this reseed. */
+  /** Ignores the backups that the cluster has made since this reseed. */
   readonly beforeReseed?: number | undefined;
-  /** The region of the node to restore, which counts if there are regional tables. Null: unknown. Absent: any. */
+  /**
+   * The region of the node to restore, which matters if there are regional tables. Null: unknown.
+   * Absent: any.
+   */
   readonly forRegion?: string | null | undefined;
   /** As `forRegion`, but if there is no backup of that region, any will do. */
   readonly preferRegion?: string | null | undefined;
@@ -54,9 +57,12 @@ export interface BackupSelector {
 export interface ChosenBackup extends Stored {
   /** Why a newer backup was not chosen; null if there is none. */
   readonly remark: string | null;
-  /** Why an earlier backup may be the one that is wanted; null if none is. */
+  /** Why an earlier backup may be the better choice; null if there is no such doubt. */
   readonly doubt: string | null;
-  /** The same, should the backup turn out to have no rows. The heads of earlier releases do not tell. */
+  /**
+   * Like `doubt`, but applies only if the backup turns out to have no rows. Heads written by
+   * earlier releases do not record that.
+   */
   readonly doubtIfEmpty: string | null;
   /** Earlier backups that could take its place, newest first. */
   readonly earlier: readonly ReadableBackup[];
@@ -170,7 +176,10 @@ function doubtAbout(found: ReadableBackup, earlier: readonly ReadableBackup[]): 
   return `the newest backup is of a node that missed reseed ${last}, and an earlier one is of the reseeded cluster. ${choice(reseeded)}`;
 }
 
-/** The region has made no backup since a reseed that those of other regions show. @param due of all regions */
+/**
+ * Detects that this region has made no backup since a reseed that shows in other regions' backups.
+ * @param due the backups of all regions
+ */
 function regionMissedReseed(found: ReadableBackup, due: readonly ReadableBackup[]): string | null {
   const cluster = clusterText(found.head.cluster);
   const last = lastReseed(due.filter(({ head }) => clusterText(head.cluster) === cluster));

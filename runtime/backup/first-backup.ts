@@ -5,15 +5,19 @@ import { beginsAnew, type Lineage, sampleAuthors } from "./lineage.ts";
 import { BackupError, type Target } from "./target.ts";
 
 /**
- * @returns the newest backup of the cluster of whose writes the database has none; null if there is no such backup
- * @throws BackupError if the database is empty, too: its backups would only make the good ones expire
+ *
+ * @returns the cluster's newest backup that shares no writes with the database; null if there is
+ * none
+ * @throws BackupError if the database is also empty: backing it up would only make the good backups
+ * expire
  */
 export async function unrelatedBackup(
   target: Target,
   path: string,
   about: Lineage,
 ): Promise<string | null> {
-  // The backups of other nodes may be unreadable for this one, which is no reason to make none.
+  // This node may be unable to read other nodes' backups. That must not stop it from making its
+  // own.
   const found = await listBackups(target).catch((error: unknown) => {
     if (error instanceof BackupError) return [];
     throw error;

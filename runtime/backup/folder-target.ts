@@ -19,7 +19,7 @@ export class FolderTarget implements Target {
 
   async list(shelf: Shelf): Promise<readonly Stored[]> {
     return this.#explained("read", async () => {
-      // The folder itself has to be there.
+      // The folder itself must exist.
       const shelves = await readdir(this.place);
       if (!shelves.includes(shelf)) return [];
       const names = await readdir(join(this.place, shelf));

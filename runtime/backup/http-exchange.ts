@@ -1,4 +1,7 @@
-/** One HTTP request that is given up when it stalls. Not `fetch`, which does not tell how far an upload has come. */
+/**
+ * One HTTP request that is aborted if it stalls. Does not use `fetch`, which does not report upload
+ * progress.
+ */
 import { type ClientRequest, request as http, type IncomingHttpHeaders } from "node:http";
 import { request as https } from "node:https";
 
@@ -9,9 +12,9 @@ export interface Exchange {
   readonly body: Buffer | null;
   /** The longest response accepted with this status. */
   readonly maxBytes: (status: number) => number;
-  /** The longest time in which nothing is sent or received. */
+  /** The timeout for periods in which nothing is sent or received. */
   readonly stallMs: number;
-  /** The longest time in all, for a server that trickles. */
+  /** The overall timeout, for a server that sends very slowly. */
   readonly totalMs: number;
 }
 

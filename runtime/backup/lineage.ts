@@ -20,7 +20,7 @@ export function sampleAuthors(db: Db): string[] {
   return hashes.sort().slice(0, sampleSize);
 }
 
-/** Whether `older` has writes and `newer` has none of them, although no reseed lies between the two. */
+/** Whether `older` has writes and `newer` has none of them, with no reseed between the two. */
 export function beginsAnew(newer: Lineage, older: Lineage): boolean {
   const { authors: now } = newer;
   const { authors: before } = older;

@@ -31,7 +31,7 @@ async function run(command: BackupCommand): Promise<BackupAnswer> {
     nowMs: Date.now,
     run: randomBytes(4).toString("hex"),
   }).catch(async (error: unknown) => {
-    // What earlier runs have left may be the reason, if the target is full.
+    // If the target is full, the cause may be files left by earlier runs.
     await collectUnfinished(target, Date.now()).catch(() => {});
     throw error;
   });

@@ -130,9 +130,9 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     const made = new Date(timeOf(full)).toISOString();
     const head = { ...about, made, pageBytes, blockBytes, bytes, mark, packs: packs.list };
     const manifest = encodeManifest({ ...head, ...contents }, blocks);
-    // Checked again: past the time limit, its packs may be removed.
+    // Check the time limit again: once it has passed, this run's packs may be removed.
     goOn();
-    // A write that fails may have been carried out all the same.
+    // A write that reports failure may still have succeeded.
     isNeeded = true;
     await target.write("backups", full, manifest);
     await confirm(target, "backups", full, manifest.length);
@@ -152,7 +152,10 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
   }
 }
 
-/** Reads back the last byte of a file just written: a store, or a proxy before it, may acknowledge what it drops. */
+/**
+ * Reads back the last byte of a file just written: a store, or a proxy in front of it, may
+ * acknowledge data that it then drops.
+ */
 async function confirm(target: Target, shelf: Shelf, name: string, bytes: number): Promise<void> {
   try {
     if ((await target.read(shelf, name, bytes - 1, 1)).length === 1) return;

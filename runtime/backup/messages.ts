@@ -23,10 +23,13 @@ export type BackupAnswer =
       readonly damagedPacks: readonly string[];
       /** Why old backups could not be removed; null if they were, or there was nothing to do. */
       readonly notCollected: string | null;
-      /** An earlier backup of the cluster of whose writes this one has none; null if there is no such backup. */
+      /**
+       * An earlier backup of the cluster that shares no writes with this one; null if there is
+       * none.
+       */
       readonly unrelated: string | null;
     }
   /** A recent enough backup already exists. */
   | { readonly type: "there"; readonly madeMs: number }
-  /** @param why in one line, with what to do. */
+  /** @param why one line, including advice on what to do. */
   | { readonly type: "failed"; readonly why: string };

@@ -7,7 +7,7 @@ import type { Target } from "./target.ts";
 export interface TargetOptions {
   /** The file whose permissions new files in a folder get. */
   readonly database?: string;
-  /** Told why a request to a bucket is sent again. */
+  /** Called with the reason for each retry of a request to a bucket. */
   readonly retrying?: (why: string) => void;
 }
 

@@ -60,7 +60,9 @@ export interface Collected {
   readonly unreadable: string | null;
 }
 
-/** Removes what interrupted backups have left in the target, and no backup. @throws BackupError */
+/**
+ * Removes the files left by interrupted backups, but never a complete backup. @throws BackupError
+ */
 export async function collectUnfinished(target: Target, nowMs: number): Promise<void> {
   await target.removeUnfinished?.(nowMs - graceMs);
   const stemOf = ({ name }: { readonly name: string }): string => name.slice(0, stemLength);

@@ -14,9 +14,9 @@ export interface S3Limits {
   readonly attempts: number;
   /** Before the second attempt; doubled each time. */
   readonly pauseMs: number;
-  /** How long a request may go without progress; doubled each time that it has. */
+  /** How long a request may go without progress; doubled after each timeout. */
   readonly waitMs: number;
-  /** The slowest connection that is waited for. */
+  /** The slowest transfer rate that is tolerated. */
   readonly bytesPerSecond: number;
 }
 
@@ -28,9 +28,12 @@ const usualLimits: S3Limits = {
 };
 /** How often a request may time out. Fewer than `attempts`, because each takes long. */
 const maxTimeouts = 3;
-/** However it progresses, a request gets this many times `waitMs`, plus the time for its bytes. */
+/**
+ * Regardless of progress, a request is limited to this many times `waitMs`, plus the time to
+ * transfer its bytes.
+ */
 const totalWaits = 6;
-/** An upload that seems stalled may still have this much on its way from the socket's buffer. */
+/** An upload that seems stalled may still be sending this many bytes from the socket's buffer. */
 const bufferedBytes = 2 ** 20;
 const maxListBytes = 2 ** 23;
 /** The status for a range that begins after the end of the file. */
@@ -59,7 +62,7 @@ export class S3Target implements Target {
   readonly #limits: S3Limits;
   readonly #retrying: (why: string) => void;
 
-  /** @param retrying told why a request is sent again. */
+  /** @param retrying called with the reason for each retry. */
   constructor(
     place: S3Place,
     limits: Partial<S3Limits> = {},
@@ -78,7 +81,7 @@ export class S3Target implements Target {
     const stored: Stored[] = [];
     let next: string | null = null;
     for (let page = 0; page < maxPages; page++) {
-      // Not URLSearchParams, whose plus for a space not every store understands.
+      // Not URLSearchParams: it encodes a space as a plus, which some stores do not understand.
       let query = `?list-type=2&prefix=${encodeURIComponent(`${prefix}${shelf}/`)}`;
       if (next !== null) query += `&continuation-token=${encodeURIComponent(next)}`;
       const url = ({ bucketUrl }: S3Place): URL => new URL(query, bucketUrl);

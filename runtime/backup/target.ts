@@ -25,7 +25,10 @@ export interface Target {
   adopt?(shelf: Shelf, name: string, file: string): Promise<void>;
   /** Succeeds even if the entry is already gone. */
   remove(shelf: Shelf, name: string): Promise<void>;
-  /** Removes what interrupted writes of names from before that time have left. Absent if they leave nothing. */
+  /**
+   * Removes the files left by interrupted writes whose names date from before that time. Absent if
+   * the target leaves none.
+   */
   removeUnfinished?(beforeMs: number): Promise<void>;
 }
 

@@ -13,7 +13,7 @@ export type Pack = Head["packs"][number];
 const leastShare = 0.01;
 
 export interface VerifiedPacks {
-  /** By name: those that may be reused. */
+  /** The packs that may be reused, by name. */
   readonly usable: ReadonlyMap<string, Pack>;
   /** Names of those that are damaged or unreadable. */
   readonly damaged: readonly string[];

@@ -40,7 +40,9 @@ export function usageError(message: string): CliError {
   return new CliError(exitCodes.usage, message);
 }
 
-/** The first line of what an operating system error says, without the path that the caller names anyway. */
+/**
+ * The first line of an operating system error, without the path, which the caller prints anyway.
+ */
 export function systemReason(error: unknown): string {
   if (error instanceof NotTextError) return `it ${error.message}`;
   const code = (error as NodeJS.ErrnoException).code;

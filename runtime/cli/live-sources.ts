@@ -14,11 +14,12 @@ export function liveSources(what: string, list: string, token: string | undefine
       throw usageError(
         `${what} ${address}: invalid address; expected host:port, such as 127.0.0.1:8080`,
       );
-    // A path that names no trace and no file is one under which a proxy serves the node.
+    // A path that names neither a trace nor a file is the prefix under which a proxy serves the
+    // node.
     if (!/(?:trace|\.)[^/]*$/.test(url.pathname))
       url.pathname = url.pathname.replace(/\/?$/, "/v1/trace");
     return url.href;
   });
-  // A node that is followed twice would have every event twice.
+  // Remove duplicates: following a node twice would record every event twice.
   return { urls: [...new Set(urls)], token: token ?? process.env["PATINA_TOKEN"] ?? null };
 }

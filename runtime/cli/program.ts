@@ -39,7 +39,7 @@ import { manualFolder, programVersion } from "./version.ts";
 
 /** One line per command, in the order of `--help`. */
 const commands: readonly AddCommand[] = [
-  demo, // (a line each, so that lists grow without conflicts)
+  demo, // (one per line, to avoid merge conflicts)
   agent,
   config,
   doctor,

@@ -1,4 +1,7 @@
-/** What a command must keep when it renames a new file over a user's: the symlinks that lead to it, and its owner. */
+/**
+ * Preserves the symlinks to a user's file, and its owner, when a command renames a new file over
+ * it.
+ */
 import { chownSync, lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname, isAbsolute, sep } from "node:path";
 

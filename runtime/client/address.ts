@@ -1,4 +1,4 @@
-/** The addresses of nodes. One may have a path, where a proxy serves the node under it. */
+/** Node addresses. An address may include a path, if a proxy serves the node under one. */
 import { PatinaError } from "./patina-error.ts";
 
 /** @returns a URL whose path ends in a slash. @throws PatinaError */
@@ -8,7 +8,7 @@ export function baseUrlOf(given: string): URL {
   const url = place.startsWith("/")
     ? URL.parse(place, (globalThis as { location?: { href: string } }).location?.href)
     : URL.parse(/^[a-z][a-z\d+.-]*:\/\//i.test(place) ? place : `http://${place}`);
-  // URL parses the host 8081 as 0.0.31.145, which nobody means.
+  // URL parses the host 8081 as 0.0.31.145, which is never intended.
   const isNumber = /^\d+(?:\.\d+){3}$/.test(url?.hostname ?? "") && !place.startsWith("/");
   if (
     url === null ||

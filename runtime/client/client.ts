@@ -369,7 +369,7 @@ export class PatinaClient {
     );
   }
 
-  /** For what concerns one node, and so must not fail over. */
+  /** For requests that concern one specific node, and so must not fail over. */
   #post(path: string, body: unknown, node = this.#connection.node): Promise<unknown> {
     return this.#connection.json({ method: "POST", path, body: JSON.stringify(body), node });
   }

@@ -44,7 +44,10 @@ type Send = (url: URL, request: SentRequest) => Promise<SocketAnswer>;
 const usualStallSeconds = 10;
 /** A live query's first run may wait 30 s for a reader, and take 15 s. */
 const firstRunMs = 45_000;
-/** The slowest upload that a limit allows for, in characters per ms, and the longest that a node waits for one. */
+/**
+ * The slowest upload rate that timeouts allow for, in characters per ms, and the longest that a
+ * node waits for an upload.
+ */
 const upload = { slowest: 10, longestMs: 300_000 };
 /** With this many requests under way, a browser may hold a probe back until one of them ends. */
 const crowd = 5;
@@ -93,7 +96,7 @@ export class Connection {
     return `heartbeat=${this.#stallMs / 1000 || usualStallSeconds}`;
   }
 
-  /** A stream with heartbeats counts as dead after this much silence. */
+  /** A stream with heartbeats is considered dead after this much silence. */
   get silenceMs(): number {
     return 2.5 * this.#stallMs;
   }
@@ -126,7 +129,7 @@ export class Connection {
     return this.#withoutLivez.has(node);
   }
 
-  /** Checks that the node answers. @returns its actor, if it says. @throws PatinaError */
+  /** Checks that the node answers. @returns its actor, if it reports one. @throws PatinaError */
   probe(node: URL): Promise<string | null> {
     const ask = async (): Promise<string | null> => {
       const request = { method: "GET", path: "/livez", node } as const;
@@ -195,11 +198,11 @@ export class Connection {
     if (!this.#hasSockets) return null;
     const send: Send = async (...sent) =>
       (await socketAnswer(...sent)) ?? Promise.reject(brokenOff("no WebSocket"));
-    // A proxy that leaves WebSockets unanswered is no reason to leave the node.
+    // If a proxy ignores WebSockets, that is no reason to fail over to another node.
     return await this.#answer(request, send, this.#prompt, false).catch(() => null);
   }
 
-  /** For what a node answers at once. */
+  /** The timeouts for requests that a node answers immediately. */
   get #prompt(): Patience {
     return { stallMs: this.#stallMs, limitMs: this.#stallMs, probe: null };
   }

@@ -9,7 +9,7 @@ export async function* linesWithHeartbeat(
   let beats = stream.hasMarks;
   stream.expectHeartbeats(beats);
   for await (const arrived of linesOf(stream)) {
-    // An older node does not promise heartbeats, but only one that sends them knows these lines.
+    // An older node does not announce heartbeats, but these lines prove that it sends them.
     if (!beats && arrived.lines.some((line) => /^\{"(?:alive|applied)":/.test(line))) {
       beats = true;
       stream.expectHeartbeats(true);

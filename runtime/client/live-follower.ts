@@ -48,7 +48,10 @@ const momentMs = 4;
 const longMomentMs = 200;
 /** A stream that lasted this long resets the failure counts. */
 const steadyMs = 10_000;
-/** Gives up on a query that is ended more often than this, each time soon after it started. */
+/**
+ * The client gives up on a query that the node ends more often than this, each time soon after it
+ * started.
+ */
 const mostEndings = 4;
 
 export class LiveFollower<Row> {
@@ -94,7 +97,7 @@ export class LiveFollower<Row> {
     this.#finish({ error: null });
   }
 
-  /** Subscribes anew, at once. `onConnection` is called with the outcome. */
+  /** Resubscribes immediately. `onConnection` is called with the outcome. */
   restart(): void {
     this.#subscription = null;
     this.#isConnected = false;
@@ -195,9 +198,9 @@ export class LiveFollower<Row> {
     const id = answer.header("corro-query-id");
     const now: Home = { node, id: id ?? "", change: home?.change ?? 0 };
     this.#subscription = id === null ? null : now;
-    // From 0, the rows come again.
+    // When resuming from change 0, the node sends all rows again.
     if (now.change > 0) this.#connected();
-    // Even an older node marks the end of what a new stream has missed.
+    // Even an older node marks the end of the changes that it replays to a new stream.
     this.#willMark = answer.hasMarks || this.#marking === node;
     for await (const { lines, isAmid } of linesWithHeartbeat(answer)) {
       signal.throwIfAborted();
@@ -261,7 +264,8 @@ export class LiveFollower<Row> {
     if (this.#batch.length === 0) return;
     const isMarking = this.#marking === home.node;
     const ms = isMarking ? longMomentMs : momentMs;
-    // Silence may be the network's, so a node that can mark the end is made to: by resuming the stream.
+    // The silence may be a network stall. If the node can mark the end of a batch, resume the
+    // stream to make it do so.
     const end = (): void => (isMarking ? this.#stream.abort(new Reopen()) : this.#complete(home));
     if (performance.now() - this.#batchStartedAt > 10 * ms) {
       end();

@@ -1,4 +1,4 @@
-/** Text that arrives by callbacks, for a reader that awaits it. */
+/** Buffers text that arrives through callbacks, for a reader that awaits it. */
 export class Mailbox {
   #text = "";
   #end: { readonly error: unknown } | null = null;

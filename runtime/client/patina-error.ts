@@ -79,7 +79,7 @@ export interface ErrorFields {
   readonly statement?: number;
 }
 
-/** A stream is to be opened again at once. Nothing has failed. */
+/** Signals that a stream should be reopened immediately. It is not a failure. */
 export class Reopen extends Error {
   override name = "Reopen";
 }
@@ -109,7 +109,10 @@ function jsonOf(text: string): unknown {
 /** Statuses with which a proxy refuses the request itself, so that another attempt would fare no better. */
 const refusals: ReadonlySet<number> = new Set([401, 403, 407, 413, 414, 431]);
 
-/** For an answer that is not a node's. A proxy may send any page in place of a response that it has lost. */
+/**
+ * The error for a response that did not come from a node. A proxy may send any page in place of a
+ * response that it has lost.
+ */
 export function notOfNode(status: number, what: string, node = "the node"): PatinaError {
   return new PatinaError("unreachable", `${node} cannot be reached: ${what}`, status, {
     hint: "is this the address of the node's API, is the node running, and can the proxy reach it?",
@@ -117,7 +120,10 @@ export function notOfNode(status: number, what: string, node = "the node"): Pati
   });
 }
 
-/** @param text the body of an error response, from a node or from something before it, such as a proxy. */
+/**
+ * @param text the body of an error response, from a node or from something in front of it, such as
+ * a proxy.
+ */
 export function errorOf(status: number, text: string, node = "the node"): PatinaError {
   const body = (jsonOf(text) ?? {}) as ErrorFields & { readonly results?: readonly ErrorFields[] };
   const result = Array.isArray(body.results) ? ((body.results as ErrorFields[]).at(-1) ?? {}) : {};
@@ -176,7 +182,7 @@ export function parseResponse<T>(read: () => T, node?: string): T {
   }
 }
 
-/** The error as the caller of a read gets it: whatever became of the request, it has changed nothing. */
+/** The error to report for a read. Whether or not the request ran, it changed nothing. */
 export function ofRead<T>(error: T): T | PatinaError {
   return error instanceof PatinaError ? withOutcome(error, false) : error;
 }

@@ -47,7 +47,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
       if (told.type === "columns") {
         return new QueryRows(told.columns, lines, (row: List) => row.map(read));
       }
-      // A line of an unknown form is its own message.
+      // For a line of unknown form, the line itself becomes the error message.
       if (told.type === "error" && told.error !== first.value) throw errorFrom(200, told);
       throw notOfNode(200, "the response does not begin with column names");
     } catch (error) {
@@ -109,7 +109,7 @@ export interface AskedRows<Row = List> extends Promise<QueryRows<Row>>, AsyncIte
  */
 export type Asking<Row> = <T>(use: (rows: QueryRows<Row>) => Promise<T>) => Promise<T>;
 
-/** @param again runs the query anew, after its first response has broken off with this error. */
+/** @param again reruns the query after its first response broke off with this error. */
 export function askedRows<Row>(
   opening: Promise<QueryRows<Row>>,
   again: (error: unknown) => Asking<Row>,
@@ -117,7 +117,7 @@ export function askedRows<Row>(
   return Object.assign(opening, {
     all: async () => {
       const rows = await opening;
-      // The caller has seen no row yet, so none would come twice.
+      // The caller has not seen any row yet, so a retry cannot produce duplicates.
       return await rows.all().catch((error: unknown) => again(error)((anew) => anew.all()));
     },
     objects: <Named>() =>

@@ -30,7 +30,7 @@ export interface UseQueryOptions<Row> {
 }
 
 export interface UseQueryResult<Row = RowObject> extends QueryState<Row> {
-  /** Subscribes anew, and keeps the rows meanwhile. Resolves once the query has rows or an error. */
+  /** Resubscribes, and keeps the rows meanwhile. Resolves once the query has rows or an error. */
   readonly refetch: () => Promise<void>;
 }
 
@@ -92,7 +92,7 @@ export function useQuery<Row = RowObject>(
   const shown = useRef<{ readonly client: PatinaClient; readonly rows: readonly Row[] } | null>(
     null,
   );
-  // Another client may be another user's.
+  // A different client may belong to a different user, so its rows are never kept.
   const mayKeep = keepPreviousRows && sql !== null && shown.current?.client === client;
   const hasResult = state.rows !== loading.rows;
   const standIn =

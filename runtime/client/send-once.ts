@@ -8,7 +8,7 @@ import { delayMs, isTransient, pause, repeat } from "./repeat.ts";
 
 /** A node that answered this recently is not probed again, so that a run of writes pays for one probe. */
 const freshMs = 100;
-/** How long an address counts as that of a load balancer after it has led to another node. */
+/** How long an address is treated as a load balancer after it has led to a different node. */
 const balancedMs = 60_000;
 
 export interface Once<T> {
@@ -60,7 +60,7 @@ export class OnceSender {
     return { node, actor, isBalanced };
   }
 
-  /** @throws PatinaError only if the request has not run, or the node has said what became of it. */
+  /** @throws PatinaError only if the request has not run, or the node has reported its outcome. */
   async #first<T>(
     once: Once<T>,
     target: Target,

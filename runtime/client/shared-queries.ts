@@ -24,7 +24,7 @@ export interface QueryState<Row = RowObject> {
 export interface QueryStore {
   readonly subscribe: (changed: () => void) => () => void;
   readonly state: () => QueryState;
-  /** Subscribes anew. Resolves once the query has rows or an error. */
+  /** Resubscribes. Resolves once the query has rows or an error. */
   readonly refetch: () => Promise<void>;
 }
 
@@ -37,14 +37,17 @@ export const loading: QueryState = { rows: [], isLoading: true, isConnected: fal
 const lingerMs = 3000;
 /** One screen frame. Changes within a frame are rendered together. */
 const pictureMs = 16;
-/** A refused query is tried again, since a table or a right may come later. Rarely, if the node had to run it to refuse it. */
+/**
+ * A refused query is retried, because the table or the right may be added later. Retries are less
+ * frequent if the node had to run the query to refuse it.
+ */
 const retryMs = { first: 1000, most: 5000, mostIfCostly: 60_000 };
 const cheapRefusals: ReadonlySet<string> = new Set(["sql", "forbidden", "unauthorized"]);
 
 class SharedQuery {
   readonly #listeners = new Set<() => void>();
   readonly #query: LiveQuery<RowObject>;
-  /** Resolve the promises of `refetch`. */
+  /** The resolve functions of pending `refetch` promises. */
   readonly #refetched: (() => void)[] = [];
   #follower: LiveFollower<RowObject>;
   #refusals = 0;
@@ -100,7 +103,7 @@ class SharedQuery {
       this.#frameTimer = undefined;
       const error = end.error instanceof Error ? end.error : null;
       const { error: before, isLoading, isConnected } = this.#state;
-      // The same refusal again is no reason to render.
+      // Do not re-render for a repeat of the same error.
       if (isLoading || isConnected || error?.message !== before?.message) {
         this.#setState({ isLoading: false, isConnected: false, error });
       }

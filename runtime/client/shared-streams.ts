@@ -13,7 +13,7 @@ const unsupported: ReadonlySet<number> = new Set([403, 404, 405, 413]);
 /** How long a node without `/v1/streams` is not asked again. */
 const unsupportedMs = 60_000;
 
-/** What is needed of the connection to a node. */
+/** The part of the connection to a node that is used here. */
 interface Connection {
   readonly heartbeat: string;
   readonly silenceMs: number;
@@ -35,7 +35,10 @@ interface Carrier {
   readonly channels: Map<number, Channel>;
   readonly stop: AbortController;
   send: ((message: string) => void) | null;
-  /** How many of a response's streams were closed. The node cannot be told, and keeps sending them. */
+  /**
+   * How many of a response's streams were closed. The node cannot be notified, and keeps sending
+   * them.
+   */
   closed: number;
 }
 
@@ -83,10 +86,11 @@ export class SharedStreams {
   async #connect(): Promise<void> {
     const connection = this.#connection;
     this.#isConnecting = true;
-    // A response takes no further streams. To stay at two, the streams of the smaller one join the newcomers.
+    // Streams cannot be added to a response. To keep at most two responses, the streams of the
+    // smaller one are reopened together with the new ones.
     const [, smaller] = [...this.#carriers].toSorted((a, b) => b.channels.size - a.channels.size);
     if (smaller !== undefined) this.#drop(smaller, new Reopen());
-    // Gathers the streams of one render, and those that were just told to move.
+    // Collects the streams opened in one render, and those that are just being moved.
     await new Promise((resolve) => setTimeout(resolve, 0));
     const stop = new AbortController();
     const path = `/v1/streams?${connection.heartbeat}`;
@@ -131,7 +135,7 @@ export class SharedStreams {
   #head(carrier: Carrier, line: string): Channel | undefined {
     const { stream, subscription, status, end } = parseResponse(() => JSON.parse(line) as Head);
     if (stream === 0 && status !== undefined) {
-      // The node closes a connection without streams, possibly just as one is asked for.
+      // The node closes a connection without streams, possibly just as a new stream is requested.
       throw status === 408 ? new Reopen() : errorOf(status, line);
     }
     const channel = carrier.channels.get(stream);
@@ -142,7 +146,7 @@ export class SharedStreams {
         header: (name) => (name === "corro-query-id" ? subscription : null),
         parts: () => channel.mailbox.parts(() => this.#close(channel, null)),
         hasMarks: true,
-        // Those of the carrier count for all its streams.
+        // The carrier's heartbeats cover all its streams.
         expectHeartbeats: () => {},
       });
     } else if (status !== undefined || end === true) {

@@ -28,7 +28,7 @@ export function requestOf<Options extends object>(
   return { statement: [statement as string, second as Parameters], options: third ?? {} };
 }
 
-/** Tells parameters from options: no option name starts with `:`, `@`, `$` or `?`. */
+/** Distinguishes parameters from options: no option name starts with `:`, `@`, `$` or `?`. */
 function isParameters(given: object | null | undefined): given is Parameters {
   return Array.isArray(given) || Object.keys(given ?? {}).some((name) => /^[:@$?]/.test(name));
 }

@@ -92,7 +92,7 @@ export async function* tableUpdates(
         place = null;
         continue;
       }
-      // Any server's 200 begins a stream, and only its body shows that it is no node.
+      // Any server can answer 200 and so begin a stream; only the body shows whether it is a node.
       const hasWorked = status === 200 ? hasMetNode : wasLive;
       const goesOn =
         status === 200 && error.code !== "unreachable"

@@ -5,7 +5,7 @@ export interface Patience {
   readonly stallMs: number;
   /** How long the response may be silent although the node answers probes. */
   readonly limitMs: number;
-  /** Tells a slow request from a node that hangs. Null if only `limitMs` applies. */
+  /** Distinguishes a slow request from a hung node. Null if only `limitMs` applies. */
   readonly probe: (() => Promise<unknown>) | null;
 }
 
@@ -13,7 +13,10 @@ export interface Patience {
 const ticksOfStall = 10;
 const ticksBeforeProbe = 3;
 
-/** Settles as `waiting` does, unless patience runs out first. @param stalled returns the error to throw then. */
+/**
+ * Settles as `waiting` does, unless a timeout expires first. @param stalled returns the error to
+ * throw then.
+ */
 export function watched<T>(
   waiting: Promise<T>,
   { stallMs, limitMs, probe }: Patience,

@@ -4,7 +4,9 @@ const options = ["endpoint", "region", "style"];
 /** Google's buckets may have underscores, and Amazon's oldest ones also capitals and up to 255 characters. */
 const bucketForm = /^[\w.-]{3,255}$/;
 
-/** Whether it is a URL of any kind. Such a text may hold a password, so it is never taken for a path. */
+/**
+ * Whether it is a URL of any kind. A URL may contain a password, so it is never treated as a path.
+ */
 export function isAddress(place: string): boolean {
   return isS3(place) || /^\s*[a-z][a-z0-9+.-]+:\/\//i.test(place);
 }

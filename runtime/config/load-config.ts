@@ -48,7 +48,7 @@ export interface LoadedConfig {
   readonly settings: readonly SettingInForce[];
 }
 
-/** A configuration that a program writes out itself. What is optional here has its default. */
+/** A configuration built by a program. Optional fields get their defaults. */
 export interface GivenConfig extends Omit<LoadedConfig, "config"> {
   readonly config: Optional<
     Omit<NodeConfig, "db" | "gossip" | "api">,

@@ -11,7 +11,7 @@ const mib = 1024 * 1024;
 const idleBytes = 144 * mib;
 /** Below this, a node can do its own work but cannot also serve clients. */
 export const leastMemoryBytes = 256 * mib;
-/** What the budgets are shares of, even on a machine that does not have it. */
+/** The minimum amount that is divided into budgets, even on a machine that has less free. */
 const leastRoomBytes = 16 * mib;
 /** By default a node takes half of the machine's memory, but at least this much if the machine can spare it. */
 const usualBytes = 1024 * mib;
@@ -54,7 +54,7 @@ export function memoryOf(wanted: number | "auto", machineBytes = machineMemory()
   return Math.max(leastMemoryBytes, Math.floor(Math.max(machineBytes / 2, some)));
 }
 
-/** Why the system may kill the node for its memory; null if the limit fits the machine. */
+/** Why the system may kill the node for lack of memory; null if the limit fits the machine. */
 export function whyTooLittleMemory(
   memoryBytes: number,
   machineBytes = machineMemory(),
@@ -136,5 +136,8 @@ export function fitCores(memoryBytes: number, cores: number): number {
   return Math.min(cores, 1 + Math.floor((memoryBytes - idleBytes) / 2 / workerBytes));
 }
 
-/** What a node near its limit refuses: first crowds of new live streams, then requests with a body too. */
+/**
+ * What a node near its memory limit refuses: first bursts of new live streams, then also requests
+ * with a body.
+ */
 export type Shortage = "none" | "streams" | "requests";

@@ -50,7 +50,7 @@ export async function proxyLiveTrace(
   try {
     await pipeline(Readable.fromWeb(answer.body as ReadableStream), response);
   } catch {
-    // Either end may go at any time; the page connects again.
+    // Either side may disconnect at any time; the page reconnects.
     response.destroy();
   }
 }

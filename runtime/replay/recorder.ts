@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { LiveError, LiveMerge } from "../../core/trace/live-merge.ts";
 import type { LiveSources } from "./live-proxy.ts";
 
-/** Short, because what a restarted node does until then is not recorded. */
+/** Kept short, because a restarted node's events are not recorded until the next attempt. */
 const retryMs = 200;
 const writeEveryMs = 100;
 const firstAnswerMs = 15_000;
@@ -18,9 +18,11 @@ export class RecordError extends Error {
 }
 
 export interface RecordOptions {
-  /** Takes whole lines, the header first. If it throws, the recording ends with that error. */
+  /**
+   * Receives complete lines, the header first. If it throws, the recording ends with that error.
+   */
   readonly write: (lines: string) => void;
-  /** Is told when a node's trace begins or is interrupted. */
+  /** Called when a node's trace begins or is interrupted. */
   readonly say: (text: string) => void;
   /** Counted from the first answer. */
   readonly seconds?: number | undefined;
@@ -37,7 +39,7 @@ class Recorder {
   readonly #options: RecordOptions;
   readonly #merge: LiveMerge;
   readonly #ending = new AbortController();
-  /** By source: why it is not recorded now. */
+  /** For each source that is not being recorded, the reason. */
   readonly #troubles = new Map<number, string>();
   #beganMs: number | null = null;
   #refusal: RecordError | null = null;
@@ -142,7 +144,7 @@ function nowUs(): number {
 
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  // fetch puts what happened into the cause.
+  // `fetch` puts the underlying error in `cause`.
   const { message, code } = (error.cause ?? error) as NodeJS.ErrnoException;
   if (code === "ECONNREFUSED") return "connection refused";
   return code === "UND_ERR_SOCKET" || code === "ECONNRESET" ? "connection lost" : message;

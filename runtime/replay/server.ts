@@ -1,6 +1,6 @@
 /**
- * Serves the visualizer on loopback, and one trace file beside it. Nothing but the page's own
- * files and that trace can be asked for, whatever the path says.
+ * Serves the visualizer on loopback, and one trace file beside it. Only the page's own files and
+ * that trace are served, whatever path is requested.
  */
 import { createReadStream, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -73,7 +73,8 @@ function answer(
   for (const [name, value] of Object.entries(safetyHeaders(mayConnectTo)))
     response.setHeader(name, value);
   if (!isOurHost(request.headers.host, options.host)) {
-    // A name that somebody else resolved to this machine (DNS rebinding) must not read the trace.
+    // A foreign host name that resolves to this machine (DNS rebinding) must not be able to read
+    // the trace.
     fail(response, 421, "the Host header does not match this server's address");
     return;
   }

@@ -1,4 +1,4 @@
-/** Whether a file can be replayed at all: it is there, and begins like a trace. */
+/** Checks that a file can be replayed: it exists and begins with a trace header. */
 import { closeSync, openSync, readSync } from "node:fs";
 import { constants, gunzipSync } from "node:zlib";
 

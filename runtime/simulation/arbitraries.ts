@@ -29,7 +29,10 @@ export interface ClusterConstraints extends FaultConstraints {
   readonly network?: fc.Arbitrary<Network> | Network;
 }
 
-/** A fault that fits any number of nodes, so that fast-check shrinks the two apart from each other. */
+/**
+ * A fault that fits any number of nodes, so that fast-check shrinks the fault and the node count
+ * independently.
+ */
 interface Plan {
   readonly kind: FaultName;
   /** In steps of the duration. */

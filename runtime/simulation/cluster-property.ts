@@ -37,7 +37,7 @@ import { storyOf } from "./story.ts";
 export type Transaction =
   | Statement
   | (WriteOptions & {
-      /** In place of the node drawn; taken modulo the number of nodes. */
+      /** Overrides the randomly drawn node; taken modulo the number of nodes. */
       readonly node?: number;
     } & (
         | { readonly sql: string; readonly params?: SqlParams }
@@ -51,7 +51,7 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
   /** `CREATE` statements, or the texts of schema files. */
   readonly schema: string | readonly string[];
   readonly transactions: fc.Arbitrary<Transaction>;
-  /** In one case; 10 by default. */
+  /** The maximum per test case; 10 by default. */
   readonly maxTransactions?: number;
   /** `clusters()` by default. */
   readonly cluster?: fc.Arbitrary<ScenarioFile> | ScenarioFile;
@@ -198,7 +198,7 @@ function propertyOf<Params, State>(
 function statementsOf(files: string | readonly string[]): readonly string[] {
   const split = splitSchema([files].flat().map((text, i) => ({ name: `schema[${i}]`, text })));
   if (!split.ok) throw new ScenarioError("", formatRefusal(split.refusal));
-  // The mark of a local table may have stood before its statement.
+  // The marker comment of a local table may have preceded its statement.
   const all = split.objects.map(({ sql, local }) => (local ? `/* patina: local */ ${sql}` : sql));
   return readSchema(all, "schema").schema;
 }
@@ -239,7 +239,10 @@ function carryOut(client: Client, transaction: Transaction, drawn: number): Step
   return client.transaction(at, statements, options);
 }
 
-/** A mistake in the SQL fails the case: every property would hold, since nothing happens. */
+/**
+ * An SQL error fails the case. Otherwise nothing would be written, and every property would hold
+ * trivially.
+ */
 function whyFailed({ ok, violations: [first], errors = [] }: RunResult): string | null {
   const mistake = errors.find(({ code }) => isMistake(code));
   if (mistake !== undefined) return `invalid statement: ${mistake.error}`;
@@ -249,7 +252,7 @@ function whyFailed({ ok, violations: [first], errors = [] }: RunResult): string 
     : `${first.check}: ${first.detail}`;
 }
 
-/** A case's files are small and short-lived, so memory is the best place, where it can hold files. */
+/** A case's files are small and short-lived, so a memory-backed folder is used if there is one. */
 function fastFolder(): string {
   try {
     accessSync("/dev/shm", constants.W_OK);

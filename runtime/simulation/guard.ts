@@ -1,4 +1,4 @@
-/** Ends a module's function that never returns, which nothing inside a run can do. */
+/** Aborts a module function that never returns. Code inside a run cannot do that. */
 import { createContext, Script } from "node:vm";
 import type { RunOptions } from "../../sim/run.ts";
 import { ScenarioError } from "../../sim/scenario/json-reader.ts";

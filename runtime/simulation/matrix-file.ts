@@ -5,7 +5,7 @@ import type { LatencyMatrix } from "../../sim/scenario/scenario.ts";
 import { textOf } from "../config/read-text.ts";
 
 interface Line {
-  /** From 1. */
+  /** The 1-based line number. */
   readonly number: number;
   readonly cells: readonly string[];
 }

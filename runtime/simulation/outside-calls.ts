@@ -13,7 +13,7 @@ const chance = "use sim.rng";
 const found = new Set<string>();
 let isWatching = false;
 
-/** Wraps the functions for the rest of the thread's life, since a module may keep references to them. */
+/** Wraps the functions until the thread ends, since a module may keep references to them. */
 export function watchOutsideCalls(): void {
   if (isWatching) return;
   isWatching = true;

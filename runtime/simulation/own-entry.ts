@@ -1,4 +1,4 @@
-/** Where this very program's entries are: among the sources, or in what was built of them. */
+/** Resolves the entry points of the running program, in the sources or in the build output. */
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 

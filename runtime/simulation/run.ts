@@ -16,7 +16,10 @@ import {
 import { type SqliteStores, sqliteStores } from "../store/sqlite-disk.ts";
 import { guardFor } from "./guard.ts";
 
-/** Stores of runs that nobody has closed. Their files go when the run is garbage, or the process ends. */
+/**
+ * Stores of runs that have not been closed. Their files are removed when the run is
+ * garbage-collected or the process exits.
+ */
 const open = new Set<SqliteStores>();
 const forgotten = new FinalizationRegistry(dispose);
 
@@ -28,7 +31,7 @@ function disposeAll(): void {
   for (const stores of open) dispose(stores);
 }
 
-/** Null if the caller has brought stores, or memory will do. */
+/** Null if the caller provides stores, or the memory store is sufficient. */
 function storesFor(scenario: Scenario, { storeFactory, use }: RunOptions): SqliteStores | null {
   const module = use === undefined ? undefined : readModule(use);
   if (storeFactory !== undefined || storeFor(scenario, module) === "memory") return null;
@@ -50,7 +53,7 @@ function completed<Options extends RunOptions>(
 export class Run extends PortableRun {
   readonly #stores: SqliteStores | null;
 
-  /** @throws ScenarioError if scenario, module and options do not fit together */
+  /** @throws ScenarioError if scenario, module and options are incompatible */
   constructor(given: Scenario, options: RunOptions) {
     const scenario = completeScenario(given, options.use !== undefined);
     const stores = storesFor(scenario, options);

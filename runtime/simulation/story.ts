@@ -1,4 +1,6 @@
-/** Tells a small run in a few lines: its faults, calls and answers, up to the first violation. */
+/**
+ * Summarizes a small run in a few lines: its faults, calls and answers, up to the first violation.
+ */
 import { parseTraceLine, type TraceEvent } from "../../core/trace/trace-event.ts";
 import type { Fault, Scenario } from "../../sim/scenario/scenario.ts";
 

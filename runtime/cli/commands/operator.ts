@@ -1,4 +1,4 @@
-/** `patina backup` and `patina reload`: what an operator asks of a running node. */
+/** `patina backup` and `patina reload`: operator commands for a running node. */
 import type { BackupFlags } from "../backup-command.ts";
 import type { BackupListFlags } from "../node/backup-list-command.ts";
 import type { BackupVerifyFlags } from "../node/backup-verify-command.ts";

@@ -1,10 +1,10 @@
-/** What the definitions of all commands share. */
+/** Helpers shared by all command definitions. */
 import type { Command } from "commander";
 import { InvalidArgumentError, Option } from "commander";
 import type { ExitCode } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 
-/** Takes the exit code of the command that ran. */
+/** Receives the exit code of the command that ran. */
 export type Done = (code: ExitCode) => void;
 
 /**

@@ -12,7 +12,7 @@ import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { formatCount, formatDuration, median, plural } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 
-/** More processes than these would only be slow on one machine. */
+/** More processes than this would only be slow on one machine. */
 const mostProcesses = 10;
 
 export interface ClusterNode {
@@ -50,9 +50,9 @@ const schema = `CREATE TABLE services (
   port INTEGER
 );
 `;
-/** Written through the nodes in turn. */
+/** Rows written round-robin through all nodes. */
 const firstRows = 30;
-/** Written while one node is dead. */
+/** Rows written while one node is down. */
 const missedRows = 50;
 const agreeWithinMs = 30_000;
 /** A file that marks a folder as a demo's, so that no other folder is ever removed. */
@@ -67,7 +67,7 @@ export class DemoCluster {
   #written = 0;
   #spread: number[] = [];
 
-  /** @param dir the demo's folder; the cluster's is within. */
+  /** @param dir the demo's folder; the cluster gets a subfolder of it. */
   constructor(dir: string, count: number, terminal: Terminal) {
     this.#dir = join(dir, "cluster");
     this.#count = Math.min(count, mostProcesses);
@@ -81,8 +81,7 @@ export class DemoCluster {
     await this.#write(firstRows, this.#nodes);
     this.#say(
       `${plural(firstRows, "row")} written through ${plural(this.#nodes.length, "node")} in ` +
-        "turn; median time from acknowledgement to all nodes: " +
-        `${formatDuration(median(this.#spread))}`,
+        `turn; median time from acknowledgement to all nodes: ${formatDuration(median(this.#spread))}`,
     );
     const killed = await this.#killAndRestart();
     const nodes = await this.#waitForAgreement();
@@ -283,8 +282,7 @@ export function clusterText(story: ClusterStory, once: boolean, terminal: Termin
     ...lines,
     `  look    ${paint("cyan", story.ui)}  shows what happens on ${nodes[0]?.name ?? ""}`,
     `  ask     ${story.curl}`,
-    "  kill    any of them: kill -9 its process and watch the others continue; logs are in " +
-      `${story.dir}`,
+    `  kill    any of them: kill -9 its process and watch the others continue; logs are in ${story.dir}`,
     "",
     "The nodes run until you press Ctrl-C.",
   ];

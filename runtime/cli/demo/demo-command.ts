@@ -43,7 +43,10 @@ const usualProcesses = 3;
 /** The sampling interval, in virtual time. */
 const lookEveryUs = 250_000;
 
-/** @throws CliError: exit 2 for a number of nodes that does not fit, a folder that cannot be written. */
+/**
+ * @throws CliError: exit 2 for a number of nodes that is out of range, or a folder that cannot be
+ * written.
+ */
 export async function demoCommand(flags: DemoFlags, terminal: Terminal): Promise<ExitCode> {
   const story = runSimulation(flags, terminal);
   const { json = false, once = false } = flags;

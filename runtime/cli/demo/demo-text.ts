@@ -1,4 +1,4 @@
-/** The verdict of `patina demo`: a picture of the run, then what happened in words and figures. */
+/** The summary of `patina demo`: a chart of the run, then its results in words and figures. */
 import type { RunResult } from "../../../sim/result.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { disagreement } from "../../../sim/verdict.ts";
@@ -10,7 +10,7 @@ import { outcomeOf } from "../sim/sim-text.ts";
 import { slots } from "../sim/timeline.ts";
 import type { Moment } from "../sim/timeline.ts";
 
-/** Wider strips than this are no easier to read. */
+/** Strips wider than this are no easier to read. */
 const widestStrip = 100;
 /** Maximum nodes shown in the picture and the list of hashes; the rest are only counted. */
 const mostNodesShown = 12;

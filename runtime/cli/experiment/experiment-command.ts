@@ -102,7 +102,7 @@ export async function runExperiments(
   return ok ? exitCodes.ok : exitCodes.failure;
 }
 
-/** @throws CliError (exit 2): a file that is no shard, shards that do not belong together. */
+/** @throws CliError (exit 2) if a file is not a shard, or the shards are from different runs. */
 export async function mergeExperiments(
   files: readonly string[],
   flags: OutFlags,
@@ -159,7 +159,7 @@ function resultsIn(folder: string, name: string): Results | null {
 
 async function selectExperiments(word: string): Promise<Experiment[]> {
   if (word === "all") return await loadAll();
-  // The number alone will do.
+  // The experiment's number alone is accepted too.
   const name = experimentNames.find(
     (each) => each === word || (/^\d+$/.test(word) && Number.parseInt(each, 10) === Number(word)),
   );
@@ -220,8 +220,7 @@ function printResults(
   for (const { text, holds } of results.claims) {
     terminal.print(
       "  " +
-        `${holds ? terminal.paint("green", "✓") : terminal.paint("red", "✗ not confirmed:")} ` +
-        `${text}`,
+        `${holds ? terminal.paint("green", "✓") : terminal.paint("red", "✗ not confirmed:")} ${text}`,
     );
   }
   const { rows, run } = results;

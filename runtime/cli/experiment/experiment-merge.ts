@@ -4,7 +4,7 @@ import { type Results, resultsOf, type Shard } from "../../../experiments/framew
 import { usageError } from "../exit-codes.ts";
 import { readJsonFile } from "../json-file.ts";
 
-/** @throws CliError (exit 2): a file that cannot be read or is no shard. */
+/** @throws CliError (exit 2): a file that cannot be read or is not a shard. */
 export function readShard(file: string): Shard {
   const hint = "not a shard (patina experiment run NAME --shard I/N)";
   const json = readJsonFile(file, hint);
@@ -25,7 +25,7 @@ function isShard(json: unknown): json is Shard {
   );
 }
 
-/** @throws CliError (exit 2) naming what does not fit. */
+/** @throws CliError (exit 2) naming the mismatch. */
 export function mergeShards(
   experiment: Experiment,
   parts: readonly { readonly file: string; readonly shard: Shard }[],

@@ -1,6 +1,6 @@
 /**
- * What a node's schema files will do to a backup, which may be older or newer than they are. It is tried on databases in
- * memory that have the schema and no rows.
+ * Predicts the effect of a node's schema files on a backup, which may be older or newer than they
+ * are. The files are tried on in-memory databases that have the schema and no rows.
  */
 import { writeFileSync } from "node:fs";
 import Database from "better-sqlite3";
@@ -20,7 +20,7 @@ import { CliError, exitCodes } from "../exit-codes.ts";
 import { clusterRowsOf, followClusterRows } from "./stored-schema.ts";
 
 export interface SchemaOutlook {
-  /** What the first start will do, for the operator. */
+  /** Descriptions of what the first start will do, shown to the operator. */
   readonly remarks: readonly string[];
   /** Why nodes that start empty with these files would not show the backup's rows; null if they would. */
   readonly unfit: string | null;
@@ -99,7 +99,10 @@ function schemaOf(backup: string): BackupSchema {
   }
 }
 
-/** The error for a reseed with unfit files. Writes the backup's schema beside the database, to take their place. */
+/**
+ * The error for a reseed whose schema files do not match the backup. Writes the backup's schema
+ * next to the database, as a replacement for them.
+ */
 export function unfitFilesError(backup: string, path: string, why: string): CliError {
   // Without .sql, since the database's folder may be one of `db.schema_paths`.
   const file = `${path}-schema`;

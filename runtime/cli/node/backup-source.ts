@@ -42,15 +42,18 @@ export interface Source extends SourceFlags {
   /** A file that `patina backup` wrote, or a folder or bucket as in `backup.target`. */
   readonly from: string;
   readonly credentialsFile: string | null;
-  /** Of several backups, only those made in this region count. */
+  /** Considers only backups made in this region. */
   readonly region?: string | null;
-  /** Of several backups, those made since this reseed do not count. */
+  /** Ignores backups made since this reseed. */
   readonly beforeReseed?: number | undefined;
   /** Refuses regional rows of any other region. Null: the node's region is unknown. Absent: any will do. */
   readonly forRegion?: string | null;
-  /** Of several backups with regional rows, takes one of this region if there is any. */
+  /** If the backups have regional rows, prefers one of this region. */
   readonly preferRegion?: string | null;
-  /** A trial: check every row even if the checksums match, and take the newest backup even if it is in doubt. */
+  /**
+   * For verification: checks every row even if the checksums match, and uses the newest backup even
+   * if an earlier one may be the better choice.
+   */
   readonly deep?: true;
 }
 
@@ -129,7 +132,7 @@ export async function bringBackup(
     for (const text of [found.remark, found.doubt]) if (text !== null) terminal.complain(text);
     const manifest = await readManifest(target, found.name, found.bytes);
     const { head } = manifest;
-    // Refuse before the download, so that nobody waits for it in vain.
+    // Refuse before the download, so that the user does not wait for nothing.
     accept(head);
     const { regional: tables = [], node } = head;
     refuseOtherRegion(tables.length === 0 ? null : { region: node.region, tables }, forRegion);

@@ -17,7 +17,7 @@ const unitsMs: readonly (readonly [RegExp, number])[] = [
 /** A time without a zone is UTC, like all times that this program prints. @throws CliError */
 export function parseTime(given: string, nowMs: number): number {
   const text = given.trim();
-  // Seconds since 1970, as the metrics have them.
+  // Seconds since 1970, as in the metrics.
   if (/^@?\d{10}$/.test(text)) return Number(text.slice(-10)) * 1000;
   const ms = dateMs(text.replace(compactForm, "$1-$2-$3T$4:$5:$6")) ?? nowMs - spanMs(text);
   if (!Number.isNaN(new Date(ms).getTime())) return ms;

@@ -43,7 +43,7 @@ export async function checkClock(config: NodeConfig): Promise<Finding[]> {
   ];
 }
 
-/** Nothing where no node runs, or all have the same. */
+/** Returns no findings if no node is running, or all nodes have the same schema. */
 export async function checkSchemas(config: NodeConfig): Promise<Finding[]> {
   const { schema_differing_peers: peers = 0, unasked } = await askNode(config, "/livez");
   if (unasked !== undefined) return [notCompared("schema", unasked)];
@@ -59,7 +59,7 @@ function notCompared(check: string, why: string): Finding {
   return finding(check, "warning", `not compared with peers: ${why}`);
 }
 
-/** Empty if no node runs. */
+/** Returns an empty result if no node is running. */
 async function askNode(config: NodeConfig, path: string): Promise<Health> {
   let connection: Connection | null = null;
   try {
@@ -70,7 +70,7 @@ async function askNode(config: NodeConfig, path: string): Promise<Health> {
       signal: AbortSignal.timeout(waitMs),
     });
     let text = "";
-    // The body counts whatever the status is: a node that is not ready answers with 503.
+    // Read the body regardless of the status: a node that is not ready answers with 503.
     for await (const part of answer.parts()) text += part;
     return (JSON.parse(text) as Health | null) ?? {};
   } catch (error) {

@@ -1,4 +1,7 @@
-/** Which node a client command talks to, and with which token: flag, environment, configuration. */
+/**
+ * Finds the node and the token that a client command uses: from a flag, the environment or the
+ * configuration.
+ */
 import { rootCertificates } from "node:tls";
 import { PatinaClient } from "../../client/client.ts";
 import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";

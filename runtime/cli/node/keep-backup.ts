@@ -60,7 +60,7 @@ export async function backupToTarget(
       full: flags.full === true,
       run: randomBytes(4).toString("hex"),
     });
-    // This may be a place in which no node collects.
+    // No node may be using this target, so clean up interrupted backups here.
     await collectUnfinished(target, Date.now()).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
       terminal.talk(`could not remove the files left by interrupted backups: ${error.message}`);

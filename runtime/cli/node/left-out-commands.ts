@@ -117,7 +117,7 @@ async function apply(client: PatinaClient, entries: readonly Entry[]): Promise<M
       failed.set(entry, error.message);
     }
   }
-  // A foreign key may have waited for a later entry.
+  // An entry may have failed on a foreign key that a later entry satisfies.
   const isStuck = failed.size === 0 || failed.size === entries.length;
   return isStuck ? failed : await apply(client, [...failed.keys()]);
 }

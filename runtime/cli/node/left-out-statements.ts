@@ -16,7 +16,7 @@ export interface Entry {
   readonly written_at: string | null;
 }
 
-/** A column and its value, as SQL and the parameters of that. */
+/** A column and its value, as an SQL expression with its parameters. */
 interface Cell {
   readonly name: string;
   readonly sql: string;
@@ -25,7 +25,10 @@ interface Cell {
 
 type Written = [sql: string, parameters: Value[]];
 
-/** @returns nothing if the table is as the entry wants it. @throws CliError if it cannot be applied, PatinaError */
+/**
+ * @returns no statements if the table already matches the entry. @throws CliError if it cannot be
+ * applied, PatinaError
+ */
 export async function statementsFor(client: PatinaClient, entry: Entry): Promise<Written[]> {
   if (entry.action === "schema")
     throw refused("it is a schema change; run patina schema apply again");
@@ -57,7 +60,10 @@ export async function statementsFor(client: PatinaClient, entry: Entry): Promise
   return [[insert, parametersOf(row)]];
 }
 
-/** Numbers go into the SQL as they are written, which keeps large integers and tells 1.0 from 1. */
+/**
+ * Numbers are copied into the SQL verbatim, which preserves large integers and distinguishes 1.0
+ * from 1.
+ */
 function cellsOf(json: string): Cell[] {
   const keepNumber = (
     _: string,

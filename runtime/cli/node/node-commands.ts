@@ -1,4 +1,4 @@
-/** `patina members`, `status` and `sync-state`: what a node knows. */
+/** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
 import type { Member, Status } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
 import { type NodeFlags, withNode } from "./find-node.ts";

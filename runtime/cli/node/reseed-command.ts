@@ -140,7 +140,7 @@ function leftBehindText({ region, tables }: Regional, id: number): readonly stri
   ];
 }
 
-/** A node that has joined already keeps its database, and gets the rows merged in. */
+/** A node that has already joined keeps its database, and the rows are merged into it. */
 async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise<Outcome> {
   const {
     path,
@@ -170,7 +170,10 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
   }
 }
 
-/** Restores the backup next to the database. @param region of a folder's backups, only those made there count */
+/**
+ * Restores the backup next to the database. @param region considers only backups made in this
+ * region
+ */
 async function fetchBeside(
   { loaded, path, flags, terminal }: Reseed,
   from: string,

@@ -1,6 +1,6 @@
 /**
- * Regional tables in a reseed. The first node's backup has the rows of its own region alone, so one node of each other
- * region brings that region's versions along from a backup made there.
+ * Regional tables in a reseed. The first node's backup has the rows of its own region only, so one
+ * node of each other region restores that region's versions from a backup made there.
  */
 import { existsSync, renameSync } from "node:fs";
 import Database from "better-sqlite3";
@@ -50,10 +50,11 @@ export function regionalOfBackup(backup: string, region: string): Regional {
 }
 
 /**
- * Merges the backup's regional versions into the node's database. Not even the schema comes along: in an empty database
- * they wait for the cluster's (SC02). Repeating this changes nothing.
+ * Merges the backup's regional versions into the node's database. The schema is not copied: in an
+ * empty database the versions wait for the cluster's schema (SC02). Repeating this changes nothing.
  * @param backup a private copy, which is written to and may be moved.
- * @returns `held` if the node has all of it already; `waits` if it needs the cluster's regional tables first.
+ * @returns `held` if the node has all of it already; `waits` if it needs the cluster's regional
+ * tables first.
  * @throws CliError, StoreOpenError
  */
 export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): RegionBrought {
@@ -93,8 +94,8 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
 }
 
 /**
- * A second backup is accepted beside one that waits only if it adds nothing. The one that waits is taken in now if the
- * tables have come by another way than a snapshot.
+ * While one backup is waiting for the cluster's tables, a second is accepted only if it adds
+ * nothing. The waiting one is merged now if the tables have arrived by other means than a snapshot.
  */
 function besideWaiting(
   waiting: string,
@@ -114,8 +115,9 @@ function besideWaiting(
 }
 
 /**
- * For the first node's backup. Other regions come from backups of other times, so its record of their rounds is void. And
- * every node that joins must take a snapshot, with which a waiting backup is taken in.
+ * Clears the record of other regions' collection rounds in the first node's backup: those regions
+ * are restored from backups of other times, so it is invalid. Also forces every joining node to
+ * take a snapshot, which is when a waiting backup is merged.
  */
 export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
   const store = openStoreFile(backup, { name });

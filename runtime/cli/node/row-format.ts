@@ -60,7 +60,10 @@ function jsonWriter(columns: readonly string[], terminal: Terminal): RowWriter {
   };
 }
 
-/** Column widths come from this many first rows. A later, wider cell shifts only its own line. */
+/**
+ * Column widths are measured over this many initial rows. A later, wider cell shifts only its own
+ * line.
+ */
 const rowsMeasured = 500;
 const gap = "  ";
 

@@ -36,7 +36,10 @@ export function orOfRunningNode(own: ConfigSources): ConfigSources {
 /** Matches this program in the process list: installed, run by its file name, in a clone, or built. */
 const ourProgram = /(?:^|\/)(?:patina(?:\.mjs)?|runtime\/cli\/main\.[jt]s)$/;
 
-/** The sources that an agent was started with. Null if the process is no agent, has exited, or is another user's. */
+/**
+ * The sources that an agent was started with. Null if the process is not an agent, has exited, or
+ * belongs to another user.
+ */
 function runningNode(pid: string): ConfigSources | null {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");

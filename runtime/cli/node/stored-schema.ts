@@ -31,6 +31,6 @@ export function clusterRowsOf(db: Db): SchemaRow[] {
 /** Gives a scratch store the cluster's schema. */
 export function followClusterRows(store: SqliteStore, rows: readonly SchemaRow[]): void {
   const ops = rows.map((row) => opOf(row, undefined));
-  // This writes any rows of the cluster's schema, and follows them.
+  // Writes the rows of the cluster's schema, if any, and applies that schema.
   if (ops.length > 0) store.schemaChanges.orderCanaries(Date.now(), ops);
 }

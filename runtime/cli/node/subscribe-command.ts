@@ -49,7 +49,7 @@ export async function subscribeCommand(
   });
 }
 
-/** The first rows as inserts, then `{"ready":true}`, then what changes. */
+/** Prints the initial rows as inserts, then `{"ready":true}`, then each change. */
 async function printChanges(
   client: PatinaClient,
   statement: Sql,

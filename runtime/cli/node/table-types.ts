@@ -42,7 +42,7 @@ export function typesOf(tables: readonly TableColumns[], bigint: boolean): strin
   return ["// Written by patina types.", ...parts].join("\n\n");
 }
 
-/** `service_checks` is ServiceChecks. */
+/** Converts `service_checks` to `ServiceChecks`. */
 function nameOf(table: string): string {
   const words = table.split(/[^\p{ID_Continue}$]+|_+/u).filter((word) => word !== "");
   const name = words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join("");

@@ -33,7 +33,7 @@ function withoutFirst(text: string, name: string): string | null {
   return null;
 }
 
-/** The first of the comment lines that stand right above line `at`. */
+/** The index of the first line of the comment directly above line `at`. */
 function commentsAbove(lines: readonly string[], at: number): number {
   let first = at;
   while (first > 0 && /^\s*#/.test(lines[first - 1] as string)) first--;

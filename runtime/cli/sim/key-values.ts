@@ -1,4 +1,4 @@
-/** The words of `--set KEY=VALUE` and `--vary KEY=A,B,…`. A value is JSON, or else text. */
+/** Parses `--set KEY=VALUE` and `--vary KEY=A,B,…`. A value is JSON, or else text. */
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { checkApart } from "../../simulation/study/design.ts";
 import type { Changes } from "../../simulation/study/change.ts";
@@ -31,7 +31,7 @@ export function asUsage<T>(work: () => T): T {
   }
 }
 
-/** The word that `--set` reads as this value. */
+/** The argument that `--set` parses as this value. */
 export function setWord(key: string, value: unknown): string {
   const isPlain = typeof value === "string" && /^[a-z][\w./-]*$/i.test(value);
   return `${key}=${isPlain && valueOf(value, key) === value ? value : JSON.stringify(value)}`;
@@ -44,7 +44,7 @@ function keyAndText(option: string, word: string, example: string): [string, str
   return [word.slice(0, at).trim(), word.slice(at + 1)];
 }
 
-/** At the commas outside of brackets and quotes. */
+/** Splits at the commas outside brackets and quotes. */
 function split(text: string): string[] {
   const parts = [""];
   let depth = 0;

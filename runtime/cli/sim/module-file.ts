@@ -13,7 +13,7 @@ import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts"
 
 const loaded = new Map<string, Promise<SimModule>>();
 
-/** @throws CliError: a file that is not there (exit 2), or is no valid module (exit 3) */
+/** @throws CliError if the file does not exist (exit 2), or is not a valid module (exit 3) */
 export async function moduleOf(plan: {
   readonly use: string | null;
   readonly doublecheck: boolean;
@@ -36,7 +36,8 @@ async function load(path: string): Promise<SimModule> {
   if (!/^\.[cm]?[jt]s$/.test(extname(path))) throw invalid("a module must be a .ts or .js file");
   const hooks = registerHooks({
     resolve(specifier, context, next) {
-      // So that a file in any folder works, and with the program that runs it.
+      // Resolves Patina's own entry points to the running program, so that a module in any folder
+      // can import them.
       const found = next(ownEntry(specifier) ?? specifier, context);
       const format = formatOf(found.url);
       return format === null ? found : { ...found, format };
@@ -67,7 +68,7 @@ function formatOf(url: string): string | null {
   return url.endsWith(".ts") ? "module-typescript" : "module";
 }
 
-/** A syntax error has its place in the first line of its stack. */
+/** A syntax error has its location in the first line of its stack. */
 function loadError(error: unknown): string {
   const place = /^\S*?([^/\\\s]+:\d+)\n/.exec((error as Error | null)?.stack ?? "")?.[1];
   const [said] = describeError(error).split("\n");

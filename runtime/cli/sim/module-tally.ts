@@ -8,9 +8,9 @@ export interface ModuleTotals {
   readonly errors?: readonly ErrorTotal[];
   readonly calls?: Readonly<Record<"made" | "ok" | "failed" | "unanswered", number>>;
   readonly filteredBy?: RunResult["filteredBy"];
-  /** In how many runs each has happened. */
+  /** For each `sometimes` property, the number of runs in which it was true. */
   readonly sometimes?: Readonly<Record<string, number>>;
-  /** Over the runs that have a value; null if none has. A shard also has the `values`. */
+  /** Computed over the runs that have a value; null if none has. A shard also has the `values`. */
   readonly metrics?: Readonly<Record<string, MetricSummary | null>>;
 }
 

@@ -55,8 +55,7 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
       Object.entries(metrics).map(([name, all]) =>
         all === null
           ? `${name}: none`
-          : `${name}: median ${numberText(all.median)}, from ${numberText(all.least)} to ` +
-            `${numberText(all.most)}`,
+          : `${name}: median ${numberText(all.median)}, from ${numberText(all.least)} to ${numberText(all.most)}`,
       ),
     ),
   ];
@@ -72,7 +71,7 @@ export function ownVerdict({ converged, convergedAfterMs, violations }: RunResul
   return hasThrown ? "the run was aborted by an error in the module" : "did not settle in time";
 }
 
-/** For a module's own protocol: without the facts about Patina's data. */
+/** The summary for a module's own protocol, which omits the facts about Patina's data. */
 export function ownFacts(
   facts: readonly Fact[],
   of: { readonly convergedAfterMs: unknown },
@@ -96,7 +95,7 @@ function idleFilterFacts(
   return listed("warning", idle.map(warning));
 }
 
-/** Mistakes in the SQL come first: a property over such SQL holds for no good reason. */
+/** SQL errors come first: a property may hold only because its SQL never ran. */
 function errorFacts({ errors = [] }: Pick<ModuleTotals, "errors">, paint: Paint): Fact[] {
   const sorted = errors.toSorted(
     (a, b) => Number(isMistake(b.code)) - Number(isMistake(a.code)) || b.count - a.count,

@@ -59,7 +59,7 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
   return [...words, ...ownWords(plan)].map(shellWord).join(" ");
 }
 
-/** The options that name the module and the store. With a module, neither store goes without saying. */
+/** The options that name the module and the store. With a module, the store is always named. */
 export function ownWords({ use, store }: RunPlan): string[] {
   if (use !== null) return ["--use", use, "--store", store];
   return store === "memory" ? [] : ["--store", store];
@@ -163,7 +163,10 @@ async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): P
   return { ...first, ok: first.ok && equal && outside.length === 0, doublecheck };
 }
 
-/** A violation names the command that repeats it. This adds one to a run that failed without any. */
+/**
+ * Adds the command that repeats the run, if it failed without a violation. Violations already
+ * include that command.
+ */
 function withRepro(plan: RunPlan, seed: string, result: TaskResult): TaskResult {
   if (result.ok || result.violations.length > 0) return result;
   const flag = plan.doublecheck ? " --doublecheck" : "";

@@ -34,7 +34,7 @@ type Origin =
 /** The minimum and maximum number of nodes; null for the scenario's own number. */
 export type NodeRange = readonly [least: number, most: number] | null;
 
-/** @throws CliError: an unknown name or a file that is not there (exit 2). */
+/** @throws CliError (exit 2) for an unknown name or a missing file. */
 export function openScenario(word: string): ScenarioSource {
   if (findBuiltIn(word) !== null) return { kind: "builtIn", name: word };
   if (word === randomSchemas.name) return { kind: "drawn", name: word };

@@ -12,7 +12,7 @@ import { runText, sweepText } from "./sim-text.ts";
 import { sweep } from "./sweep.ts";
 import type { Terminal } from "../terminal.ts";
 
-/** @throws CliError: wrong use or a scenario that is not valid, before anything runs. */
+/** @throws CliError for a usage error or an invalid scenario, before anything runs. */
 export async function simCommand(
   words: readonly string[],
   flags: SimFlags,

@@ -10,7 +10,10 @@ import { mergeReports } from "./sweep-report.ts";
 import type { SweepReport } from "./sweep-report.ts";
 import type { Terminal } from "../terminal.ts";
 
-/** @throws CliError (exit 2): a file that is not there or is no shard, shards that do not belong together. */
+/**
+ * @throws CliError (exit 2) if a file is missing or not a shard, or the shards are from different
+ * sweeps.
+ */
 export function mergeCommand(
   files: readonly string[],
   flags: Pick<SimFlags, "json" | "csv" | "plot" | "measure">,

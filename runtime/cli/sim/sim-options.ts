@@ -52,14 +52,14 @@ export interface PlannedScenario {
   readonly seedDrawn: boolean;
   readonly shrink: string | null;
   readonly study: PlannedStudy | null;
-  /** Warnings about what the scenario may not mean. */
+  /** Warnings about parts of the scenario that may be unintended. */
   readonly notes: readonly string[];
 }
 
-/** Of each cell of a study, unless `--runs` is given. */
+/** Runs per cell of a study, unless `--runs` is given. */
 const usualRuns = 10;
 
-/** @throws CliError: whatever is wrong with the options, the names, the files or the paths. */
+/** @throws CliError for any invalid option, name, file or path. */
 export async function planScenarios(
   words: readonly string[],
   flags: SimFlags,
@@ -175,7 +175,7 @@ export function checkStudyFiles({ csv, plot }: StudyFiles): void {
   if (plot !== null) assertWritable("--plot", plot);
 }
 
-/** @throws CliError (exit 3) if scenario and module do not fit together. */
+/** @throws CliError (exit 3) if scenario and module are incompatible. */
 export function fitModule(scenario: Scenario, module: SimModule | undefined): Scenario {
   try {
     return withModule(scenario, module);

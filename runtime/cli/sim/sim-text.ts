@@ -193,7 +193,10 @@ export function sweepText(report: SweepReport, paint: Paint): string[] {
   return [...lines, ...failedLines(report.failed, report.failed.length, paint)];
 }
 
-/** The first of `some` of the `count` failed runs. `where` adds to a run's number. */
+/**
+ * Lists the first few failed runs from `some`, out of `count` in all. `where` returns text to add
+ * after a run's number.
+ */
 export function failedLines(
   some: readonly TaskResult[],
   count: number,

@@ -33,7 +33,7 @@ export function studyText(report: StudyReport, files: readonly string[], paint: 
       ? `${captionOf(study, measures)}${study.runs < 6 ? " A confidence interval needs --runs 6." : ""}`
       : "Results of this shard only; use patina sim merge to combine the --json output of all " +
         "shards.";
-  // One failure of each cell says more than ten of the first.
+  // One failure per cell is more informative than ten from the first cell.
   const cellOf = (run = 1) => study.cells[Math.floor((run - 1) / study.runs)]?.values ?? {};
   const firsts = Array.from(
     Map.groupBy(report.failed, ({ run }) => cellOf(run)).values(),

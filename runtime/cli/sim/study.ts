@@ -111,7 +111,7 @@ export function printStudy(
   }
 }
 
-/** @param merged the shards' sweep. @throws CliError (exit 2) if they are not of one study */
+/** @param merged the shards' sweep. @throws CliError (exit 2) if they are from different studies */
 export function mergeStudies(
   merged: SweepReport,
   parts: readonly { readonly file: string; readonly report: Partial<StudyReport> }[],

@@ -100,7 +100,7 @@ export class SweepTally {
     const unsettled = samples.length === 0 ? 0 : this.#runs - samples.length;
     return {
       runs: this.#runs,
-      // What has not happened in one shard may happen in another.
+      // A `sometimes` that was never true in this shard may be true in another.
       ok: failed.length === 0 && (shard !== null || neverHappened(ofModule).length === 0),
       failed,
       virtualMs: this.#virtualUs / 1000,
@@ -149,7 +149,7 @@ function summary(samples: readonly (readonly [number, number])[]): SweepReport["
   };
 }
 
-/** Merges the reports of all shards of one sweep. @throws CliError (exit 2) naming what does not fit. */
+/** Merges the reports of all shards of one sweep. @throws CliError (exit 2) naming the mismatch. */
 export function mergeReports(
   parts: readonly { readonly file: string; readonly report: SweepReport }[],
 ): SweepReport {

@@ -12,7 +12,10 @@ import { runOnThreads } from "./thread-pool.ts";
 
 export interface SweepOptions {
   readonly name: string;
-  /** One for each cell of a study. Each gets the same `runs` seeds; runs are numbered through all. */
+  /**
+   * One for each cell of a study. Each gets the same `runs` seeds; runs are numbered across all
+   * cells.
+   */
   readonly plans: readonly RunPlan[];
   readonly seed: string;
   readonly runs: number;

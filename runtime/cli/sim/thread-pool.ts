@@ -14,7 +14,10 @@ export interface TaskMessage<Task> {
 
 export type AnswerMessage<Answer> =
   | { readonly index: number; readonly answer: Answer }
-  /** The task threw, which is a bug unless there is an exit code. `story` says which task, and has the stack trace. */
+  /**
+   * The task threw, which is a bug unless there is an exit code. `story` names the task and has the
+   * stack trace.
+   */
   | {
       readonly index: number;
       readonly thrown: {
@@ -38,7 +41,10 @@ export interface PoolOptions<Task, Answer> {
   readonly onAnswer: (index: number, answer: Answer) => void;
 }
 
-/** Resolves when every task is answered; rejects at the first one that threw. All threads are gone then. */
+/**
+ * Resolves when every task is answered; rejects at the first one that threw. All threads have
+ * exited by then.
+ */
 export async function runOnThreads<Task, Answer>(
   options: PoolOptions<Task, Answer>,
 ): Promise<void> {
@@ -80,7 +86,7 @@ export async function runOnThreads<Task, Answer>(
           if (answered === options.taskCount) resolve();
           else feed(worker);
         });
-        // Two at a time: a thread never waits for the main one between tasks.
+        // Queue two tasks, so that a thread never waits for the main thread between tasks.
         feed(worker);
         feed(worker);
       }

@@ -1,11 +1,11 @@
-/** Corrects filters of `liquidjs` that would silently write something else than Liquid's. */
+/** Corrects the `liquidjs` filters whose output silently differs from Liquid's. */
 import type { Engine, Filter } from "./liquid.ts";
 import { withoutWholeFloat } from "./numbers.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 
 export function useLiquidFilters(liquid: Engine): void {
-  // Only conditions take 0 for false: `weight | default: 1` must leave a weight of 0.
+  // Only conditions treat 0 as false: `weight | default: 1` must leave a weight of 0.
   const orDefault = liquid.filters["default"] as Filter;
   liquid.registerFilter("default", function (value, ...others) {
     return withoutWholeFloat(value) === 0 ? value : orDefault.call(this, value, ...others);

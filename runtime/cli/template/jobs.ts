@@ -15,7 +15,10 @@ export interface Job extends Spec {
   readonly checks: readonly string[];
 }
 
-/** A path up to the next colon but that of a drive. Elsewhere than on Windows, `a:/etc/b` is two paths. */
+/**
+ * Matches a path up to the next colon, except that of a Windows drive letter. On other platforms,
+ * `a:/etc/b` is two paths.
+ */
 function pathPattern(platform: NodeJS.Platform): string {
   const separator = platform === "win32" ? String.raw`[\\/]` : String.raw`\\`;
   const drive = String.raw`(?:\\\\[?.]\\)?[A-Za-z]:${separator}`;
@@ -59,7 +62,8 @@ function parseCheck(
   const [, file, rest = ""] =
     new RegExp(`^${pathPattern(process.platform)}:(.*)$`, "s").exec(text) ?? [];
   const target = file !== undefined && targets.includes(realPath(file)) ? realPath(file) : null;
-  // A colon within the first word is not the command's own.
+  // A colon within the first word separates a file from the command, and is not part of the
+  // command.
   if (target === null && file !== undefined && !/[\s"'=]/.test(file))
     throw usageError(`--check: no template writes ${file}`);
   const command = target === null ? text : rest;

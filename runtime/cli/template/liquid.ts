@@ -80,7 +80,7 @@ export interface Engine {
 
 interface LiquidPackage {
   readonly Liquid: new (options: Options) => Engine;
-  /** The base class of values that stand for what their `valueOf` returns. */
+  /** The base class of wrapper values, which the engine unwraps with `valueOf`. */
   readonly Drop: new () => object;
   readonly Tokenizer: {
     readonly prototype: {

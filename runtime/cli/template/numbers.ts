@@ -49,7 +49,10 @@ interface Decimal {
   readonly isFloat: boolean;
 }
 
-/** Liquid counts nil as 0, and reads numbers in text. @returns null if the value is no finite number. */
+/**
+ * Liquid counts nil as 0, and reads numbers in text. @returns null if the value is not a finite
+ * number.
+ */
 function decimalOf(value: unknown): Decimal | null {
   const text = String((value ?? 0) as string | number).trim();
   const parts = /^([+-]?\d+)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/.exec(text);
@@ -71,7 +74,10 @@ function valueOf({ digits, scale, isFloat }: Decimal): bigint | number | WholeFl
   return Number.isInteger(number) ? new WholeFloat(number) : number;
 }
 
-/** Both operands have `scale` digits after the point. @returns the digits, and their scale if that is another */
+/**
+ * Both operands have `scale` digits after the point. @returns the digits, and their scale if it
+ * differs
+ */
 type Operation = (a: bigint, b: bigint, scale: number) => readonly [digits: bigint, scale?: number];
 
 function remainder(a: bigint, b: bigint): bigint {
@@ -103,7 +109,10 @@ function compute(operation: Operation, a: Decimal, b: Decimal): Decimal {
 }
 
 export function useLiquidNumbers(liquid: Engine): void {
-  /** @param exact returns null to leave the values to the engine's own filter, as those that are no numbers are. */
+  /**
+   * @param exact returns null to fall back to the engine's own filter, which also handles values
+   * that are not numbers.
+   */
   const replace = (
     name: string,
     exact: (a: Decimal, b: Decimal, third: unknown) => Decimal | null,

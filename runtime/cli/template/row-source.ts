@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError, type Status } from "../../client/client.ts";
 
-/** What is wrong with the nodes may pass at any moment. */
+/** No node is usable. This may be temporary. */
 export class NoSourceError extends Error {
   override name = "NoSourceError";
 }
@@ -15,7 +15,9 @@ export type Node = Pick<PatinaClient, "status" | "url">;
 interface Choice<Client> {
   readonly client: Client;
   readonly status: Status;
-  /** Why the node may have lost its rows, although it is ready; null if nothing says so. */
+  /**
+   * Why the node may have lost its rows, although it is ready; null if there is no sign of that.
+   */
   readonly doubt: string | null;
 }
 
@@ -45,7 +47,7 @@ export class RowSource<Client extends Node = PatinaClient> {
 
   /**
    * Call after a rendering.
-   * @param overwrites whether its text would replace another
+   * @param overwrites whether its text would replace existing content
    * @throws NoSourceError, PatinaError if the text must not be written
    */
   async confirm(overwrites: boolean): Promise<void> {
@@ -72,7 +74,7 @@ export class RowSource<Client extends Node = PatinaClient> {
         if (choice.doubt === null) return choice;
         doubted ??= choice;
       } catch (error) {
-        // A node that answers says more than one that does not.
+        // The error of a node that answered is more informative than that of an unreachable one.
         if (!(failure instanceof NoSourceError)) failure = error;
       }
     }

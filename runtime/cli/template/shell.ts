@@ -1,4 +1,4 @@
-/** Runs a user's command, and ends it with all that it has started if it takes too long. */
+/** Runs a user's command, and kills it and its child processes if it times out. */
 import { spawn } from "node:child_process";
 
 /** Null on success; otherwise how the command failed. */
@@ -68,6 +68,6 @@ function signalAll(pid: number | undefined, signal: NodeJS.Signals): void {
         () => {},
       );
   } catch {
-    // All have ended.
+    // All processes of the group have already exited.
   }
 }

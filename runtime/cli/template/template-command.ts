@@ -101,7 +101,10 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
   }
 }
 
-/** Renders the template, and replaces the file if nothing speaks against it. @returns whether the file has changed */
+/**
+ * Renders the template, and replaces the file if all checks pass. @returns whether the file has
+ * changed
+ */
 async function update(
   template: TemplateFile,
   source: RowSource,
@@ -177,7 +180,7 @@ class LiveTemplate {
     try {
       const changed = await update(this.#template, this.#source, this.#job, this.#shared);
       this.#answers.end();
-      // The file goes on following its rows while the command runs.
+      // The file keeps being updated while the command runs.
       void followUp(this.#job, changed, this.#isFirst, this.#shared);
       this.#isFirst = false;
       this.#lastError = null;
@@ -192,7 +195,8 @@ class LiveTemplate {
   #failed(error: unknown): void {
     const { cause = error, message } = error as Error;
     const isAway = isNodeAway(cause);
-    // Report an error once, however often the rendering is retried, and whatever a node counts meanwhile.
+    // Report an error only once, however often the rendering is retried. Numbers in a node's
+    // message are ignored, since they change.
     const what = isAway ? (cause as Error).message.replace(/\b\d+\b/g, "") : message;
     if (what !== this.#lastError) complain(this.#job, error, this.#shared);
     this.#lastError = what;

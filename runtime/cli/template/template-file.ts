@@ -24,7 +24,7 @@ import { isNodeAway } from "./row-source.ts";
 
 const { Drop, Hash, Liquid, LiquidError, ParseError, Tag, TokenKind } = liquidPackage;
 
-/** A value as templates see it; a BLOB is its hex digits. */
+/** A value as templates see it; a BLOB becomes a string of hex digits. */
 type Shown = string | number | bigint | WholeFloat | null;
 
 /** Runs a query for a template, with the option `exact`. */

@@ -56,7 +56,7 @@ export function writeFiles(
   }
 }
 
-/** @returns false if it replaces a file whose owner or group it cannot have. */
+/** @returns false if it replaces a file whose owner or group it cannot preserve. */
 function writeBeside(target: string, { text, secret }: FileToWrite): boolean {
   const beside = tempPathOf(target);
   const before = statSync(target, { throwIfNoEntry: false });

@@ -1,4 +1,4 @@
-/** Makes a scenario of a file and of values that replace the file's. */
+/** Builds a scenario from a file and from values that override the file's. */
 import { resolve } from "node:path";
 import { profileConfig } from "../../../core/node/config.ts";
 import { at, type JsonObject, ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
@@ -17,7 +17,10 @@ export function pathOf(key: string): string[] {
   return path;
 }
 
-/** A valid scenario file, whose paths are relative to `folder`. Those of changes are relative to the working folder. */
+/**
+ * A valid scenario file, whose paths are relative to `folder`. Paths in overrides are relative to
+ * the working folder.
+ */
 export class ScenarioBase {
   readonly scenario: Scenario;
   readonly #file: JsonObject;

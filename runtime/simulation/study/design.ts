@@ -7,15 +7,18 @@ import { type Changes, pathOf } from "./change.ts";
 export interface StudyDesign {
   /** The values of each key. Every combination is a cell; the last key changes fastest. */
   readonly vary: Readonly<Record<string, readonly unknown[]>>;
-  /** Of each cell. */
+  /** Runs per cell. */
   readonly runs: number;
-  /** All that is measured. */
+  /** All measured columns. */
   readonly columns: readonly string[];
-  /** What table and plot show. */
+  /** The columns shown in the table and the plot. */
   readonly measures: readonly string[];
 }
 
-/** The varied keys, `run` (from 1, through all cells), `seed`, and the measures; null where a run has none. */
+/**
+ * The varied keys, `run` (from 1, across all cells), `seed`, and the measures; null where a run has
+ * none.
+ */
 export type StudyRow = Readonly<Record<string, unknown>>;
 
 /** All rows are kept in memory. */
@@ -76,7 +79,10 @@ export function cellText(cell: Changes): string {
     .join(", ");
 }
 
-/** Each is the path of its value in a run's result, but for `violations` and `partitions`, which are summed up. */
+/**
+ * Each column is named by the path of its value in a run's result, except `violations` and
+ * `partitions`, which are summed.
+ */
 function columnsOf(module: SimModule | undefined): string[] {
   const under = (prefix: string, names: string | object = {}): string[] =>
     (typeof names === "string" ? names.split(" ") : Object.keys(names)).map(

@@ -74,7 +74,7 @@ function xAxis(label: string, values: readonly unknown[]): Axis {
   if (values.length < 2 || !values.every((value) => typeof value === "number"))
     return { label, scale: "band", categories: values.map(valueText) };
   const sorted = values.toSorted((a, b) => a - b);
-  // The scale on which the closest two values are further apart.
+  // Chooses the scale on which the two closest values are further apart.
   const gap = (at: (value: number) => number): number =>
     Math.min(...sorted.slice(1).map((value, i) => at(value) - at(sorted[i] as number))) /
     (at(sorted.at(-1) as number) - at(sorted[0] as number));
@@ -88,7 +88,7 @@ function xAxis(label: string, values: readonly unknown[]): Axis {
   };
 }
 
-/** @param isShared whether several panels have it, which must then agree on its range */
+/** @param isShared whether several panels share the axis, and so must use the same range */
 function yAxis(name: string, points: readonly Point[], isShared: boolean): Axis {
   const label = labels[name] ?? name.replace(/^metrics\./, "");
   if (/^(ok$|converged$|sometimes\.)/.test(name))

@@ -33,7 +33,7 @@ export interface StudyOptions {
 export interface Study extends StudyData {
   /** Whether no run failed, and every `sometimes` happened. */
   readonly ok: boolean;
-  /** With what `runScenario` and `shrink` need to repeat each. */
+  /** Each entry has what `runScenario` and `shrink` need to repeat the run. */
   readonly failed: readonly { readonly scenario: Scenario; readonly result: RunResult }[];
   /** The names of the `sometimes` that happened in no run. */
   readonly never: readonly string[];

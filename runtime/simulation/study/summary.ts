@@ -19,7 +19,7 @@ export interface StudyCell {
 }
 
 export interface StudyEstimate {
-  /** `share`: of the runs in which a measure is true. */
+  /** `share` is the fraction of runs in which a measure is true. */
   readonly of: "median" | "share";
   /** How many runs have a value. */
   readonly n: number;
@@ -58,13 +58,13 @@ function estimateOf(all: readonly unknown[]): StudyEstimate | null {
   return { of: "median", n, value: median, low, high, confidence, mean: average };
 }
 
-/** Those of the chosen measures that some run has. */
+/** The chosen measures for which at least one run has a value. */
 export function shownMeasures({ measures, cells }: StudyData): string[] {
   const shown = measures.filter((name) => cells.some((cell) => cell.measures[name] !== null));
   return shown.length > 0 ? shown : [...measures];
 }
 
-/** What the figures of a table or a plot are, in a sentence. */
+/** A sentence that explains the figures of a table or plot. */
 export function captionOf(study: StudyData, measures: readonly string[]): string {
   const { runs } = study;
   if (runs === 1) return "One run each.";
