@@ -74,10 +74,7 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
     case "pause":
       return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
     case "clock":
-      return (
-        `the clock of ${name(fault.node)} ` +
-        `${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`
-      );
+      return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`;
     default:
       return `${fault.kind}${"node" in fault ? ` on ${name(fault.node)}` : ""} ${begins ? "begins" : "ends"}`;
   }

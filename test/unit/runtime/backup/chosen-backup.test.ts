@@ -103,7 +103,7 @@ describe.each([
     else expect(await first).toBe(good);
     await backUp("b");
     await backUp("b");
-    await expect(run()).rejects.toThrow(new RegExp(`started empty. Add --name ${good}`));
+    await expect(run()).rejects.toThrow(new RegExp(`with an empty database. Add --name ${good}`));
     await run({ name: good });
     expect(restoredRows()).toEqual(["a"]);
   });
@@ -122,7 +122,7 @@ describe.each([
     await expect(run({}, "gossip.region=b")).rejects.toThrow("name a backup of region b");
     node("b");
     await backUpAsBefore("b");
-    await expect(run()).rejects.toThrow(`started empty. Add --name ${good}`);
+    await expect(run()).rejects.toThrow(`with an empty database. Add --name ${good}`);
     expect(await run({ name: good })).toBe(0);
   });
 

@@ -55,7 +55,7 @@ describe("a reseed with regional tables", () => {
     sql(before, ["INSERT INTO r VALUES (3, 'mistake')"]);
     before.close();
     await join("b.backup");
-    expect(printed).toContain("took the regional rows of region b (r: 1)");
+    expect(printed).toContain("restored only the regional rows of region b (r: 1)");
     expect([reseedIdOf(at("b")), globSync(at("b-reseed*"))]).toEqual([id, []]);
     const bare = files.open("c", { path: at("b"), schema: null });
     expect([bare.tables, bare.holdings()]).toEqual([[], regional]);
@@ -116,7 +116,7 @@ describe("a reseed with regional tables", () => {
     expect(installSnapshot(at("b"), at("snapshot"), null).regionLeft).toBeNull();
     open("b").close();
     await join("later.backup");
-    expect(printed).toContain("took the regional rows");
+    expect(printed).toContain("restored only the regional rows");
     const store = open("b");
     expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
     expect(globSync(at("b-region*"))).toEqual([]);
@@ -126,7 +126,7 @@ describe("a reseed with regional tables", () => {
     await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
     expect(printed).toMatch(/\(r\) of region a only.*not restored.*reseed --join \d+ BACKUP/s);
     await join(null);
-    expect(printed).toMatch(/\(r\) of region b are left behind.*reseed --join \d+ BACKUP/s);
+    expect(printed).toMatch(/\(r\) of region b are not restored.*reseed --join \d+ BACKUP/s);
     const meanwhile = open("b");
     sql(meanwhile, ["INSERT INTO r VALUES (4, 'new')"]);
     sql(meanwhile, ["INSERT INTO t VALUES (4, 'new')"]);

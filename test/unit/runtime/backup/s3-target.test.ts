@@ -69,7 +69,11 @@ describe("an S3 store", () => {
 
   test.each([
     [refuse(500, "InternalError"), "the store is unavailable (InternalError, status 500)", 3],
-    [refuse(403, "AccessDenied"), "refuses (AccessDenied, status 403): check the credentials", 1],
+    [
+      refuse(403, "AccessDenied"),
+      "refused the request (AccessDenied, status 403): check the credentials",
+      1,
+    ],
     [refuse(403, "RequestTimeTooSkewed"), "correct this machine's clock", 1],
     [refuse(404, "NoSuchBucket"), "create the bucket, or specify another", 1],
     [refuse(301, "PermanentRedirect"), "name its region", 1],
@@ -125,7 +129,7 @@ describe("an S3 store", () => {
       target.remove("packs", name),
     ].map(failureOf);
     for (const failure of await Promise.all(failures)) {
-      expect(failure).toContain("takes too long to answer; gave up after 3 attempts");
+      expect(failure).toContain("timed out; gave up after 3 attempts");
     }
     expect([asked.length, told.length]).toEqual([12, 8]);
   });
@@ -257,6 +261,8 @@ describe("the address of a bucket", () => {
 
   test("needs credentials", () => {
     const nobody = { HOME: "/nowhere", AWS_SHARED_CREDENTIALS_FILE: "/nowhere/credentials" };
-    expect(() => s3Place("s3://keep", nobody, null)).toThrow(/credentials cannot be read: ENOENT/);
+    expect(() => s3Place("s3://keep", nobody, null)).toThrow(
+      /could not read credentials file .*: ENOENT/,
+    );
   });
 });

@@ -46,13 +46,13 @@ describe("a node that runs", () => {
     expect(await said(node.address, "quic")).toEqual([
       "ok it: reachable over UDP, in both directions",
     ]);
-    expect(await said(node.address, "tcp")).toEqual(["ok it: TCP passes"]);
+    expect(await said(node.address, "tcp")).toEqual(["ok it: reachable over TCP"]);
     expect(node.rejected).toEqual([]);
   });
 
   test("without TLS is asked over TCP, which it talks", async () => {
     const node = await nodes.node({ kind: "tcp", tls: null });
-    expect(await said(node.address, null)).toEqual(["ok it: TCP passes"]);
+    expect(await said(node.address, null)).toEqual(["ok it: reachable over TCP"]);
     expect(node.rejected).toEqual([]);
   });
 

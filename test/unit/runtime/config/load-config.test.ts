@@ -214,7 +214,7 @@ describe("mistakes are one line with place, key and mend", () => {
     ["gossip = 3\n", "node.toml:1: gossip is a section; write [gossip] and its settings"],
     [
       '[log]\nlevel = "loud"\n',
-      'node.toml:2: log.level is one of "trace", "debug", "info", "warn", "error", "fatal", not "loud"',
+      'node.toml:2: log.level must be one of "trace", "debug", "info", "warn", "error", "fatal", not "loud"',
     ],
     ["[db]\npath = 3\n", "node.toml:2: db.path "],
     ["[db]\npath = \n", "node.toml:2: invalid TOML: "],
@@ -230,10 +230,13 @@ describe("mistakes are one line with place, key and mend", () => {
     ],
     ["[watchdog]\nstuck_ms = 1\n", "node.toml:2: watchdog.stuck_ms must be at least 1000, not 1"],
     ['[gossip]\naddr = "10.0.0.1:1"\n', `node.toml:2: gossip.addr: ${loopback}`],
-    ['[gossip]\naddr = "0.0.0.0:1"\n', "node.toml:2: gossip.addr: peers cannot dial 0.0.0.0:1"],
+    [
+      '[gossip]\naddr = "0.0.0.0:1"\n',
+      "node.toml:2: gossip.addr: peers cannot connect to 0.0.0.0:1",
+    ],
     [
       '[gossip.tls]\nca_file = "ca.pem"\n',
-      "node.toml:2: gossip.tls.ca_file is given but gossip.tls.cert_file and gossip.tls.key_file not; give all",
+      "node.toml:2: gossip.tls.ca_file also requires gossip.tls.cert_file and gossip.tls.key_file",
     ],
     [
       '[[api.tokens]]\nname = "a"\nhash = "secret"\n',

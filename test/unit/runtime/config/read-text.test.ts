@@ -29,7 +29,7 @@ describe("a text file", () => {
 
   test("is refused where it is cut within a letter", () => {
     expect(() => textOf(Buffer.from("ß").subarray(0, 1))).toThrow("is not UTF-8");
-    expect(() => textOf(Buffer.from([0xff, 0xfe, 0x41]))).toThrow("begins as UTF-16LE");
+    expect(() => textOf(Buffer.from([0xff, 0xfe, 0x41]))).toThrow("is not valid UTF-16LE");
   });
 
   test("has lines where they end with a carriage return alone", () => {
