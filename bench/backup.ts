@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { BackupAnswer, BackupCommand } from "../runtime/backup/messages.ts";
+import type { BackupCalls } from "../runtime/backup/messages.ts";
 import { writeCluster } from "../runtime/cluster/cluster-files.ts";
 import { NodeProcess } from "../runtime/cluster/node-process.ts";
-import { Child } from "../runtime/process/child.ts";
+import { callChild } from "../runtime/process/child.ts";
 import { writeDuring } from "./steady-writes.ts";
 
 const schema = "CREATE TABLE item (id INTEGER PRIMARY KEY NOT NULL, body BLOB, n INTEGER);";
@@ -76,29 +76,19 @@ export async function run(args: readonly string[]): Promise<void> {
 }
 
 /** As a node does it. */
-function keep(path: string, target: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let answer: BackupAnswer | null = null;
-    const child = new Child<BackupCommand, BackupAnswer>({
-      script: new URL("../runtime/backup/main.ts", import.meta.url),
-      frame: (told) => {
-        answer = told;
-        child.kill();
-      },
-      ended: () => {
-        if (answer?.type === "made") {
-          const { readBytes, storedBytes } = answer;
-          print(
-            `  read ${(readBytes / 1e6).toFixed(0)} MB, stored ${(storedBytes / 1e6).toFixed(0)} MB`,
-          );
-          resolve();
-        } else reject(new Error(JSON.stringify(answer)));
-      },
-    });
-    const node = { name: "n0", id: "0", region: "" };
-    const about = { version: "0", node, cluster: { id: 0, name: null }, keepDays: 30 };
-    child.send({ path, target, credentialsFile: null, about, minAgeMs: 0 });
-  });
+async function keep(path: string, target: string): Promise<void> {
+  const script = new URL("../runtime/backup/main.ts", import.meta.url);
+  const exit = Promise.withResolvers<void>();
+  const { child, calls } = callChild<BackupCalls>(script, exit.resolve);
+  const node = { name: "n0", id: "0", region: "" };
+  const about = { version: "0", node, cluster: { id: 0, name: null }, keepDays: 30 };
+  const command = { path, target, credentialsFile: null, about, minAgeMs: 0 };
+  const answer = await Promise.race([calls.call("backUp", command), exit.promise]);
+  child.kill();
+  await exit.promise;
+  if (answer?.type !== "made") throw new Error(JSON.stringify(answer));
+  const { readBytes, storedBytes } = answer;
+  print(`  read ${(readBytes / 1e6).toFixed(0)} MB, stored ${(storedBytes / 1e6).toFixed(0)} MB`);
 }
 
 function print(text: string): void {

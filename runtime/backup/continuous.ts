@@ -4,9 +4,9 @@
  */
 import type { BackupConfig, NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
-import { Child } from "../process/child.ts";
+import { type CalledChild, callChild } from "../process/child.ts";
 import type { BackupOrigin } from "../store/engine/backup-origin.ts";
-import type { BackupAnswer, BackupCommand } from "./messages.ts";
+import type { BackupAnswer, BackupCalls } from "./messages.ts";
 
 export interface ContinuousOptions {
   readonly config: BackupConfig & { readonly target: string };
@@ -34,7 +34,7 @@ const leastWorkMs = 5;
 
 export class ContinuousBackup {
   readonly #options: ContinuousOptions;
-  #child: Child<BackupCommand, BackupAnswer> | null = null;
+  #child: CalledChild<BackupCalls>["child"] | null = null;
   #timer: NodeJS.Timeout | null = null;
   #closed = false;
   #beganMs = 0;
@@ -87,17 +87,10 @@ export class ContinuousBackup {
     const { target, credentialsFile, keepDays } = config;
     let answer: BackupAnswer = { type: "failed", why: "the backup process exited" };
     this.#beganMs = performance.now();
-    const child = new Child<BackupCommand, BackupAnswer>({
-      script: new URL("./main.ts", import.meta.url),
-      frame: (told) => {
-        answer = told;
-        child.kill();
-      },
-      ended: () => {
-        clearInterval(watching);
-        this.#child = null;
-        if (!this.#closed) this.#handleAnswer(answer);
-      },
+    const { child, calls } = callChild<BackupCalls>(new URL("./main.ts", import.meta.url), () => {
+      clearInterval(watching);
+      this.#child = null;
+      if (!this.#closed) this.#handleAnswer(answer);
     });
     let workedMs = 0;
     const watching = setInterval(() => {
@@ -109,12 +102,12 @@ export class ContinuousBackup {
       child.kill();
     }, stalledMs).unref();
     this.#child = child;
-    child.send({
-      path: db.path,
-      target,
-      credentialsFile,
-      about: { version, node, cluster, keepDays },
-      minAgeMs: this.#intervalMs - slackMs,
+    const about = { version, node, cluster, keepDays };
+    const minAgeMs = this.#intervalMs - slackMs;
+    const command = { path: db.path, target, credentialsFile, about, minAgeMs };
+    void calls.call("backUp", command).then((result) => {
+      answer = result;
+      child.kill();
     });
   }
 

@@ -1,17 +1,14 @@
 /** The process that makes one backup of a running node and removes what is too old. It ends with its parent. */
 import { randomBytes } from "node:crypto";
-import { ParentPipe } from "../process/parent-pipe.ts";
+import { serveParent } from "../process/parent-pipe.ts";
 import { removeLeftovers, temporaryOf } from "../store/engine/backup-leftovers.ts";
 import { StoreOpenError } from "../store/engine/open-database.ts";
 import { unrelatedBackup } from "./first-backup.ts";
 import { lastOf, makeBackup } from "./make-backup.ts";
-import type { BackupAnswer, BackupCommand } from "./messages.ts";
+import type { BackupAnswer, BackupCalls, BackupCommand } from "./messages.ts";
 import { openTarget } from "./open-target.ts";
 import { collect, collectUnfinished } from "./retention.ts";
 import { BackupError, type Target, timeOf } from "./target.ts";
-
-// The parent ends this process. Signals that a terminal sends to the whole group are left to the parent.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const dayMs = 86_400_000;
 
@@ -58,9 +55,6 @@ function reasonOf(error: unknown): string {
   return isTold ? message : (stack ?? message);
 }
 
-const pipe: ParentPipe<BackupCommand> = new ParentPipe((command) => {
-  run(command)
-    .catch((error: unknown): BackupAnswer => ({ type: "failed", why: reasonOf(error) }))
-    .then((answer) => pipe.send(answer))
-    .catch(() => process.exit(1));
-});
+serveParent({
+  backUp: (command) => run(command).catch((error) => ({ type: "failed", why: reasonOf(error) })),
+} satisfies BackupCalls);

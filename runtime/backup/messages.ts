@@ -1,6 +1,10 @@
 /** Messages between the node and its backup process, which answers one command and is then done. */
 import type { Head } from "./manifest.ts";
 
+export interface BackupCalls {
+  backUp(command: BackupCommand): Promise<BackupAnswer>;
+}
+
 export interface BackupCommand {
   /** The database. */
   readonly path: string;

@@ -7,6 +7,7 @@ import type { LiveChange, LiveEvent, LiveInfo, LiveRequest, LiveStart } from "..
 import type { TableChange } from "../service/node-service.ts";
 import type { PlainError } from "../service/result.ts";
 import type { Begun } from "./host/stuck-query.ts";
+import type { Call, Reply } from "../process/rpc.ts";
 
 export interface LiveOptions {
   /** Of the database. */
@@ -31,23 +32,31 @@ export type Versions = Readonly<Record<string, number>>;
 /** Asks for the next page of a listener that has not caught up. @param after its last change, if it has one. */
 export type PageWish = readonly [listener: number, after: number | null];
 
+export interface Following {
+  readonly subscription: number;
+  readonly id: string;
+  readonly hash: string;
+  /** The subscription's last change so far. */
+  readonly change: number;
+}
+
+export interface LiveCalls {
+  /** @param asked a string is the id of an existing subscription */
+  follow(listener: number, asked: LiveRequest | string, start: LiveStart): Promise<Following>;
+  find(id: string): LiveRequest | null;
+  list(): readonly LiveInfo[];
+  ping(): void;
+  close(): void;
+}
+
 export type LiveCommand =
   | { readonly type: "open"; readonly options: LiveOptions }
   /** Tables or views have changed. */
   | { readonly type: "schema" }
-  | {
-      readonly type: "follow";
-      readonly call: number;
-      readonly listener: number;
-      /** A string is the id of an existing subscription. */
-      readonly asked: LiveRequest | string;
-      readonly start: LiveStart;
-    }
+  | Call<LiveCalls>
   | { readonly type: "read"; readonly reads: readonly PageWish[] }
   /** May also come before the answer to `follow`, which is then a failure. */
   | { readonly type: "leave"; readonly listener: number }
-  | { readonly type: "find"; readonly call: number; readonly id: string }
-  | { readonly type: "list"; readonly call: number }
   | {
       readonly type: "changed";
       readonly changes: readonly TableChange[] | null;
@@ -57,24 +66,10 @@ export type LiveCommand =
       readonly commit: number | null;
     }
   /** The memory guard is killing this reader process, which may be one of the engine's. */
-  | { readonly type: "readerTooLarge"; readonly pid: number }
-  | { readonly type: "ping"; readonly call: number }
-  | { readonly type: "close"; readonly call: number };
+  | { readonly type: "readerTooLarge"; readonly pid: number };
 
 export type LiveAnswer =
-  | { readonly type: "failed"; readonly call: number; readonly error: PlainError }
-  | {
-      readonly type: "following";
-      readonly call: number;
-      readonly subscription: number;
-      readonly id: string;
-      readonly hash: string;
-      /** The subscription's last change so far. */
-      readonly change: number;
-    }
-  | { readonly type: "found"; readonly call: number; readonly request: LiveRequest | null }
-  | { readonly type: "listed"; readonly call: number; readonly list: readonly LiveInfo[] }
-  | { readonly type: "done"; readonly call: number }
+  | Reply<PlainError>
   /** `joined`: the listeners have everything up to that change, and receive broadcasts from now on. */
   | {
       readonly type: "page";

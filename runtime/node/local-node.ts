@@ -442,7 +442,7 @@ export class LocalNode implements NodeService, ReleasedService {
         this.#schemas.differences.compare(report.peer);
         break;
       case "liveAsked":
-        void this.#schemas.tellLive(report);
+        void this.#schemas.answerLive(report);
         break;
       case "storing":
         this.#unready.received(report.failing);

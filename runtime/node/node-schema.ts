@@ -70,10 +70,10 @@ export class NodeSchema {
     const reply = await net.call("planSchema", [...schema, ...this.#options.builtIn]);
     if (reply.type === "refused") throw new ServiceError("schema_refused", reply.why);
     const { plan } = reply;
-    const { told, silent } = await net.call("askLive", plan.touched);
+    const { queries: found, silent } = await net.call("askLive", plan.touched);
     const all = members.all();
     const nameOf = (peer: string): string => all.find(({ addr }) => addr === peer)?.name ?? peer;
-    const queries = told.map(({ peer, id, sql }) => ({ node: nameOf(peer), id, sql }));
+    const queries = found.map(({ peer, id, sql }) => ({ node: nameOf(peer), id, sql }));
     return { ...plan, elsewhere: { queries, silent: silent.map(nameOf) } };
   }
 
@@ -103,7 +103,7 @@ export class NodeSchema {
   }
 
   /** Answers a peer that plans a schema change and asks which live queries here it affects. */
-  async tellLive({ peer, id, names }: Extract<NetReport, { type: "liveAsked" }>): Promise<void> {
+  async answerLive({ peer, id, names }: Extract<NetReport, { type: "liveAsked" }>): Promise<void> {
     const { live, net } = this.#options;
     const wanted = new Set(names);
     // The live query process may have just exited, and its queries with it.
@@ -111,6 +111,6 @@ export class NodeSchema {
     const queries = all
       .filter(({ sql }) => namesAny(sql, wanted))
       .map((query) => ({ id: query.id, sql: query.sql }));
-    net.send({ type: "liveTold", peer, id, queries });
+    net.send({ type: "liveAnswer", peer, id, queries });
   }
 }

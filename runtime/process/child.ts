@@ -4,10 +4,11 @@ import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { assert } from "../../core/base/assert.ts";
-import { encodeFrame, FrameDecoder } from "./frame.ts";
+import { FramePipe } from "./frame-pipe.ts";
 import { childOptions, childEnvironment } from "./v8-options.ts";
 import { lowerPriority, ownSession } from "./priority.ts";
 import { parentDescriptor } from "./parent-pipe.ts";
+import { type Call, Calls, type Reply } from "./rpc.ts";
 
 /** Signals a process of this node. It is no error if the process has already exited. */
 export function signal(pid: number, name: NodeJS.Signals): void {
@@ -53,7 +54,7 @@ function launcher(): readonly string[] {
 
 export class Child<In, Out> {
   readonly #process: ChildProcess;
-  readonly #pipe: Socket;
+  readonly #pipe: FramePipe<Out>;
   #ended = false;
 
   constructor(options: ChildOptions<Out>) {
@@ -67,11 +68,7 @@ export class Child<In, Out> {
     lowerPriority(this.#process.pid, options.isPeer === true ? 0 : undefined);
     const pipe = this.#process.stdio[parentDescriptor] as Socket | undefined;
     assert(pipe !== undefined, "the child was started with a pipe");
-    this.#pipe = pipe;
-    const frames = new FrameDecoder<Out>((value) => options.frame(value));
-    pipe.on("data", (piece: Buffer) => frames.push(piece));
-    // A dead child is reported through `ended`. Frames still being written to it are lost.
-    pipe.on("error", () => {});
+    this.#pipe = new FramePipe<Out>(pipe, (value) => options.frame(value));
     const over = (code: number | null, signal: string | null, failed: string | null): void => {
       if (this.#ended) return;
       this.#ended = true;
@@ -96,8 +93,7 @@ export class Child<In, Out> {
   }
 
   send(value: In): void {
-    if (this.#ended) return;
-    for (const piece of encodeFrame(value)) this.#pipe.write(piece);
+    if (!this.#ended) this.#pipe.send(value);
   }
 
   /**
@@ -122,4 +118,20 @@ export class Child<In, Out> {
   kill(): void {
     this.#process.kill("SIGKILL");
   }
+}
+
+export interface CalledChild<Api> {
+  readonly child: Child<Call<Api>, Reply<never>>;
+  readonly calls: Calls<Api>;
+}
+
+/** Starts a child that runs `serveParent`. @param ended called on its exit; unanswered calls never settle */
+export function callChild<Api>(script: URL, ended: () => void): CalledChild<Api> {
+  const calls: Calls<Api> = new Calls((call) => child.send(call));
+  const child = new Child<Call<Api>, Reply<never>>({
+    script,
+    frame: (reply) => calls.take(reply),
+    ended,
+  });
+  return { child, calls };
 }

@@ -3,34 +3,27 @@
  * its results.
  */
 import { Socket } from "node:net";
-import { encodeFrame, FrameDecoder } from "./frame.ts";
+import { FramePipe } from "./frame-pipe.ts";
+import { answerCall, type Call } from "./rpc.ts";
 
 /** The file descriptor that `Child` connects the pipe to. */
 export const parentDescriptor = 3;
 
-export class ParentPipe<In> {
-  readonly #socket = new Socket({ fd: parentDescriptor, readable: true, writable: true });
-
-  /** @param take called for each frame in turn, never re-entrantly */
+export class ParentPipe<In> extends FramePipe<In> {
   constructor(take: (value: In) => void) {
-    const frames = new FrameDecoder<In>(take);
-    this.#socket.on("data", (piece: Buffer) => frames.push(piece));
-    const gone = (): never => process.exit(0);
-    this.#socket.on("end", gone);
-    this.#socket.on("error", gone);
+    const socket = new Socket({ fd: parentDescriptor, readable: true, writable: true });
+    super(socket, take, () => process.exit(0));
+    // The parent stops this process, so it also handles the signals that a terminal sends to the whole group.
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
   }
+}
 
-  send(value: unknown): void {
-    for (const piece of encodeFrame(value)) this.#socket.write(piece);
-  }
-
-  /** Calls back when all that was sent has left this process. */
-  flush(done: () => void): void {
-    this.#socket.write("", done);
-  }
-
-  /** Bytes still buffered because the parent has not read them. */
-  get waiting(): number {
-    return this.#socket.writableLength;
-  }
+/** Answers the calls of `callChild`. A method that throws ends the process, which the parent notices. */
+export function serveParent(api: object): void {
+  const crash = (error: unknown): never => {
+    throw error;
+  };
+  const pipe: ParentPipe<Call<object>> = new ParentPipe((call) =>
+    answerCall(api, call, (reply) => pipe.send(reply), crash),
+  );
 }

@@ -8,7 +8,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { encodeFrame, FrameDecoder } from "./frame.ts";
 
 /** What a client needs to connect. */
 export interface SocketKey {
@@ -20,28 +19,6 @@ export interface SocketKey {
 const secretBytes = 32;
 /** A client that stays silent this long before sending the secret is disconnected. */
 const secretMs = 10_000;
-
-/** Frames over a connected socket, both ways. */
-export class FramePipe<In> {
-  readonly #socket: Socket;
-
-  /** @param closed called when the other side is gone and all its frames have been delivered */
-  constructor(socket: Socket, frame: (value: In) => void, closed: () => void) {
-    this.#socket = socket;
-    const frames = new FrameDecoder<In>(frame);
-    socket.on("data", (piece: Buffer) => frames.push(piece));
-    socket.on("error", ignore);
-    socket.on("close", closed);
-  }
-
-  send(value: unknown): void {
-    for (const piece of encodeFrame(value)) this.#socket.write(piece);
-  }
-
-  close(): void {
-    this.#socket.destroy();
-  }
-}
 
 export class PrivateSocket {
   readonly key: SocketKey;

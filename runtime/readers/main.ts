@@ -5,9 +5,6 @@ import { ParentPipe } from "../process/parent-pipe.ts";
 import type { ReaderCommand } from "./messages.ts";
 import { ReaderServer } from "./reader-server.ts";
 
-// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
-
 const server = new ReaderServer((answer) => pipe.send(answer));
 const pipe: ParentPipe<ReaderCommand> = new ParentPipe((command) => server.take(command));
 

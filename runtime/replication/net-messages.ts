@@ -88,7 +88,7 @@ export type NetCommand =
   | { readonly type: "snapshotMade"; readonly path: string; readonly why: string | null }
   /** The answer to a peer's question about live queries. */
   | {
-      readonly type: "liveTold";
+      readonly type: "liveAnswer";
       readonly peer: string;
       readonly id: number;
       readonly queries: readonly LiveQuery[];

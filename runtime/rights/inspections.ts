@@ -3,11 +3,11 @@
  * that is killed if one takes too long. The process handles one at a time and lets the tokens take turns, so that one
  * caller's hard statements cannot delay everybody else.
  */
-import { Child } from "../process/child.ts";
+import { type CalledChild, callChild } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import { RoundRobin } from "../process/round-robin.ts";
 import { EasyStatements } from "./prepare-cost.ts";
-import type { Inspected, InspectorAnswer, InspectorCommand } from "./inspector-messages.ts";
+import type { Inspected, InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { SqlInspector } from "./sql-inspector.ts";
 
@@ -40,7 +40,7 @@ interface Head extends Waiting {
   workedMs: number | null;
 }
 
-type Process = Child<InspectorCommand, InspectorAnswer>;
+type Process = CalledChild<InspectorCalls>;
 
 const tooHard: Inspected = {
   inspection: {
@@ -138,35 +138,31 @@ export class Inspections {
 
   #begin(waiting: Waiting): void {
     const process = (this.#process ??= this.#start());
-    if (!this.#hasSchema) process.send({ type: "schema", statements: this.#schema() });
+    const schema = this.#hasSchema ? null : this.#schema();
     this.#hasSchema = true;
     this.#stale = false;
-    this.#head = { ...waiting, sinceMs: machineMs(), isBegun: false, workedMs: null };
-    process.send({ type: "inspect", sql: waiting.sql, texts: waiting.texts });
+    const head: Head = { ...waiting, sinceMs: machineMs(), isBegun: false, workedMs: null };
+    this.#head = head;
+    void process.calls.call("prepare", schema).then(() => {
+      this.#failedStarts = 0;
+      head.isBegun = true;
+      head.sinceMs = machineMs();
+      head.workedMs = process.child.workedMs();
+    });
+    void process.calls.call("inspect", waiting.sql, waiting.texts).then((found) => {
+      if (this.#process === process) this.#finish(found);
+    });
     this.#watch(lookEveryMs);
   }
 
   #start(): Process {
     this.#hasSchema = false;
-    const process: Process = new Child<InspectorCommand, InspectorAnswer>({
-      script: new URL("./inspector-main.ts", import.meta.url),
-      frame: (answer) => {
-        if (this.#process !== process) return;
-        if (answer.type === "found") this.#finish(answer.found);
-        else if (this.#head !== null) {
-          this.#failedStarts = 0;
-          this.#head.isBegun = true;
-          this.#head.sinceMs = machineMs();
-          this.#head.workedMs = process.workedMs();
-        }
-      },
-      ended: () => {
-        if (this.#process !== process) return;
-        this.#process = null;
-        if (this.#head?.isBegun === false) this.#startAgain(this.#head);
-        // The process ran out of memory, or was killed over this statement.
-        else this.#finish(tooHard);
-      },
+    const process: Process = callChild(new URL("./inspector-main.ts", import.meta.url), () => {
+      if (this.#process !== process) return;
+      this.#process = null;
+      if (this.#head?.isBegun === false) this.#startAgain(this.#head);
+      // The process ran out of memory, or was killed over this statement.
+      else this.#finish(tooHard);
     });
     return process;
   }
@@ -214,12 +210,12 @@ export class Inspections {
       this.#stopProcess();
       return;
     }
-    const workedMs = this.#process?.workedMs() ?? null;
+    const workedMs = this.#process?.child.workedMs() ?? null;
     let [spentMs, mostMs] = [machineMs() - head.sinceMs, head.isBegun ? maxWaitMs : maxStartMs];
     if (workedMs !== null && head.workedMs !== null) {
       [spentMs, mostMs] = [workedMs - head.workedMs, this.#workMs];
     }
-    if (spentMs > mostMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.kill();
+    if (spentMs > mostMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.child.kill();
     else this.#watch(lookEveryMs);
   }
 
@@ -228,6 +224,6 @@ export class Inspections {
     this.#timer = null;
     const process = this.#process;
     this.#process = null;
-    process?.kill();
+    process?.child.kill();
   }
 }

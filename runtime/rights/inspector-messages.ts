@@ -1,13 +1,14 @@
-/** Messages to and from the inspector process. Each `inspect` gets both answers: `begun`, then `found`. */
+/** The calls that the inspector process answers. */
 import type { Inspection } from "./sql-inspector.ts";
 
-export type InspectorCommand =
-  | { readonly type: "schema"; readonly statements: readonly string[] }
-  | { readonly type: "inspect"; readonly sql: string; readonly texts: boolean };
-
-export type InspectorAnswer =
-  /** The process has started on the statement. */
-  { readonly type: "begun" } | { readonly type: "found"; readonly found: Inspected };
+export interface InspectorCalls {
+  /**
+   * Called before each `inspect`. Its answer shows that the process has started on the statement.
+   * @param schema `CREATE` statements; null if they have not changed
+   */
+  prepare(schema: readonly string[] | null): void;
+  inspect(sql: string, texts: boolean): Inspected;
+}
 
 export interface Inspected {
   readonly inspection: Inspection;

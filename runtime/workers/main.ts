@@ -132,9 +132,6 @@ async function close(all: Parts, graceMs: number): Promise<void> {
   pipe.flush(() => process.exit(0));
 }
 
-// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
-
 const pipe: ParentPipe<ToWorker> = new ParentPipe((message) => {
   if (message.type === "open") void open(message.options);
   else if (parts === null) early.push(message);

@@ -6,23 +6,21 @@ import { Worker } from "node:worker_threads";
 import { type Statement, ServiceError } from "../../service/node-service.ts";
 import type { ApiRequest } from "../exchange.ts";
 import { bodyOf, utf8Text } from "../routes/request-options.ts";
-import type { BodyRead, BodyToRead } from "./statement-messages.ts";
+import type { ParserCalls } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
+import { Calls, type Reply } from "../../process/rpc.ts";
+import { errorOf, type PlainError } from "../../service/result.ts";
 
 /** Bodies up to this size are parsed on this thread, within a few milliseconds. */
 const maxNearBytes = 262_144;
 const idleMs = 60_000;
 
-interface Pending {
-  readonly statements: Statement[];
-  readonly done: (statements: Statement[]) => void;
-  readonly fail: (error: ServiceError) => void;
-}
-
 export class StatementReader {
   #worker: Worker | null = null;
-  #lastId = 0;
-  readonly #pending = new Map<number, Pending>();
+  readonly #calls = new Calls<ParserCalls, PlainError>(
+    (call) => (this.#worker ??= this.#start()).postMessage(call),
+    errorOf,
+  );
   #idle: NodeJS.Timeout | null = null;
 
   /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
@@ -43,7 +41,7 @@ export class StatementReader {
 
   /** Stops an idle worker to free memory. It is restarted when needed. */
   endIdle(): void {
-    if (this.#pending.size === 0) this.close();
+    if (this.#calls.size === 0) this.close();
   }
 
   close(): void {
@@ -51,49 +49,31 @@ export class StatementReader {
     const worker = this.#worker;
     this.#worker = null;
     void worker?.terminate();
-    this.#failAll(new ServiceError("shutting_down", "the node is being stopped"));
+    this.#calls.failAll(new ServiceError("shutting_down", "the node is being stopped"));
   }
 
-  #parseInWorker(body: Buffer, list: boolean): Promise<Statement[]> {
-    const id = ++this.#lastId;
-    const worker = (this.#worker ??= this.#start());
-    if (this.#idle !== null) clearTimeout(this.#idle);
-    return new Promise((done, fail) => {
-      this.#pending.set(id, { statements: [], done, fail });
-      worker.postMessage({ id, body, list } satisfies BodyToRead);
-    });
+  async #parseInWorker(body: Buffer, list: boolean): Promise<Statement[]> {
+    try {
+      const portions = await this.#calls.call("parse", body, list);
+      return (await Promise.all(portions.map((id) => this.#calls.call("take", id)))).flat();
+    } finally {
+      if (this.#idle !== null) clearTimeout(this.#idle);
+      this.#idle = setTimeout(() => this.endIdle(), idleMs).unref();
+    }
   }
 
   #start(): Worker {
     const worker = new Worker(new URL("./statement-worker.ts", import.meta.url));
     worker.unref();
-    worker.on("message", (answer: BodyRead) => this.#onMessage(answer));
+    worker.on("message", (reply: Reply<PlainError>) => this.#calls.take(reply));
     worker.on("error", () => {
       if (this.#worker === worker) this.#worker = null;
       // A body of small values takes many times its own size in memory once parsed.
       const hint = "send less at once";
-      this.#failAll(new ServiceError("body_too_large", "the body takes too much memory", { hint }));
+      this.#calls.failAll(
+        new ServiceError("body_too_large", "the body takes too much memory", { hint }),
+      );
     });
     return worker;
-  }
-
-  #onMessage(answer: BodyRead): void {
-    const pending = this.#pending.get(answer.id);
-    if (pending === undefined) return;
-    if (answer.type === "some") {
-      for (const statement of answer.statements) pending.statements.push(statement);
-      return;
-    }
-    this.#pending.delete(answer.id);
-    if (answer.type === "done") pending.done(pending.statements);
-    else pending.fail(new ServiceError(answer.error.code, answer.error.message, answer.error));
-    if (this.#pending.size > 0) return;
-    this.#idle = setTimeout(() => this.close(), idleMs);
-    this.#idle.unref();
-  }
-
-  #failAll(error: ServiceError): void {
-    for (const { fail } of this.#pending.values()) fail(error);
-    this.#pending.clear();
   }
 }

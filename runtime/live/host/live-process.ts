@@ -17,14 +17,15 @@ import type {
 } from "../../service/live.ts";
 import { type NodeService, ServiceError } from "../../service/node-service.ts";
 import { onAbortDuring } from "../../service/on-abort.ts";
-import { errorOf } from "../../service/result.ts";
+import { errorOf, type PlainError } from "../../service/result.ts";
 import { Blame, isStuck, type Ping } from "./stuck-query.ts";
 import { Follower, type Followers, type RunResult } from "./host-subscribers.ts";
 import { FormerLives } from "./expired-subscriptions.ts";
 import { removeLog } from "../live-log.ts";
-import type { LiveAnswer, LiveCommand, LiveOptions, PageWish } from "../messages.ts";
+import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions, PageWish } from "../messages.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { WriteReports } from "./write-reports.ts";
+import { Calls } from "../../process/rpc.ts";
 
 /** Where the engine runs: in a child process or on this thread. */
 export interface LiveHost {
@@ -57,13 +58,6 @@ const endsMs = 60_000;
 const closeMs = 2000;
 const loggedSqlLength = 200;
 
-type Reply = Extract<LiveAnswer, { readonly call: number }>;
-
-interface Call {
-  readonly command: LiveCommand;
-  readonly done: (reply: Reply) => void;
-}
-
 const startProcess: StartLive = (answer, ended) => {
   const script = new URL("../process/main.ts", import.meta.url);
   return new Child<LiveCommand, LiveAnswer>({ script, isPeer: true, frame: answer, ended });
@@ -72,7 +66,10 @@ const startProcess: StartLive = (answer, ended) => {
 export class LiveProcess implements LiveQueries {
   readonly #options: LiveProcessOptions;
   #host: LiveHost | null = null;
-  readonly #calls = new Map<number, Call>();
+  readonly #calls = new Calls<LiveCalls, PlainError>(
+    (call) => this.#ensureStarted()?.send(call),
+    errorOf,
+  );
   readonly #followers = new Map<number, Follower>();
   /** The followers that have caught up, by subscription. */
   readonly #joined: Followers = new Map();
@@ -128,7 +125,7 @@ export class LiveProcess implements LiveQueries {
     if (host !== null) {
       let timer: NodeJS.Timeout | null = null;
       await Promise.race([
-        this.#request({ type: "close", call: ++this.#lastId }),
+        this.#calls.call("close"),
         new Promise((resolve) => (timer = setTimeout(resolve, closeMs))),
       ]);
       if (timer !== null) clearTimeout(timer);
@@ -183,10 +180,9 @@ export class LiveProcess implements LiveQueries {
     signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     const listener = ++this.#lastId;
-    const command = { type: "follow", call: listener, listener, asked, start } as const;
     const leave = (): void => this.#host?.send({ type: "leave", listener });
-    const reply = await onAbortDuring(this.#request(command), signal, leave);
-    const { id, hash, subscription, change } = reply as Extract<Reply, { type: "following" }>;
+    const following = this.#call("follow", listener, asked, start);
+    const { id, hash, subscription, change } = await onAbortDuring(following, signal, leave);
     const isByQuery = typeof asked !== "string" && start.from !== null;
     const whyNot = isByQuery ? this.#formerLives.whyNot(hash, id, start.from) : null;
     if (whyNot !== null) {
@@ -219,15 +215,11 @@ export class LiveProcess implements LiveQueries {
   }
 
   async find(id: string): Promise<LiveRequest | null> {
-    if (this.#host === null) return null;
-    const reply = await this.#request({ type: "find", call: ++this.#lastId, id });
-    return reply.type === "found" ? reply.request : null;
+    return this.#host === null ? null : await this.#call("find", id);
   }
 
   async list(): Promise<readonly LiveInfo[]> {
-    if (this.#host === null) return [];
-    const reply = await this.#request({ type: "list", call: ++this.#lastId });
-    return reply.type === "listed" ? reply.list : [];
+    return this.#host === null ? [] : await this.#call("list");
   }
 
   async watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription> {
@@ -235,19 +227,10 @@ export class LiveProcess implements LiveQueries {
   }
 
   /** @throws ServiceError */
-  #request(command: LiveCommand & { readonly call: number }): Promise<Reply> {
-    if (this.#closed && command.type !== "close") {
-      return Promise.reject(new ServiceError("shutting_down", "the node is being stopped"));
-    }
-    return new Promise((resolve, reject) => {
-      const done = (reply: Reply): void => {
-        if (reply.type === "failed") reject(errorOf(reply.error));
-        else resolve(reply);
-      };
-      this.#calls.set(command.call, { command, done });
-      this.#ensureStarted()?.send(command);
-    });
-  }
+  readonly #call: Calls<LiveCalls>["call"] = (name, ...args) =>
+    this.#closed
+      ? Promise.reject(new ServiceError("shutting_down", "the node is being stopped"))
+      : this.#calls.call(name, ...args);
 
   #leave(follower: Follower): void {
     const { number, subscription } = follower;
@@ -298,11 +281,8 @@ export class LiveProcess implements LiveQueries {
         this.subscriptions = answer.subscriptions;
         if (answer.subscriptions === 0) this.#endWhenIdle();
         break;
-      default: {
-        const call = this.#calls.get(answer.call);
-        this.#calls.delete(answer.call);
-        call?.done(answer);
-      }
+      case "reply":
+        this.#calls.take(answer);
     }
   }
 
@@ -404,8 +384,8 @@ export class LiveProcess implements LiveQueries {
       this.#giveUp();
       return;
     }
-    const again = this.#ensureStarted();
-    for (const { command } of this.#calls.values()) again?.send(command);
+    this.#ensureStarted();
+    this.#calls.resend();
     for (const follower of this.#followers.values())
       if (follower.cutOff()) void this.#rejoin(follower);
   }
@@ -420,8 +400,7 @@ export class LiveProcess implements LiveQueries {
       sqlite: null,
       hint: "the node's log says more",
     } as const;
-    for (const [call, { done }] of this.#calls) done({ type: "failed", call, error });
-    this.#calls.clear();
+    this.#calls.failAll(errorOf(error));
     for (const follower of this.#followers.values()) follower.end(errorOf(error));
   }
 
@@ -433,10 +412,8 @@ export class LiveProcess implements LiveQueries {
       return;
     }
     const start = { ...follower.start, from, skipRows: false };
-    const call = ++this.#lastId;
     try {
-      const reply = await this.#request({ type: "follow", call, listener, asked: id, start });
-      if (reply.type !== "following") return;
+      const reply = await this.#call("follow", listener, id, start);
       if (this.#followers.has(listener)) follower.rejoin(reply.subscription);
       // The follower left meanwhile, before the new process knew of it.
       else this.#host?.send({ type: "leave", listener });
@@ -454,7 +431,7 @@ export class LiveProcess implements LiveQueries {
     this.#hasSpoken = false;
     if (this.#ping === null) {
       this.#ping = { sinceMs: performance.now(), workedMs };
-      void this.#request({ type: "ping", call: ++this.#lastId }).then(
+      void this.#call("ping").then(
         () => (this.#ping = null),
         () => {},
       );

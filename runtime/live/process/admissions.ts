@@ -2,16 +2,21 @@
 import type { LiveRequest, LiveStart } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { OnePerTurn } from "./scheduling/one-per-turn.ts";
-import { plainError } from "../../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { checkStart } from "./delivery/engine-subscribers.ts";
 import { notWanted } from "./queries/live-query.ts";
-import type { LiveCommand } from "../messages.ts";
+import type { Following } from "../messages.ts";
 import type { Runs } from "./runs.ts";
 import { isOpenTo, type Subscription } from "./subscription.ts";
 
-type Follow = Extract<LiveCommand, { type: "follow" }>;
+interface Follow {
+  readonly listener: number;
+  readonly asked: LiveRequest | string;
+  readonly start: LiveStart;
+  readonly resolve: (following: Following) => void;
+  readonly reject: (error: unknown) => void;
+}
 
 const otherTables = "under an earlier schema it read a table that the token may not read";
 
@@ -51,8 +56,8 @@ export class Admissions {
   }
 
   async #answer(command: Follow): Promise<void> {
-    const { call, listener, start } = command;
-    const { background, listeners, send, subscriptions } = this.#parts;
+    const { listener, start, resolve, reject } = command;
+    const { background, listeners, subscriptions } = this.#parts;
     let live: Subscription | null = null;
     try {
       if (!this.#waiting.has(listener)) throw notWanted;
@@ -66,7 +71,7 @@ export class Admissions {
       if (this.#stopped) return;
       listeners.add(listener, live, start);
       const { n: subscription, id, hash, lastChange: change } = live;
-      send({ type: "following", call, subscription, id, hash, change });
+      resolve({ subscription, id, hash, change });
     } catch (error) {
       live?.listeners.delete(listener);
       // This client came just as the first run was given up.
@@ -75,7 +80,7 @@ export class Admissions {
         return;
       }
       this.#waiting.delete(listener);
-      send({ type: "failed", call, error: plainError(error) });
+      reject(error);
     }
   }
 

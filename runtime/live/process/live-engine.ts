@@ -9,7 +9,7 @@ import type { EngineParts } from "./engine-parts.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { Listeners } from "./delivery/engine-subscribers.ts";
 import { LiveLog } from "../live-log.ts";
-import type { LiveAnswer, LiveCommand, LiveOptions } from "../messages.ts";
+import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions } from "../messages.ts";
 import { usualPace } from "./limits.ts";
 import { PageRate } from "./delivery/page-rate.ts";
 import { Publisher } from "./delivery/publisher.ts";
@@ -19,6 +19,8 @@ import { Runs } from "./runs.ts";
 import { infoOf } from "./subscription.ts";
 import { Subscriptions } from "./subscriptions.ts";
 import { Turns } from "./scheduling/rerun-scheduler.ts";
+import { answerCall } from "../../process/rpc.ts";
+import { plainError } from "../../service/result.ts";
 
 const retentionEveryMs = 30_000;
 
@@ -29,6 +31,20 @@ export class LiveEngine {
   readonly #admissions: Admissions;
   readonly #retention: NodeJS.Timeout;
   #closed = false;
+  readonly #calls: LiveCalls = {
+    follow: (listener, asked, start) =>
+      new Promise((resolve, reject) =>
+        this.#admissions.follow({ listener, asked, start, resolve, reject }),
+      ),
+    find: (id) => this.#parts.subscriptions.withId(id)?.query.request ?? null,
+    list: () => Array.from(this.#parts.subscriptions, (live) => infoOf(live, performance.now())),
+    ping: () => {
+      // The node creates tables of its own, and statistics, without announcing a new schema.
+      if (!this.#closed && this.#followsSchema()) this.#parts.turns.lookAtSchema();
+      this.#parts.runner.readers?.dropGivenUp();
+    },
+    close: () => this.close(),
+  };
 
   /**
    * @param readers the most reader processes to use; with 0, every query runs here, however long it takes.
@@ -72,7 +88,7 @@ export class LiveEngine {
   }
 
   take(command: Exclude<LiveCommand, { type: "open" }>): void {
-    const { listeners, runner, send, subscriptions, turns } = this.#parts;
+    const { listeners, runner, send, turns } = this.#parts;
     switch (command.type) {
       case "schema":
         turns.lookAtSchema();
@@ -80,8 +96,8 @@ export class LiveEngine {
       case "changed":
         this.#changed(command);
         break;
-      case "follow":
-        this.#admissions.follow(command);
+      case "call":
+        answerCall(this.#calls, command, send, plainError);
         break;
       case "read":
         for (const [listener, after] of command.reads) listeners.read(listener, after);
@@ -90,29 +106,8 @@ export class LiveEngine {
         this.#admissions.leave(command.listener);
         listeners.leave(command.listener);
         break;
-      case "find": {
-        const request = subscriptions.withId(command.id)?.query.request ?? null;
-        send({ type: "found", call: command.call, request });
-        break;
-      }
-      case "list": {
-        const nowMs = performance.now();
-        const list = Array.from(subscriptions, (live) => infoOf(live, nowMs));
-        send({ type: "listed", call: command.call, list });
-        break;
-      }
       case "readerTooLarge":
         runner.readers?.endTooLarge(command.pid);
-        break;
-      case "ping":
-        // The node creates tables of its own, and statistics, without announcing a new schema.
-        if (!this.#closed && this.#followsSchema()) turns.lookAtSchema();
-        runner.readers?.dropGivenUp();
-        send({ type: "done", call: command.call });
-        break;
-      case "close":
-        this.close();
-        send({ type: "done", call: command.call });
         break;
     }
   }

@@ -6,9 +6,6 @@ import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "../messages.ts";
 import { usualPace } from "./limits.ts";
 
-// The parent stops this process. Signals that a terminal sends to the whole group are the parent's to handle.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
-
 const maxReaders = 2;
 const mostUnsentBytes = 64 * 1024;
 let engine: LiveEngine | null = null;

@@ -34,6 +34,7 @@ import { StoreUpkeep } from "./store-upkeep.ts";
 import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
 import { answerCall, type Reply } from "../../process/rpc.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -148,7 +149,7 @@ export class NetNode {
     if (doubt === "none") this.#admitWrites(null);
     this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
     this.#requests.quarantined.replace(opened.quarantined);
-    this.#requests.schemas.statements = schema.statements;
+    this.#requests.questions.statements = schema.statements;
     const { listening } = transport;
     const freshAuthor = opened.renewal === null ? null : freshAuthorReason(opened.renewal.why);
     const { schemaGrew } = opened;
@@ -188,8 +189,8 @@ export class NetNode {
       case "snapshotMade":
         this.#snapshots.made(command.path, command.why);
         break;
-      case "liveTold":
-        this.#requests.live.tell(command.peer as Address, command.id, command.queries);
+      case "liveAnswer":
+        this.#requests.questions.answerLive(command.peer as Address, command.id, command.queries);
         break;
       case "refuseSnapshot":
         this.#snapshots.refuse(command.why);
@@ -408,6 +409,7 @@ export class NetNode {
         return;
       }
       const { actor, credential } = answer;
+      assert(actor !== host.replica.actor, "a renewal changes the author");
       if (credential !== null) sealing?.own(credential);
       host.handle({ type: "author", actor });
       reports.log("warn", "the node goes on under a fresh id", {
@@ -430,6 +432,7 @@ export class NetNode {
     this.#moving = true;
     const { region } = this.#options.gossip;
     store.enterRegion(region, upTo, (answer) => {
+      assert(this.#moving, "a request to change region is answered once");
       this.#moving = false;
       if (answer.type !== "moved") return;
       const { actor, credential, summary } = answer;

@@ -15,17 +15,17 @@ import type { JoinWatch } from "../../../core/wait/join-watch.ts";
 import type { WaitResult } from "../../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
-import { type LiveAnswers, LiveQuestions } from "./peers/live-questions.ts";
+import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
 import { LoopDelay } from "./monitoring/loop-delay.ts";
 import type { MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
 import { netStatus, totals } from "./net-status.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Reports } from "./reports.ts";
 import { QuarantinedVersions } from "./quarantined-versions.ts";
-import { SchemaQuestions } from "./peers/schema-questions.ts";
 import { WaitHost } from "./wait-host.ts";
 import type { PeersWanted } from "../../service/node-service.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -46,14 +46,12 @@ export class NetRequests {
   readonly quarantined = new QuarantinedVersions();
   /** Unknown peers and malformed data that the transport rejected. */
   rejectedDoors = 0;
-  readonly schemas = new SchemaQuestions(
-    (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
-    (peer) => this.#parts.reports.send({ type: "schemaHint", peer }),
-  );
-  readonly live = new LiveQuestions(
-    (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
-    (peer, id, names) => this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
-  );
+  readonly questions = new PeerQuestions({
+    send: (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+    hinted: (peer) => this.#parts.reports.send({ type: "schemaHint", peer }),
+    liveAsked: (peer, id, names) =>
+      this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
+  });
   snapshots: SnapshotExchange | null = null;
   readonly #parts: NodeParts;
   /** @returns why the new certificates were refused; null if they are in use */
@@ -68,6 +66,7 @@ export class NetRequests {
   }
 
   start(host: ReplicaHost, join: JoinWatch): void {
+    assert(this.#waits === null, "the network thread starts one replica");
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
     this.#waits = new WaitHost({ replica: host.replica, join, isQuarantined }, (to, message) => {
       // The version that is asked about may still be in a batch.
@@ -82,15 +81,15 @@ export class NetRequests {
 
   /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
   askSchema(peer: string): Promise<readonly string[] | null> {
-    return this.schemas.ask(peer as Address);
+    return this.questions.askSchema(peer as Address);
   }
 
   hintSchema(peer: string): void {
-    this.schemas.hint(peer as Address);
+    this.questions.hint(peer as Address);
   }
 
   askLive(names: readonly string[]): Promise<LiveAnswers> {
-    return this.live.ask(this.#reachable(), names);
+    return this.questions.askLive(this.#reachable(), names);
   }
 
   /** How long the writer process has been running its current command. */
@@ -109,8 +108,7 @@ export class NetRequests {
       this.#parts.reports.rareLog("warn", "a host sent what cannot be read", { from, why });
       return;
     }
-    if (message === null || this.schemas.heard(performance.now(), from, message)) return;
-    if (this.live.heard(performance.now(), from, message)) return;
+    if (message === null || this.questions.heard(performance.now(), from, message)) return;
     if (this.snapshots?.heard(from, message) === true) return;
     if (message.kind === "applied" || message.kind === "askApplied")
       this.#waits?.heard(from, message);
@@ -214,7 +212,7 @@ export class NetRequests {
   /** Records the store's new schema. */
   tookSchema({ schema, summary, quarantined }: SchemaNews): void {
     const { host } = this.#parts;
-    this.schemas.statements = schema.statements;
+    this.questions.statements = schema.statements;
     host?.schemaChanged(schema.hash, quarantined.length > 0, summary);
     for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);
   }

@@ -37,6 +37,7 @@ import { SendBatcher } from "./send-batcher.ts";
 import { LagWindow } from "./monitoring/lag-window.ts";
 import { SystemRng } from "../../process/random.ts";
 import { RefusedVersions } from "./refused-versions.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 export interface ReplicaHostOptions {
   readonly identity: Identity;
@@ -187,6 +188,7 @@ export class ReplicaHost {
   committed(chunks: readonly Chunk[], summary: StoreSummary): void {
     const first = chunks[0];
     if (first !== undefined) {
+      assert(first.version > 0, "a commit with changes has a version");
       this.counters.commits++;
       for (const { payload } of chunks) this.counters.committedBytes += payload.length;
       if (this.tracing) {
@@ -253,6 +255,7 @@ export class ReplicaHost {
     now.monoMs = performance.now();
     now.wallMs = Date.now();
     const out = this.#out;
+    assert(out.length === 0, "the effects of one event are run before the next event");
     this.replica.handle(now, event, out);
     const own = event.type === "committed";
     for (let i = 0; i < out.length; i++) {
@@ -305,6 +308,7 @@ export class ReplicaHost {
 
   #stored(id: number, request: StoreRequest, response: StoreResponse): void {
     if (response.type === "failed") this.counters.storeFailures++;
+    else assert(response.type === request.type, "the writer answers requests in order");
     if (request.type === "receive" && response.type === "failed") {
       this.#refused.refused(performance.now(), request.chunks);
     }

@@ -5,6 +5,7 @@
  * one transaction. On a machine with spare CPU nothing waits.
  */
 import type { Contention } from "../../transport/contention.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 /** The wait on a fully busy machine. A batch has reached thirty nodes on two cores by the time the next one leaves. */
 const maxWaitMs = 50;
@@ -27,6 +28,7 @@ export class SendBatcher<T> {
   put(item: T): void {
     const waitMs = this.#timer === null ? this.#contention.busy * maxWaitMs : 0;
     if (this.#timer === null && waitMs < 1) {
+      assert(this.#items.length === 0, "no commit overtakes a batched one");
       this.#release(item);
       return;
     }

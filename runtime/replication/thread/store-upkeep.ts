@@ -1,5 +1,6 @@
 /** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
 import type { StoreClient } from "../../writer/client/store-client.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 const everyMs = 1000;
 /** The pause between slices while there is more to do. */
@@ -39,11 +40,13 @@ export class StoreUpkeep {
 
   #schedule(delayMs: number): void {
     if (this.#stopped) return;
+    assert(this.#timer === null, "one round of upkeep is scheduled at a time");
     this.#timer = setTimeout(() => void this.#round(), delayMs);
     this.#timer.unref();
   }
 
   async #round(): Promise<void> {
+    this.#timer = null;
     this.#options.look();
     const store = this.#options.store();
     const dirty = store?.takeDirty() === true;

@@ -10,6 +10,7 @@ import {
 } from "../../../core/wait/waits.ts";
 import { SystemRng } from "../../process/random.ts";
 import { DueTimers } from "./due-timers.ts";
+import { assert } from "../../../core/base/assert.ts";
 
 export class WaitHost {
   readonly machine: Waits;
@@ -54,8 +55,10 @@ export class WaitHost {
       if (effect.type === "send") this.#send(effect.to, effect.message);
       else if (effect.type === "timer") this.#timers.add(nowMs, effect.token, effect.delayMs);
       else {
-        this.#done.get(effect.id)?.(effect.result);
+        const done = this.#done.get(effect.id);
+        assert(done !== undefined, "a wait ends once");
         this.#done.delete(effect.id);
+        done(effect.result);
       }
     }
   }

@@ -5,7 +5,8 @@
  * effect twice.
  */
 import { machineMs } from "../../process/clock.ts";
-import { type SocketKey, FramePipe, PrivateSocket } from "../../process/private-socket.ts";
+import { FramePipe } from "../../process/frame-pipe.ts";
+import { type SocketKey, PrivateSocket } from "../../process/private-socket.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { CommittedGroup, TransactAnswer, TransactCommand } from "../messages.ts";
 import { readProgress } from "../progress.ts";

@@ -5,13 +5,11 @@
 import { childHeapGrowsPercent, tuneOnceStarted } from "../../process/v8-options.ts";
 import { ParentPipe } from "../../process/parent-pipe.ts";
 import { freeWhenIdle } from "../../process/idle-gc.ts";
-import { type SocketKey, connectPrivateSocket, FramePipe } from "../../process/private-socket.ts";
+import { FramePipe } from "../../process/frame-pipe.ts";
+import { type SocketKey, connectPrivateSocket } from "../../process/private-socket.ts";
 import type { StoreAnswer, StoreCommand, TransactAnswer, TransactCommand } from "../messages.ts";
 import { StoreServer } from "./store-server.ts";
 import { Scheduler } from "./scheduler.ts";
-
-// The parent stops this process. Signals that a terminal sends to all processes are left to the parent.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => {});
 
 const server = new StoreServer();
 const turns = new Scheduler();

@@ -8,6 +8,7 @@ import type { ReplicaHost } from "../replica-host.ts";
 import type { Reports } from "../reports.ts";
 import { SeedWatch } from "./seed-watch.ts";
 import type { Cause } from "../../../transport/transport.ts";
+import { assert } from "../../../../core/base/assert.ts";
 
 export interface JoiningOptions {
   readonly net: NetOptions;
@@ -84,6 +85,7 @@ export class Joining {
   }
 
   async start(): Promise<void> {
+    assert(this.#reported === undefined, "a node joins once per start");
     await this.#watch.start();
     this.#poll();
   }

@@ -18,6 +18,7 @@ import type { Author } from "../../../security/authors.ts";
 import { MarkerWitnesses } from "../../../security/marker-witness.ts";
 import { chunkCost, type Pace } from "../../../security/verify-budget.ts";
 import { type SealCheck, unconfirmed } from "../../../security/seal-check.ts";
+import { assert } from "../../../../core/base/assert.ts";
 
 /** The channels that carry versions. */
 export type GatedChannel = "gossip" | "sync";
@@ -147,10 +148,12 @@ export class SealGate {
   }
 
   async #run(name: string, lane: Lane): Promise<void> {
+    assert(!lane.busy, "one loop drains a lane, so its messages stay in order");
     lane.busy = true;
     // Messages from one turn of the event loop are checked, applied and forwarded together.
     await Promise.resolve();
     while (lane.items.length > 0) await this.#batch(lane);
+    assert(lane.bytes === 0, "a drained lane holds no bytes");
     // A lane exists only while it has queued messages, so that other messages can pass straight through.
     this.#lanes.delete(name);
   }
@@ -171,6 +174,7 @@ export class SealGate {
       for (let i = 0; i < count; i++) chunks.push(found?.[i] as Chunk);
     }
     const whys = chunks.length === 0 ? [] : await this.#check(batch[0]?.item.from as Peer, chunks);
+    assert(whys.length === chunks.length, "every chunk has a verdict");
     lane.items = lane.items.slice(batch.length);
     const good: Item[] = [];
     let at = 0;
@@ -186,6 +190,7 @@ export class SealGate {
       const proven = this.#filterMessage(item, verdicts);
       if (proven !== null) good.push(proven);
     }
+    assert(this.#waiting >= 0, "a message leaves the gate once");
     good.forEach(({ from, channel, bytes, head }, i) => {
       const message = head === null ? bytes : Buffer.concat([head, bytes]);
       this.#options.deliver(from, channel, message, i + 1 < good.length);

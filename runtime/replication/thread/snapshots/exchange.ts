@@ -7,6 +7,7 @@ import type { SnapshotNeed } from "../replica-host.ts";
 import { SnapshotGiver } from "./sender.ts";
 import { SnapshotTaker } from "./receiver.ts";
 import type { TransferHost } from "./transfer.ts";
+import { assert } from "../../../../core/base/assert.ts";
 
 export class SnapshotExchange {
   readonly #parts: NodeParts;
@@ -39,7 +40,8 @@ export class SnapshotExchange {
       ...host,
       progress: (what) => this.#report(what, null),
       taken: (from, path, digest) => {
-        const snapshot = { from, path, era: this.#need?.era ?? 0, digest };
+        assert(this.#need !== null, "a snapshot is fetched only when one is needed");
+        const snapshot = { from, path, era: this.#need.era, digest };
         this.#report(`it checks the snapshot that it has got from ${from}`, snapshot);
       },
     });
@@ -66,8 +68,10 @@ export class SnapshotExchange {
 
   /** Call when the requested copy is ready, or with `why` if it failed. */
   made(path: string, why: string | null): void {
-    this.#copies.get(path)?.(why);
+    const done = this.#copies.get(path);
+    assert(done !== undefined, "the main thread reports only copies that were requested");
     this.#copies.delete(path);
+    done(why);
   }
 
   tick(): void {

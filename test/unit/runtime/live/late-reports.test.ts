@@ -83,8 +83,8 @@ async function followed(sql = "SELECT id, amount FROM account", wantsVersions = 
     const statement = { sql: query, parameters: [] };
     const asked = { statement, reads: ["account"], schemaVersion: 0, prompt: true, ordered: false };
     const start = { from: null, skipRows: false, ordered: false, versions: wantsVersions };
-    const following = next("following");
-    engine.take({ type: "follow", call: listener, listener, asked, start });
+    const following = next("reply");
+    engine.take({ type: "call", id: listener, name: "follow", args: [listener, asked, start] });
     await following;
   };
   await follow(1, sql);

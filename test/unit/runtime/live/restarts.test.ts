@@ -104,7 +104,7 @@ test("a query on sqlite_schema sees tables that the node creates for itself", as
   await live.subscribe({ ...request, statement: names, reads: ["sqlite_schema"] }, start, sink);
   await expect.poll(() => events).toContain("ready");
   node.store.engine.db.exec("CREATE TABLE patina_extra (a)");
-  hosts[0]?.send({ type: "ping", call: 0 });
+  hosts[0]?.send({ type: "call", id: 0, name: "ping", args: [] });
   await expect.poll(() => events).toContain("changes");
 });
 

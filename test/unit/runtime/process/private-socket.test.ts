@@ -2,11 +2,8 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import {
-  connectPrivateSocket,
-  FramePipe,
-  PrivateSocket,
-} from "../../../../runtime/process/private-socket.ts";
+import { FramePipe } from "../../../../runtime/process/frame-pipe.ts";
+import { connectPrivateSocket, PrivateSocket } from "../../../../runtime/process/private-socket.ts";
 
 test("who shows the secret is let in, in pieces too, and is heard from its first frame on", async () => {
   const heard = Promise.withResolvers<unknown>();

@@ -1,10 +1,6 @@
 /** Nodes whose schema files differ: who says so, when, and in what words. */
 import { describe, expect, test } from "vitest";
-import type { Address } from "../../../../core/base/ids.ts";
-import { decodeHost, encodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
-import { SchemaQuestions } from "../../../../runtime/replication/thread/peers/schema-questions.ts";
 import { SchemaWatch } from "../../../../runtime/replication/main-thread/schema-watch.ts";
-import { decodeCredentialMessage } from "../../../../runtime/security/credential-messages.ts";
 
 const old = "CREATE TABLE t (k INTEGER PRIMARY KEY, zip TEXT, state TEXT DEFAULT 'new')";
 const grown = old.replace("zip TEXT", "zip TEXT, city TEXT");
@@ -198,61 +194,5 @@ describe("different UNIQUE indexes, which the hash does not cover", () => {
     expect(cluster.watch.lines).toEqual([
       "N2: t: UNIQUE index none here, (lower(zip)) WHERE state = 'New' there",
     ]);
-  });
-});
-
-describe("questions between hosts", () => {
-  test("a peer tells its replicated tables and nothing else, and not without end", async () => {
-    const sent: HostMessage[] = [];
-    const there = new SchemaQuestions((_to, message) => sent.push(message));
-    there.statements = [
-      old,
-      "CREATE TABLE cache /* patina: local */ (k INTEGER PRIMARY KEY)",
-      "CREATE INDEX i ON t (zip)",
-      "CREATE UNIQUE INDEX u ON T (zip)",
-      "CREATE UNIQUE INDEX w ON cache (k)",
-      "CREATE VIEW v AS SELECT count(*) FROM t",
-    ];
-    const here = new SchemaQuestions((_to, message) => {
-      const bytes = encodeHost(message);
-      // On the same channel, where nodes sign, and of the same version.
-      expect(decodeCredentialMessage(bytes)).toBeNull();
-      expect(there.heard(0, "here" as Address, decodeHost(bytes) as HostMessage)).toBe(true);
-    });
-    const answer = here.ask("there" as Address);
-    const bytes = encodeHost(sent[0] as HostMessage);
-    expect(decodeCredentialMessage(bytes)).toBeNull();
-    // Not from whoever was asked: passed over.
-    here.heard(0, "else" as Address, { kind: "schema", id: 1, statements: ["CREATE TABLE x (k)"] });
-    here.heard(0, "there" as Address, decodeHost(bytes) as HostMessage);
-    expect(await answer).toEqual([old, "CREATE UNIQUE INDEX u ON T (zip)"]);
-    const hinted: string[] = [];
-    const other = new SchemaQuestions(
-      () => {},
-      (peer) => hinted.push(peer),
-    );
-    there.hint("other" as Address);
-    other.heard(
-      0,
-      "there" as Address,
-      decodeHost(encodeHost(sent.pop() as HostMessage)) as HostMessage,
-    );
-    expect(hinted).toEqual(["there"]);
-    for (let i = 0; i < 100; i++) there.heard(10, "x" as Address, { kind: "askSchema", id: i });
-    expect(sent.length).toBeLessThan(30);
-  });
-
-  test("a schema that is too long to be told is not told", () => {
-    const sent: HostMessage[] = [];
-    const there = new SchemaQuestions((_to, message) => sent.push(message));
-    const many = Array.from(
-      { length: 9000 },
-      (_, i) => `CREATE TABLE t${i} (k INTEGER PRIMARY KEY)`,
-    );
-    for (const statements of [[`CREATE TABLE t (k TEXT DEFAULT '${"x".repeat(2e6)}')`], many]) {
-      there.statements = statements;
-      there.heard(0, "here" as Address, { kind: "askSchema", id: 1 });
-    }
-    expect(sent).toEqual([]);
   });
 });

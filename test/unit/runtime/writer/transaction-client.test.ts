@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { connectPrivateSocket, FramePipe } from "../../../../runtime/process/private-socket.ts";
+import { FramePipe } from "../../../../runtime/process/frame-pipe.ts";
+import { connectPrivateSocket } from "../../../../runtime/process/private-socket.ts";
 import type { PlainResult } from "../../../../runtime/service/result.ts";
 import type {
   CommittedGroup,
