@@ -16,4 +16,4 @@ export {
 } from "../../runtime/simulation/study/run-study.ts";
 export type { StudyRow } from "../../runtime/simulation/study/design.ts";
 export type { StudyCell, StudyEstimate } from "../../runtime/simulation/study/summary.ts";
-export { type SqliteStores, sqliteStores } from "../../runtime/store/sqlite-disk.ts";
+export { type SqliteStores, sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";

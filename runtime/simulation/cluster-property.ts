@@ -28,7 +28,7 @@ import { readSchema } from "../../sim/scenario/parse-schemas.ts";
 import type { Scenario, ScenarioFile } from "../../sim/scenario/scenario.ts";
 import { isMistake } from "../../sim/sql-errors.ts";
 import { formatRefusal, splitSchema } from "../store/sql/schema-source.ts";
-import { sqliteStores } from "../store/sqlite-disk.ts";
+import { sqliteStores } from "../store/simulated/sqlite-disk.ts";
 import { arbitraryOf, clusters, isArbitrary, steps } from "./arbitraries.ts";
 import { runScenario } from "./run.ts";
 import { storyOf } from "./story.ts";

@@ -13,7 +13,7 @@ import {
   type ShrinkOptions,
   type Shrunk,
 } from "../../sim/shrink/shrink.ts";
-import { type SqliteStores, sqliteStores } from "../store/sqlite-disk.ts";
+import { type SqliteStores, sqliteStores } from "../store/simulated/sqlite-disk.ts";
 import { guardFor } from "./guard.ts";
 
 /**

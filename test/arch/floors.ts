@@ -19,6 +19,7 @@ export const floors: readonly (readonly string[])[] = [
   ["rights"],
   ["analysis"],
   ["config", "cluster"],
+  ["store/simulated"],
   ["transport", "store"],
   ["store/plan"],
   ["store/check", "store/local", "store/migration"],

@@ -1,5 +1,5 @@
 import { afterAll } from "vitest";
-import { type SqliteStores, sqliteStores } from "../../runtime/store/sqlite-disk.ts";
+import { type SqliteStores, sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import { diskContract } from "./disk-contract.ts";
 import { checkedTable, storeContract } from "./store-contract.ts";

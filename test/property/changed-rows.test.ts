@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { encodeKeyText } from "../../core/crdt/key.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import { sqliteStores } from "../../runtime/store/sqlite-disk.ts";
+import { sqliteStores } from "../../runtime/store/simulated/sqlite-disk.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
 import type { TableChange } from "../../runtime/store/tables/change-feed.ts";
 import { drawScenario } from "../../sim/random-schema/scenario.ts";

@@ -1,7 +1,7 @@
 /** Schemas and SQL that every seed has of its own, schema files that reach nodes one by one, and the check that reads files. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../core/base/ids.ts";
-import { sqliteStores } from "../../../runtime/store/sqlite-disk.ts";
+import { sqliteStores } from "../../../runtime/store/simulated/sqlite-disk.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import { EqualTables } from "../../../sim/check/equal-tables.ts";
 import { drawScenario } from "../../../sim/random-schema/scenario.ts";

@@ -1,7 +1,7 @@
 /** The present time and chance in the SQL of simulated nodes. */
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
-import { sqliteStores } from "../../../../runtime/store/sqlite-disk.ts";
+import { sqliteStores } from "../../../../runtime/store/simulated/sqlite-disk.ts";
 import { VirtualFunctions } from "../../../../runtime/store/virtual-functions.ts";
 import { createRun } from "../../../../sim/run.ts";
 import { parseScenario } from "../../../../sim/scenario/parse.ts";

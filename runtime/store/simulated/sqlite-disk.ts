@@ -5,13 +5,13 @@
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { assert } from "../../core/base/assert.ts";
-import type { ActorId, NodeId } from "../../core/base/ids.ts";
-import { IntervalSet } from "../../core/base/interval-set.ts";
-import { orderFor } from "../../core/crdt/canary.ts";
-import { idOf } from "../../core/crdt/schema.ts";
-import type { Value } from "../../core/crdt/value.ts";
-import type { Collection } from "../../core/node/collection.ts";
+import { assert } from "../../../core/base/assert.ts";
+import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import { IntervalSet } from "../../../core/base/interval-set.ts";
+import { orderFor } from "../../../core/crdt/canary.ts";
+import { idOf } from "../../../core/crdt/schema.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { Collection } from "../../../core/node/collection.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -19,25 +19,25 @@ import type {
   Op,
   ReceiveOutcome,
   VersionRange,
-} from "../../core/node/store.ts";
-import { storedStatements } from "./file/stored-statements.ts";
-import { SchemaRefusedError } from "./schema/schema-refusal.ts";
-import { type FileLook, readFileContents } from "./file/file-contents.ts";
-import type { LocalTransaction } from "./local/local-transaction.ts";
-import type { AnsweredRows } from "./local/answered-rows.ts";
-import { corruptOneCell } from "./check/corrupt-cell.ts";
-import { quarantinedVersions } from "./merge/quarantine.ts";
-import { rowsAside } from "./local/table-rows.ts";
+} from "../../../core/node/store.ts";
+import { storedStatements } from "../file/stored-statements.ts";
+import { SchemaRefusedError } from "../schema/schema-refusal.ts";
+import { type FileLook, readFileContents } from "../file/file-contents.ts";
+import type { LocalTransaction } from "../local/local-transaction.ts";
+import type { AnsweredRows } from "../local/answered-rows.ts";
+import { corruptOneCell } from "./corrupt-cell.ts";
+import { quarantinedVersions } from "../merge/quarantine.ts";
+import { rowsAside } from "../local/table-rows.ts";
 import {
   type QueryOutcome,
   SimulatedQueries,
   statementOf,
   withBindErrors,
 } from "./simulated-sql.ts";
-import { SqliteStore } from "./sqlite-store.ts";
-import type { SqliteStoreOptions } from "./store-options.ts";
-import { VirtualFunctions } from "./virtual-functions.ts";
-import { thresholdsOf, usualThresholds } from "../process/thresholds.ts";
+import { SqliteStore } from "../sqlite-store.ts";
+import type { SqliteStoreOptions } from "../store-options.ts";
+import { VirtualFunctions } from "../virtual-functions.ts";
+import { thresholdsOf, usualThresholds } from "../../process/thresholds.ts";
 
 /** Options shared by all stores; the omitted ones are set on each open. */
 export type SqliteDiskOptions = Omit<SqliteStoreOptions, "path" | "actor" | "node" | "schema">;

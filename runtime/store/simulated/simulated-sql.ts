@@ -1,12 +1,12 @@
 /** The statements of simulated clients. Whatever is wrong with one is its outcome, as over HTTP, and never a crash. */
-import { OpError } from "../../core/crdt/op-values.ts";
-import type { Value } from "../../core/crdt/value.ts";
-import type { CommitOutcome } from "../../core/node/store.ts";
-import type { Db, Statement } from "./file/db.ts";
-import { fromSqlExact, toSqlExact } from "./file/sql-value.ts";
-import type { AnsweredRows } from "./local/answered-rows.ts";
-import { checkRead } from "./local/local-statement.ts";
-import { parseStatement, type SqlStatement } from "./local/statement-form.ts";
+import { OpError } from "../../../core/crdt/op-values.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { CommitOutcome } from "../../../core/node/store.ts";
+import type { Db, Statement } from "../file/db.ts";
+import { fromSqlExact, toSqlExact } from "../file/sql-value.ts";
+import type { AnsweredRows } from "../local/answered-rows.ts";
+import { checkRead } from "../local/local-statement.ts";
+import { parseStatement, type SqlStatement } from "../local/statement-form.ts";
 
 export type QueryOutcome =
   | (AnsweredRows & { readonly type: "rows" })
