@@ -16,7 +16,7 @@ export class Arena {
 
   /** An array of zeros. */
   take(length: number): Int32Array<ArrayBuffer> {
-    assert(length >= 0 && Number.isInteger(length), "an array has a whole length");
+    assert(length >= 0 && Number.isInteger(length), "an array length is an integer");
     if (this.#used + length > this.#buffer.length) {
       this.#buffer = new Int32Array(Math.max(length, this.#nextWords));
       this.#nextWords = Math.min(maxWords, this.#buffer.length * 2);

@@ -4,8 +4,8 @@ const unseen = /[\u200b\u2028\u2029\u2060\ufeff]/;
 const quotes = /[\u2018-\u201f]/;
 
 const kinds = [
-  [spaces, "a space that is no plain one"],
-  [unseen, "a sign that cannot be seen"],
+  [spaces, "a non-standard space"],
+  [unseen, "an invisible character"],
   [quotes, "a typographic quote"],
 ] as const;
 

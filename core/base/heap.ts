@@ -13,7 +13,7 @@ export class KeyedHeap<T> {
 
   /** @param capacity items to make room for at first; it doubles as needed. */
   constructor(capacity = 64) {
-    assert(capacity > 0, "a heap has room");
+    assert(capacity > 0, "a heap has a positive capacity");
     this.#keys = new Float64Array(capacity);
     this.#seqs = new Float64Array(capacity);
   }
@@ -34,7 +34,7 @@ export class KeyedHeap<T> {
 
   /** @param key any number but NaN. */
   push(key: number, value: T): void {
-    assert(key === key, "a key has an order");
+    assert(key === key, "a heap key is not NaN");
     if (this.#size === this.#keys.length) this.#grow();
     const keys = this.#keys;
     const seqs = this.#seqs;

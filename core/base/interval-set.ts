@@ -136,7 +136,7 @@ export class IntervalSet {
     ends.splice(2 * first, 2 * (after - first), ...kept);
     this.#takeLast();
     this.#count -= removed;
-    assert(this.#count >= 0, "no more leaves a set than was in it");
+    assert(this.#count >= 0, "the size of a set does not become negative");
     return removed;
   }
 
@@ -227,7 +227,7 @@ export class IntervalSet {
   /** Range number `i` of `size`, ascending, without a list of all of them. */
   rangeAt(i: number): Interval {
     const at = 2 * i;
-    assert(at >= 0 && i < this.size, "a set has the range that it is asked for");
+    assert(at >= 0 && i < this.size, "the requested range exists in the set");
     if (at === this.#ends.length) return [this.#from, this.#to];
     return [this.#ends[at] as number, this.#ends[at + 1] as number];
   }

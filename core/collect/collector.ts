@@ -178,7 +178,7 @@ export class Collector {
     if (asked > 0) this.#askWhetherOver(now, out);
     if (asked === unansweredToTell) {
       const why =
-        "it does not say which deleted rows it has forgotten; if it is of an older release, upgrade it";
+        "it does not report which tombstones it has collected; if it runs an older release, upgrade it";
       notify({ type: "rejected", from, plane: "sync", why }, out);
     }
     return false;
@@ -216,7 +216,7 @@ export class Collector {
     if (now.monoMs - this.#startedMs >= freshMs) this.#fresh = false;
     const decoded = decodeMessage(bytes, collectDecoders, maxSyncBytes);
     if (decoded.type !== "message" || !isIntact(bytes)) {
-      const why = decoded.type === "rejected" ? decoded.why : "damaged on its way";
+      const why = decoded.type === "rejected" ? decoded.why : "damaged in transit";
       notify({ type: "rejected", from, plane: "sync", why }, out);
       return;
     }
@@ -395,7 +395,7 @@ export class Collector {
     // Usually another confirms it in a moment.
     if (now.monoMs - this.#doubtSinceMs >= leftOutMs) {
       const why =
-        "it says that deleted rows were forgotten without this node; another has to say so, too";
+        "it reports that tombstones were collected without this node; waiting for another node to confirm this";
       notify({ type: "rejected", from, plane: "sync", why }, out);
     }
     const { self, members } = this.#options;

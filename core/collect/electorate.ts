@@ -98,11 +98,11 @@ export class Electorate {
     if (why !== null) return { ok: false, why };
     // A node that was left behind needs this many members to confirm it.
     if (present.length < this.#witnesses && this.#met.size >= this.#witnesses) {
-      return { ok: false, why: "too few members are there" };
+      return { ok: false, why: "too few members are present" };
     }
     const unmet =
       now.monoMs - this.#startedMs < this.#forgetAfterMs ? this.#unmet(members) : undefined;
-    if (unmet !== undefined) return { ok: false, why: `${unmet} was not met yet` };
+    if (unmet !== undefined) return { ok: false, why: `${unmet} has not been contacted yet` };
     const beforeFirst = (): Address[] => this.#missedBeforeFirstRound(present);
     // A first round that did not end still tells who belongs to the cluster.
     const tried = collection.agreed?.members ?? [];
@@ -131,7 +131,7 @@ export class Electorate {
   /** Why a node that is still joining begins no round, however long it has been trying. */
   whyAlone(): string {
     const [other = "a member"] = [...this.#known, ...this.#seeds];
-    return `no member has answered since this node started: it waits for ${other} or any other`;
+    return `no member has answered since this node started: waiting for ${other} or any other member`;
   }
 
   /** What to give to `started` next time, in the order in which they went. @param members all that membership lists */

@@ -113,7 +113,7 @@ export class Follower {
       }
       case "agree":
         if (this.#part?.round !== round) {
-          const why = "it takes no part";
+          const why = "it is not part of this round";
           this.#told.answer(now, from, { type: "refused", round, why }, out);
           return;
         }
@@ -152,7 +152,7 @@ export class Follower {
     const refuse = (later: Now, why: string, effects: Effect[]): void =>
       this.#told.answer(later, part.leader, { type: "refused", round, why }, effects);
     if (this.#options.state.quarantined || own?.waiting === true) {
-      refuse(now, "versions wait to be applied", out);
+      refuse(now, "versions are waiting to be applied", out);
       return;
     }
     let agreed: AgreedRound = { round, stable, members: part.members };
@@ -163,7 +163,7 @@ export class Follower {
     part.region = null;
     this.#kept.keep({ ...this.#kept.value, agreed }, out, (later, ok, effects) => {
       // Meanwhile the round was cancelled, or left because a snapshot was taken of the database.
-      if (!ok || this.#part !== part) refuse(later, "it could not keep it", effects);
+      if (!ok || this.#part !== part) refuse(later, "it could not store the agreement", effects);
       else this.#told.answer(later, part.leader, { type: "agreed", round }, effects);
     });
   }
@@ -201,11 +201,11 @@ export class Follower {
     const isOther = leads !== 0 && leads !== round;
     if (isOther || round <= Math.max(era, this.#kept.agreed, this.round)) {
       this.#told.late(from, out);
-      return "it takes part in another round";
+      return "it is part of another round";
     }
-    if (forgetAfterMs === 0) return "it forgets nothing";
+    if (forgetAfterMs === 0) return "it has tombstone collection disabled";
     if (state.quarantined || this.#options.region()?.waiting === true)
-      return "versions wait to be applied";
+      return "versions are waiting to be applied";
     const asked = new Set(members.map(({ address }) => address));
     const other = cluster.members().find((member) => {
       return (member.state === "alive" || member.state === "suspect") && !asked.has(member.address);

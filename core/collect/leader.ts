@@ -108,7 +108,7 @@ export class Leader {
     this.#triedMs = now.monoMs;
     const participants = this.#electorate.participants(now, members.members(), this.#kept.value);
     if (!participants.ok || state.quarantined) {
-      tell(0, participants.ok ? "versions wait to be applied" : participants.why, out);
+      tell(0, participants.ok ? "versions are waiting to be applied" : participants.why, out);
       return;
     }
     const round = new Round(this.#nextRound(now), participants.members);
@@ -180,7 +180,7 @@ export class Leader {
   #decide(now: Now, round: Round, out: Effect[]): void {
     const { stable, all, isTorn } = round.tally;
     if (isTorn) {
-      this.#giveUp(now, "a version is on its way", out);
+      this.#giveUp(now, "a version is still in transit", out);
       return;
     }
     round.next("agree");

@@ -57,7 +57,7 @@ export function mergeChange(
   sum: StateSum,
 ): number {
   const { rules, causalLength } = change;
-  assert(causalLength >= 1, "a change begins or ends a life, or happens in one");
+  assert(causalLength >= 1, "a change inserts, updates or deletes a row");
   assert(row.keyText === change.keyText, "a change is merged into the row of its key");
   const decision = decideLife(row.causalLength, causalLength);
   switch (decision) {

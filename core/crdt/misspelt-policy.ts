@@ -76,6 +76,6 @@ function whyMisspelt({ type, directive }: ColumnSyntax): string | null {
   const odd = words.find((word, i) => (i === 0 ? loneWords.test(word) : !typeWords.has(word)));
   if (odd === undefined) return null;
   const near = nearest(odd, policies);
-  const mend = near === null ? "there are COUNTER, MAX and MIN." : `did you mean ${near}?`;
-  return `${odd} is no merge policy; ${mend} ${keep}`;
+  const mend = near === null ? "use COUNTER, MAX or MIN." : `did you mean ${near}?`;
+  return `${odd} is not a merge policy; ${mend} ${keep}`;
 }

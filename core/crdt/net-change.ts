@@ -71,7 +71,7 @@ function change(
 ): NetChange {
   const { keyText, key } = after;
   if (causalLength > maxCausalLength) {
-    throw new OpError("SQLITE_RANGE", `a row of ${rules.name} was deleted too often`);
+    throw new OpError("SQLITE_RANGE", `a row of ${rules.name} has been deleted too many times`);
   }
   const sameLife = before !== undefined && before.causalLength === causalLength;
   return {
@@ -85,7 +85,7 @@ function change(
 function allCells(rules: TableRules, after: RowOutcome): Cells {
   const { values } = after;
   const sent = values.map((value, i): CellWrite => ({ column: nameOf(rules, i), value }));
-  assert(sent.length === rules.dataColumns.length, "a row that is born has all of its columns");
+  assert(sent.length === rules.dataColumns.length, "an inserted row has all of its columns");
   return { columns: rules.allColumns, values, totals: null, sent };
 }
 
@@ -160,8 +160,8 @@ function addIncrement(
   if (!isInt64(increment) || !isInt64(total)) {
     throw new OpError(
       "SQLITE_RANGE",
-      `this adds more to counter ${rules.dataColumns[i]?.name} of ${rules.name} than 64 bits hold`,
-      "to begin a counter anew, delete its row and insert it again",
+      `integer overflow: the amount added to counter ${rules.dataColumns[i]?.name} of ${rules.name} does not fit in 64 bits`,
+      "to reset a counter, delete its row and insert it again",
     );
   }
   const [add, all] = [integerValue(increment), integerValue(total)];

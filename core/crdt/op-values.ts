@@ -56,7 +56,7 @@ export function keyInRow(rules: TableRules, row: Columns): OpKey {
 export function keyForLookup(rules: TableRules, columns: Columns): OpKey | null {
   for (const name of Object.keys(columns)) {
     if (rules.keyColumns.some((column) => column.name === name)) continue;
-    const why = `column ${name} is not of the primary key of ${rules.name}`;
+    const why = `column ${name} is not part of the primary key of ${rules.name}`;
     throw new OpError("SQLITE_ERROR", why);
   }
   for (const { name } of rules.keyColumns) {
@@ -103,7 +103,7 @@ export function checkCount(rules: TableRules, column: ColumnSchema, value: Value
   if (column.policy !== "counter" || isCount(value)) return;
   throw new OpError(
     "SQLITE_MISMATCH",
-    `column ${column.name} of ${rules.name} counts integers, and this is ${described(value)}`,
+    `column ${column.name} of ${rules.name} is a counter and requires an integer, not ${described(value)}`,
     "write an integer, such as CAST(round(…) AS INTEGER)",
   );
 }
@@ -111,7 +111,7 @@ export function checkCount(rules: TableRules, column: ColumnSchema, value: Value
 function described(value: Value): string {
   if (value === null) return "NULL";
   if (value instanceof Uint8Array) return "a blob";
-  if (typeof value === "string") return value === "" ? "an empty text" : "a text";
+  if (typeof value === "string") return value === "" ? "an empty string" : "a string";
   return `the number ${typeof value === "object" ? value.real : value}`;
 }
 
@@ -141,7 +141,7 @@ function normalised(
   try {
     value = by(given, column.affinity);
   } catch (error) {
-    assert(error instanceof RangeError, "only an integer past 64 bits is refused");
+    assert(error instanceof RangeError, "only an integer outside 64 bits is refused");
     throw mismatch(`column ${column.name} of ${rules.name}: ${error.message}`);
   }
   if (value !== null) checkCount(rules, column, value);

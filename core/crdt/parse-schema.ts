@@ -37,7 +37,7 @@ export function parseSchema(sql: readonly string[]): ParsedSchema {
         const syntax = parser.table();
         const folded = foldCase(syntax.name);
         if (names.has(folded))
-          throw new SchemaError(`table ${syntax.name} is there twice`, syntax.at);
+          throw new SchemaError(`table ${syntax.name} is defined twice`, syntax.at);
         names.add(folded);
         tables.push(toTable(syntax));
       }
@@ -60,7 +60,7 @@ function toTable(syntax: TableSyntax): TableSchema {
   checkName(`table ${name}`, name, syntax.at);
   if (/^sqlite_/i.test(name)) {
     throw new SchemaError(
-      `table ${name}: names that begin with sqlite_ are SQLite's own`,
+      `table ${name}: names beginning with sqlite_ are reserved for SQLite`,
       syntax.at,
     );
   }
@@ -69,7 +69,7 @@ function toTable(syntax: TableSyntax): TableSchema {
     checkName(`column ${column.name} of ${name}`, column.name, column.at);
     const folded = foldCase(column.name);
     if (seen.has(folded))
-      throw new SchemaError(`column ${column.name} of ${name} is there twice`, column.at);
+      throw new SchemaError(`column ${column.name} of ${name} is defined twice`, column.at);
     seen.add(folded);
   }
   const stored = syntax.columns.filter((column) => column.generated === null);
@@ -115,17 +115,18 @@ function checkFilled(table: string, key: readonly ColumnSyntax[]): void {
   if (open.length < 2) return;
   const names = open.map(({ name }) => name).join(", ");
   throw new SchemaError(
-    `columns ${names} of ${table}: SQLite lets this primary key be NULL, many times over; add NOT NULL to each`,
+    `columns ${names} of ${table}: SQLite would allow NULL in this primary key; add NOT NULL to each`,
     (open[0] as ColumnSyntax).at,
   );
 }
 
 function checkName(what: string, name: string, at: number): void {
-  if (name === "") throw new SchemaError(`${what}: a name is not empty`, at);
-  if (name.includes("\0")) throw new SchemaError(`${what}: a name has no NUL in it`, at);
-  if (!name.isWellFormed()) throw new SchemaError(`${what}: the name is not Unicode text`, at);
+  if (name === "") throw new SchemaError(`${what}: the name must not be empty`, at);
+  if (name.includes("\0"))
+    throw new SchemaError(`${what}: the name must not contain a NUL character`, at);
+  if (!name.isWellFormed()) throw new SchemaError(`${what}: the name is not valid Unicode`, at);
   if (utf8Length(name) <= maxNameBytes) return;
-  throw new SchemaError(`${what}: a name has at most ${maxNameBytes} bytes`, at);
+  throw new SchemaError(`${what}: the name is longer than ${maxNameBytes} bytes`, at);
 }
 
 /**
@@ -160,18 +161,21 @@ function keyOf(syntax: TableSyntax, stored: readonly ColumnSyntax[]): number[] {
     only !== undefined ? [{ name: only.name, collation: null, at: only.at }] : (syntax.key ?? []);
   if (parts.length === 0) {
     throw new SchemaError(
-      `table ${name} has no primary key: rows are told apart by it on every node, so declare one${likelyKey(syntax)}`,
+      `table ${name} has no primary key: replication needs one to identify rows, so declare one${likelyKey(syntax)}`,
       syntax.at,
     );
   }
   if (parts.length > maxKeyColumns) {
-    throw new SchemaError(`table ${name}: a key has at most ${maxKeyColumns} columns`, syntax.at);
+    throw new SchemaError(
+      `table ${name}: a primary key can have at most ${maxKeyColumns} columns`,
+      syntax.at,
+    );
   }
   return parts.map((part, i) => {
     const at = stored.findIndex((column) => foldCase(column.name) === foldCase(part.name));
     if (at < 0)
       throw new SchemaError(
-        `the primary key of ${name} names ${part.name}, which is no stored column`,
+        `the primary key of ${name} names ${part.name}, which is not a stored column`,
         part.at,
       );
     const twice = parts.findIndex((other) => foldCase(other.name) === foldCase(part.name)) !== i;
@@ -181,7 +185,7 @@ function keyOf(syntax: TableSyntax, stored: readonly ColumnSyntax[]): number[] {
     const collation = part.collation ?? column.collation;
     if (collation !== null && !/^binary$/i.test(collation)) {
       throw new SchemaError(
-        `column ${column.name} of ${name}: COLLATE ${collation} would make keys of different bytes equal; leave it out of the primary key`,
+        `column ${column.name} of ${name}: COLLATE ${collation} would treat different keys as equal; remove it from the primary key`,
         part.at,
       );
     }
@@ -215,14 +219,12 @@ function toColumn(
   const policy = policyOf(column, fail);
   if (column.autoincrement) {
     throw fail(
-      "AUTOINCREMENT counts on one node only; leave it out, and keys that an INSERT leaves out are chosen so that no two nodes choose the same",
+      "AUTOINCREMENT is not supported in a replicated table; remove it, and a key omitted from an INSERT is generated so that it is unique across nodes",
     );
   }
   if (isKey) checkKeyColumn(type, notNull, policy, fail);
   if (policy === "counter" && (affinity !== "integer" || !notNull)) {
-    throw fail(
-      "a counter is NOT NULL and counts integers; write INTEGER COUNTER NOT NULL DEFAULT 0",
-    );
+    throw fail("a counter must be a NOT NULL integer; write INTEGER COUNTER NOT NULL DEFAULT 0");
   }
   const { defaultValue, defaultExpression } = column;
   const schema: ColumnSchema = {
@@ -259,10 +261,10 @@ function checkKeyColumn(
     );
   }
   if (!notNull) {
-    throw fail("SQLite lets this primary key be NULL, many times over; add NOT NULL");
+    throw fail("SQLite would allow NULL in this primary key; add NOT NULL");
   }
   if (policy !== "lww")
-    throw fail(`a primary key does not merge; leave out ${policy.toUpperCase()}`);
+    throw fail(`a primary key cannot have a merge policy; remove ${policy.toUpperCase()}`);
 }
 
 /** The types of STRICT tables. SQLite accepts no other words there, so a merge policy has to go in a comment. */
@@ -283,7 +285,7 @@ function columnAffinity(
       );
     }
     throw fail(
-      `a STRICT table knows INT, INTEGER, REAL, TEXT, BLOB and ANY, not ${column.type || "a missing type"}`,
+      `a STRICT table allows INT, INTEGER, REAL, TEXT, BLOB and ANY, not ${column.type || "a missing type"}`,
     );
   }
   return type === "ANY" ? "blob" : affinityOf(type);
@@ -293,10 +295,10 @@ function policyOf(column: ColumnSyntax, fail: (why: string) => SchemaError): Mer
   const inType = /(?:^|\s)(counter|max|min)\s*(?:\(.*\))?$/i.exec(column.type)?.[1]?.toLowerCase();
   const said = column.directive;
   if (said !== null && !/^(counter|max|min|lww)$/.test(said)) {
-    throw fail(`"patina: ${said}" is no merge policy; there are counter, max, min and lww`);
+    throw fail(`"patina: ${said}" is not a merge policy; use counter, max, min or lww`);
   }
   if (said !== null && inType !== undefined && said !== inType) {
-    throw fail(`its type says ${inType} and its comment says ${said}`);
+    throw fail(`its type declares the merge policy ${inType}, but its comment declares ${said}`);
   }
   return (said ?? inType ?? "lww") as MergePolicy;
 }
@@ -309,9 +311,9 @@ export function whyNoDefault(
 ): string | null {
   const why =
     column.policy === "counter" && !isCount(value)
-      ? `column ${column.name} of ${table.name} counts integers`
+      ? `column ${column.name} of ${table.name} is a counter and requires an integer`
       : whyNotStored(table, column, value);
-  return why === null ? null : `${why}: mend its DEFAULT`;
+  return why === null ? null : `${why}: correct its DEFAULT`;
 }
 
 function constraintsOf(syntax: TableSyntax): ConstraintSchema[] {

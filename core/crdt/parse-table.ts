@@ -82,7 +82,7 @@ export class TableParser {
     const at = this.#at();
     if (!this.#takeWord("CREATE")) throw this.#unexpected("CREATE TABLE");
     if (this.#isWord("TEMP") || this.#isWord("TEMPORARY")) {
-      throw new SchemaError("a temporary table cannot be replicated: leave out TEMP", at);
+      throw new SchemaError("a temporary table cannot be replicated: remove TEMP", at);
     }
     if (this.#isWord("VIRTUAL")) throw new SchemaError("a virtual table cannot be replicated", at);
     if (!this.#takeWord("TABLE")) throw this.#unexpected("CREATE TABLE");
@@ -92,7 +92,7 @@ export class TableParser {
     }
     const name = this.#name("a table name");
     if (this.#takePunctuation(".")) {
-      throw new SchemaError(`table ${name}: leave out the schema name before the dot`, at);
+      throw new SchemaError(`table ${name}: remove the schema name before the dot`, at);
     }
     if (this.#isWord("AS")) {
       throw new SchemaError(`table ${name}: list the columns instead of AS SELECT`, at);
@@ -304,10 +304,10 @@ export class TableParser {
     const at = this.#at();
     if (!this.#takeWord("ON")) return;
     this.#word("CONFLICT");
-    const action = this.#name("what to do on conflict");
+    const action = this.#name("a conflict resolution");
     if (/^abort$/i.test(action)) return;
     throw new SchemaError(
-      `${where}: leave out ON CONFLICT ${action}; say OR ${action} where you write`,
+      `${where}: ON CONFLICT ${action} is not supported in the schema; use OR ${action} in the INSERT or UPDATE instead`,
       at,
     );
   }
@@ -321,7 +321,7 @@ export class TableParser {
         if (this.#takeWord("SET")) this.#next++;
         else if (this.#takeWord("NO")) this.#word("ACTION");
         else this.#next++;
-      } else if (this.#takeWord("MATCH")) this.#name("a match");
+      } else if (this.#takeWord("MATCH")) this.#name("a match type");
       else if (this.#isWord("NOT") && this.#wordAfter("DEFERRABLE")) {
         this.#next += 2;
         this.#deferrable();
@@ -347,7 +347,7 @@ export class TableParser {
     this.#next = start;
     if (!this.#takePunctuation("-")) this.#takePunctuation("+");
     if (this.#isPunctuation("(")) this.#skipParentheses();
-    else if (this.#peek() === undefined) throw this.#unexpected("a default");
+    else if (this.#peek() === undefined) throw this.#unexpected("a default value");
     else this.#next++;
     column.defaultValue = undefined;
     column.defaultExpression = this.#sql.slice(from, this.#tokens[this.#next - 1]?.end);

@@ -75,7 +75,7 @@ export function mergeRowState(
   const { causalLength } = state;
   const text = keyText(state.key);
   const key = decodeKey(state.key, rules.keyAffinities);
-  if (key === null || encodeKeyText(key) !== text) throw new WireError("not a key of its table");
+  if (key === null || encodeKeyText(key) !== text) throw new WireError("invalid key for the table");
   if (causalLength < 1 || causalLength > maxCausalLength) {
     throw new WireError("causal length out of range");
   }
@@ -171,7 +171,7 @@ function resolveCells(rules: TableRules, cells: readonly CellState[]): KnownCell
     const counts = column.policy === "counter";
     if (cell.totals.length > 0 && !counts) return null;
     if (cell.totals.some(({ total }) => !isCount(total)))
-      throw new WireError("a total is an integer");
+      throw new WireError("a counter total is not an integer");
     if (cell.base !== null && !counts && !rules.isCommon) {
       const value = normalise(cell.base.value, column.affinity);
       if (whyNotStored(rules.schema, column, value) !== null) return null;

@@ -2,7 +2,8 @@
 import { oneLine } from "./sql-tokens.ts";
 import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "./schema.ts";
 
-const otherwise = "put it back, or add a column of another name and copy the values with an UPDATE";
+const otherwise =
+  "restore the definition, or add a column with another name and copy the values with an UPDATE";
 
 /** The names used in messages. */
 const policies: Readonly<Record<MergePolicy, string>> = {
@@ -30,9 +31,9 @@ function tableChange(now: TableSchema, next: TableSchema): string | null {
   if (now.regional !== next.regional) {
     const [was, mend] =
       now.regional === true
-        ? ["has rows of its region alone", "put the comment back"]
-        : ["has the same rows on all nodes", "leave the comment out"];
-    return `table ${now.name} ${was} and stays so; ${mend}, or make a table of another name and copy the rows`;
+        ? ["is regional", "restore the comment"]
+        : ["is not regional", "remove the comment"];
+    return `table ${now.name} ${was} and this cannot be changed; ${mend}, or create a table with another name and copy the rows`;
   }
   const keys = [now, next].map((table) =>
     table.keyColumns.map((i) => idOf(table.columns[i] as ColumnSchema)).join(", "),
@@ -43,7 +44,7 @@ function tableChange(now: TableSchema, next: TableSchema): string | null {
   for (const column of now.columns) {
     const after = next.columns.find((other) => idOf(other) === idOf(column));
     const where = `column ${column.name} of ${now.name}`;
-    if (after === undefined) return `${where} is gone from the schema; put it back`;
+    if (after === undefined) return `${where} is missing from the schema; put it back`;
     if (after.affinity !== column.affinity) {
       return `${where} was ${column.affinity} and cannot become ${after.affinity}; ${otherwise}`;
     }
@@ -51,7 +52,7 @@ function tableChange(now: TableSchema, next: TableSchema): string | null {
       return `${where} merges by ${policies[column.policy]} and cannot merge by ${policies[after.policy]}; ${otherwise}`;
     }
     if (after.notNull && !column.notNull)
-      return `${where} may hold NULL already; leave out NOT NULL`;
+      return `${where} may already contain NULL; remove NOT NULL`;
   }
   for (const one of next.columns) {
     const { name, notNull, hasDefault, defaultExpression } = one;
@@ -59,8 +60,8 @@ function tableChange(now: TableSchema, next: TableSchema): string | null {
       continue;
     const what = `column ${name} of ${now.name} is new and NOT NULL`;
     return defaultExpression === undefined
-      ? `${what}, and rows that are there need a value in it; write DEFAULT and a literal, or leave out NOT NULL`
-      : `${what}, and for rows that are there DEFAULT ${oneLine(defaultExpression)} gives no value that is the same on all nodes; leave out NOT NULL, and they have NULL, or write a literal`;
+      ? `${what}, so existing rows need a value; add a literal DEFAULT, or remove NOT NULL`
+      : `${what}, but DEFAULT ${oneLine(defaultExpression)} would not give existing rows the same value on all nodes; use a literal, or remove NOT NULL so that they get NULL`;
   }
   return null;
 }

@@ -142,7 +142,7 @@ export function withIds(sql: string, ids: ReadonlyMap<string | null, string>): s
 
 function formerComment(id: string): string {
   if (/\*\/|[\n\r]/.test(id))
-    throw new SchemaError(`${id}: nothing with such a name can be renamed`, 0);
+    throw new SchemaError(`${id}: an object with this name cannot be renamed`, 0);
   return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoted(id)} */`;
 }
 

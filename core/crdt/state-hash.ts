@@ -121,7 +121,7 @@ export class StateSum {
     this.a = (this.a + other.a) | 0;
     this.b = (this.b + other.b) | 0;
     this.rows += other.rows;
-    assert(this.rows >= 0, "a sum covers no fewer than no rows");
+    assert(this.rows >= 0, "the row count of a sum is not negative");
   }
 
   /** 16 hex digits; 0 for no rows. */

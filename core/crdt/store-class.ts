@@ -14,11 +14,12 @@ export function whyNotStored(
   if (!table.strict && !table.rowidKey) return null;
   const held = storageClassOf(value);
   const rowid = table.rowidKey && table.columns[table.keyColumns[0] as number] === column;
-  if (rowid && held !== "integer") return `column ${column.name} of ${table.name} holds integers`;
+  if (rowid && held !== "integer")
+    return `column ${column.name} of ${table.name} requires an integer`;
   if (!table.strict) return null;
   const allowed = strictClass(column);
   if (allowed === null || held === allowed) return null;
-  return `column ${column.name} of the STRICT table ${table.name} holds ${allowed}, not ${held}`;
+  return `column ${column.name} of the STRICT table ${table.name} requires ${allowed}, not ${held}`;
 }
 
 /** The one class that a column of a STRICT table holds; null for ANY. */

@@ -75,7 +75,7 @@ export class Arrivals<T extends ChunkKey> {
 
   /** Forgets the oldest; returns its bytes. */
   dropOldest(): number {
-    assert(this.size > 0, "there is an oldest one");
+    assert(this.size > 0, "an oldest arrival exists");
     const place = this.#gone & this.#mask;
     this.#items[place] = null;
     this.#gone = (this.#gone + 1) | 0;
@@ -84,7 +84,7 @@ export class Arrivals<T extends ChunkKey> {
 
   /** The nth remaining message; the oldest is 0. */
   at(nth: number): T {
-    assert(nth >= 0 && nth < this.size, "it is one of those that are left");
+    assert(nth >= 0 && nth < this.size, "the arrival is among those remaining");
     return this.#items[(this.#gone + nth) & this.#mask] as T;
   }
 

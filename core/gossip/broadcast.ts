@@ -131,7 +131,7 @@ export class Broadcast {
           return;
         }
         if (verdict === "conflict") {
-          this.#reject(from, "a chunk whose count is not that of its version", out);
+          this.#reject(from, "chunk count does not match that of its version", out);
           return;
         }
         const met = findPush(bytes, version);
@@ -156,7 +156,7 @@ export class Broadcast {
     if (message.type === "push") {
       // A push that failed the header check cannot come from a correct node, so it is rejected.
       if (checked) this.#push(now, from, keepPush(bytes, message.chunk, unknownField), bytes, out);
-      else this.#reject(from, "a push whose header cannot be read", out);
+      else this.#reject(from, "unreadable header in a pushed chunk", out);
       return;
     }
     if (unknownField) notify({ type: "unknown", from, what: "field" }, out);

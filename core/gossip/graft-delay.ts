@@ -16,7 +16,7 @@ export class GraftDelay {
 
   /** @param minMs the initial and minimum delay. */
   constructor(minMs: number) {
-    assert(minMs > 0, "an announced message has some time to come");
+    assert(minMs > 0, "the wait for an announced message is positive");
     this.#minMs = minMs;
   }
 

@@ -59,7 +59,7 @@ export class MissingMessages {
 
   drop(missing: Missing): void {
     const had = this.#byChunk.delete(missing.ref);
-    assert(had, "drops what is missing");
+    assert(had, "a dropped message is listed as missing");
   }
 
   /** Those that are due. */

@@ -108,7 +108,10 @@ export class AuthorWatch {
     } else if (actor !== this.#actor) {
       // The other node has just taken a fresh author, so until now both have written as this one.
       if (this.#sharers.delete(address)) {
-        this.#need(`the node at ${address} wrote as the same author until now`, this.#beganWallMs);
+        this.#need(
+          `the node at ${address} has been writing under the same actor id`,
+          this.#beganWallMs,
+        );
       }
     } else if (epoch > identity.epoch || (epoch === identity.epoch && address > identity.address)) {
       this.#need(`a copy of this node was started at ${address}`, epoch - cutBeforeMs);
@@ -126,7 +129,7 @@ export class AuthorWatch {
     const head = ledger.get(own)?.head ?? 0;
     for (const { actor, held } of entries) {
       if (actor !== own || (held.at(-1)?.[1] ?? 0) <= head) continue;
-      const why = `${peer} has later versions of this node's than its own database, which is an older copy`;
+      const why = `${peer} has later versions written by this node than this node's database, which must be an older copy`;
       this.#isUnheard ||= this.#fresh === null;
       this.#need(why, this.#beganWallMs);
     }
@@ -180,7 +183,7 @@ export class AuthorWatch {
     const running = lives.find(({ state }) => state !== "left");
     if (running !== undefined) return `this node may be a copy of the one at ${running.address}`;
     if (lives.length > 0 && this.#compared) return null;
-    return "its machine and its address are new, so it may be a copy: no other node knows that the original has left";
+    return "its machine and address have changed, so it may be a copy: no other node has seen the original leave";
   }
 
   /** @param fresh null if no other node uses this author */

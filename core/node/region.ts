@@ -41,13 +41,13 @@ export function whyNotWritten(table: TableSchema, isRegional: boolean): string |
 
 /** The error of a transaction that writes both kinds of tables. */
 export const mixedWrites = {
-  message: "a transaction writes tables that all nodes share, or regional ones, not both",
-  hint: "make two transactions of it; a trigger, too, writes tables of the same kind as its own",
+  message: "a transaction cannot write both regional and non-regional tables",
+  hint: "split it into two transactions; a trigger must also write only tables of the same kind as its own",
 };
 
 /** The error of a write to regional tables while the node leaves its region. */
 export const leavingRegion = {
-  message: "the node moves to another region, and regional tables with it",
+  message: "regional tables cannot be written while the node is moving to another region",
   hint: "try again in 2 s, or on another node",
 };
 

@@ -49,7 +49,7 @@ export function runStore(store: GivenStore, wallMs: number, request: StoreReques
     }
     case "keepCollection":
       if (store.keepCollection === undefined)
-        return { type: "failed", why: "the store does not forget deleted rows" };
+        return { type: "failed", why: "the store does not collect tombstones" };
       store.keepCollection(request.collection);
       return { type: "keepCollection" };
     default:

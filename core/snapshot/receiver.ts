@@ -71,7 +71,7 @@ export class Taker {
     this.#tried.add(next);
     this.#asked = next;
     this.#heardMs = nowMs;
-    out.push({ type: "progress", what: `it has asked ${next} for a snapshot of its database` });
+    out.push({ type: "progress", what: `it has requested a snapshot from ${next}` });
     out.push({ type: "send", to: next, message: { kind: "askSnapshot", id: 0, from: 0 } });
   }
 
@@ -105,7 +105,7 @@ export class Taker {
       out.push({ type: "taken", from, digest });
     } else if (download.at >= download.askedTo) {
       const percent = Math.floor((100 * download.at) / total);
-      const what = `it takes a snapshot of the database of ${from}, ${percent} % of it so far`;
+      const what = `it is receiving a snapshot from ${from} (${percent} % done)`;
       out.push({ type: "progress", what });
       this.#requestWindow(nowMs, download, out);
     }
@@ -116,7 +116,7 @@ export class Taker {
     this.#end(from, part, out);
     this.#takenFrom = null;
     this.#pausedUntilMs = nowMs + pauseMs;
-    const message = `the snapshot of a peer's database cannot be stored, and is tried again every ${pauseMs / 1000} s`;
+    const message = `could not store the snapshot of a peer's database; retrying every ${pauseMs / 1000} s`;
     out.push({ type: "log", level: "error", message, fields: { from, why } });
     out.push({ type: "progress", what: `${message}: ${why}` }, { type: "discard" });
   }
@@ -129,7 +129,7 @@ export class Taker {
     this.#refusedUntilMs.set(from, nowMs + refusedForMs);
     const message = "the snapshot of a peer's database was refused";
     out.push({ type: "log", level: "error", message, fields: { from, why } });
-    const what = `the snapshot of ${from} was refused, another one will be taken: ${why}`;
+    const what = `the snapshot from ${from} was refused, requesting another: ${why}`;
     out.push({ type: "progress", what });
   }
 

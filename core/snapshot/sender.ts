@@ -72,7 +72,7 @@ export class Giver {
     this.#waiting.clear();
     // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began meanwhile.
     if (typeof copy === "string" || !this.#options.mayGive()) {
-      const message = "no snapshot of the database can be made for a peer";
+      const message = "could not create a snapshot of the database for a peer";
       if (typeof copy !== "string") out.push({ type: "remove", id: copy.id });
       else out.push({ type: "log", level: "warn", message, fields: { why: copy } });
       for (const to of takers) out.push({ type: "send", to, message: noSnapshot });
@@ -81,7 +81,7 @@ export class Giver {
     const snapshot = { ...copy, takers: new Set(takers), usedMs: nowMs };
     this.#snapshots.set(copy.id, snapshot);
     for (const to of takers) {
-      const message = "a peer takes a snapshot of this node's database";
+      const message = "sending a snapshot of this node's database to a peer";
       out.push({ type: "log", level: "info", message, fields: { to, bytes: copy.total } });
       this.#sendWindow(nowMs, to, snapshot, 0, out);
     }
@@ -117,7 +117,7 @@ export class Giver {
   #make(nowMs: number, out: GiverEffect[]): void {
     if (this.#snapshots.size >= maxSnapshots) this.#removeIdle(nowMs, idleMs, out);
     if (this.#snapshots.size >= maxSnapshots) {
-      this.copied(nowMs, `${maxSnapshots} are being sent already`, out);
+      this.copied(nowMs, `${maxSnapshots} snapshots are already being sent`, out);
       return;
     }
     // Random, so that after a restart of this node no taker resumes with the bytes of a different snapshot.

@@ -78,7 +78,7 @@ export class Claims {
   /** This node's own probe failed: raises a suspicion or confirms an existing one. */
   accuse(now: Now, slot: number, out: Effect[]): void {
     const { roster, counters, selfTag } = this.#context;
-    assert(roster.isPeer(slot), "accuses one that is alive or suspect");
+    assert(roster.isPeer(slot), "an accused member is alive or suspect");
     if (roster.stateAt(slot) === "alive") {
       counters.suspicionsRaised++;
       this.#suspect(now, slot, roster.entryAt(slot), roster.incarnationAt(slot), out);
@@ -341,7 +341,7 @@ export class Claims {
     out: Effect[],
   ): void {
     const { roster, probeRng } = this.#context;
-    assert(slot !== roster.selfSlot, "what becomes of this node is its own to say");
+    assert(slot !== roster.selfSlot, "only this node changes its own state");
     this.#closeSuspicion(slot);
     roster.set(slot, entry, state, incarnation, probeRng);
     if (state === "down" || state === "left") {

@@ -127,7 +127,7 @@ export class Context {
   constructor(config: SwimConfig, directory: Directory, rng: Rng, self: Identity) {
     assert(
       config.retransmitFactor >= config.gossipFanout,
-      "news can be told to a round of members",
+      "retransmitFactor is at least gossipFanout",
     );
     this.config = config;
     this.directory = directory;
@@ -282,7 +282,7 @@ export class Context {
   writeMember(w: Writer, slot: number, full: boolean, now: Now): void {
     const roster = this.roster;
     const entry = roster.entryAt(slot);
-    assert(entry >= 0, "tells of a member that is known");
+    assert(entry >= 0, "an update is about a known member");
     const rank = roster.rankAt(slot);
     const suspicion = rank === 1 ? roster.noteAt(slot) : -1;
     writeRecord(

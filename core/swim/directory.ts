@@ -177,14 +177,14 @@ export class Directory {
   }
 
   retain(entry: number): void {
-    assert((this.#references[entry] as number) > 0, "retains what is held");
+    assert((this.#references[entry] as number) > 0, "a retained entry is in use");
     this.#references[entry] = (this.#references[entry] as number) + 1;
   }
 
   /** Releases a reference. The last one frees the entry, and its slot if no other entry uses that. */
   release(entry: number): void {
     const references = this.#references[entry] as number;
-    assert(references > 0, "releases what was retained");
+    assert(references > 0, "a released entry was retained");
     this.#references[entry] = references - 1;
     if (references === 1) this.#drop(entry);
   }

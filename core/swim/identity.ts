@@ -50,7 +50,7 @@ export function writeIdentity(w: Writer, identity: Identity): void {
 export function readIdentity(bytes: Uint8Array): Identity {
   const r = new Reader(bytes);
   const epoch = r.varint();
-  if (epoch >= epochCeiling) throw new WireError("epoch past its ceiling");
+  if (epoch >= epochCeiling) throw new WireError("epoch out of range");
   const nodeId = r.id() as NodeId;
   const actor = r.id() as ActorId;
   const address = r.string(maxAddressBytes) as Address;

@@ -348,7 +348,7 @@ export class Membership {
         notify({ type: "left" }, out);
         return;
       default:
-        assert(false, "one of the timers above");
+        assert(false, "the timer is one of membership's timers");
     }
   }
 

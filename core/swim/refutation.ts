@@ -61,7 +61,7 @@ export class Refutation {
   /** Another identity claims this node's address. */
   contested(now: Now, other: Identity, out: Effect[]): void {
     const { self } = this.#context;
-    assert(other.address === self.address, "contested is this node's own address");
+    assert(other.address === self.address, "the contested address is this node's own");
     if (other.nodeId !== self.nodeId) {
       this.#tellConflict(other, out);
     }

@@ -63,7 +63,7 @@ export class Retention {
 
   #forget(slot: number, out: Effect[]): void {
     const { roster, rumors, directory } = this.#context;
-    assert(!roster.isPeer(slot), "forgets only those that are gone");
+    assert(!roster.isPeer(slot), "a forgotten member is down or has left");
     const about = directory.addressOf(slot);
     rumors.remove(slot);
     roster.forget(slot);

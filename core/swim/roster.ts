@@ -294,7 +294,10 @@ export class Roster {
   /** Drops a member and all that is known of it. */
   forget(slot: number): void {
     const entry = this.entryAt(slot);
-    assert(entry >= 0 && slot !== this.selfSlot, "forgets another that is known");
+    assert(
+      entry >= 0 && slot !== this.selfSlot,
+      "a forgotten member is known and is not this node",
+    );
     this.#count(slot, -1);
     this.#known--;
     if (this.rankAt(slot) === alive) this.#living.toggle(slot, -1);

@@ -60,7 +60,7 @@ export class Rumors {
     const held = this.#roster.rumorAt(slot);
     if (held === 0) return;
     const place = Math.floor(held / placeUnit);
-    assert(this.#queue.at(place) === slot, "a rumor stands where it was put");
+    assert(this.#queue.at(place) === slot, "a rumor is at its recorded position");
     this.#roster.setRumor(slot, 0);
     const moved = this.#queue.removeAt(place);
     this.#size = this.#queue.length;
@@ -72,7 +72,7 @@ export class Rumors {
   /** Counts `copies` more of a rumor as sent; at `limit` it ends. */
   advance(slot: number, copies: number, limit: number): void {
     const held = this.#roster.rumorAt(slot);
-    assert(held !== 0 && copies > 0, "advances a rumor that is told");
+    assert(held !== 0 && copies > 0, "an advanced rumor is in the queue");
     const sent = (held & sentBits) + copies;
     if (sent >= limit || sent > maxSent) this.remove(slot);
     else this.#roster.setRumor(slot, held + copies);

@@ -23,7 +23,7 @@ const confirmationShares: readonly (readonly number[])[] = [
 
 /** 1000·log10(n), from the first two digits of `n` ≥ 1: up to 0.04 too small, never too large by more than rounding. */
 export function milliLog10(n: number): number {
-  assert(n >= 1, "logarithm of a size");
+  assert(n >= 1, "the logarithm is taken of a valid size");
   let lead = n * 10;
   let digits = 0;
   while (lead >= 100) {

@@ -25,7 +25,7 @@ export class SlotList {
 
   /** Moves the last slot to `index` and returns it. Returns −1 if the removed slot was the last. */
   removeAt(index: number): number {
-    assert(index >= 0 && index < this.#length, "removes what is in the list");
+    assert(index >= 0 && index < this.#length, "a removed slot is in the list");
     const last = this.#items[--this.#length] as number;
     if (index === this.#length) return -1;
     this.#items[index] = last;
@@ -33,7 +33,7 @@ export class SlotList {
   }
 
   swap(i: number, j: number): void {
-    assert(i < this.#length && j < this.#length, "swaps what is in the list");
+    assert(i < this.#length && j < this.#length, "a swapped slot is in the list");
     const held = this.#items[i] as number;
     this.#items[i] = this.#items[j] as number;
     this.#items[j] = held;

@@ -77,7 +77,7 @@ export class Suspicions {
 
   /** Moves the last suspicion to `index` and returns its slot, or −1 if the closed one was the last. */
   close(index: number): number {
-    assert(index < this.#size, "closes an open suspicion");
+    assert(index < this.#size, "the suspicion being closed is open");
     const last = --this.#size;
     if (index === last) return -1;
     this.#cells.copyWithin(index * words, last * words, (last + 1) * words);

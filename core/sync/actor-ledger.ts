@@ -100,7 +100,7 @@ export class ActorLedger {
 
   /** Records versions `from`..`to` as held whole. None of them may be held already. */
   hold(from: number, to: number): void {
-    assert(from >= 1 && from <= to && to <= maxVersion, "versions count from 1 to their bound");
+    assert(from >= 1 && from <= to && to <= maxVersion, "a version number is within range");
     assert(!this.held.hasAny(from, to), "a version becomes held once");
     this.held.add(from, to);
     addRange(this.hash, this.seed, from, to);
@@ -112,7 +112,7 @@ export class ActorLedger {
 
   /** Returns the partial version, creating it if needed. The caller has checked `verdict`. */
   openPartial(version: number, count: number): PartialVersion {
-    assert(!this.held.has(version), "a version held whole is not in parts");
+    assert(!this.held.has(version), "a complete version has no partial chunks");
     this.#partials ??= new Map();
     let part = this.#partials.get(version);
     if (part === undefined) {

@@ -95,7 +95,7 @@ export class Inbox {
    */
   take(chunk: Chunk, via: Via): boolean {
     if (this.#failing) return false;
-    assert(chunk.index < chunk.count, "a chunk is one of its version's");
+    assert(chunk.index < chunk.count, "a chunk index is within its version's count");
     const bytes = chunk.payload.length;
     const full = this.#bytes + bytes > maxInboxBytes && this.size > 0;
     if (full || this.size >= maxInboxChunks || !this.#mark(chunk)) {
@@ -125,7 +125,7 @@ export class Inbox {
   release(overwritten: readonly VersionRange[]): void {
     for (const range of overwritten) {
       const ledger = this.#ledger.get(range.actor);
-      assert(ledger !== undefined, "markers are of actors with books");
+      assert(ledger !== undefined, "a marker's actor is in the ledger");
       ledger.setPending(range.from, range.to, true);
       this.#release.push(range);
     }
@@ -162,7 +162,10 @@ export class Inbox {
     if (batch === null || batch.id !== id) return null;
     this.#batch = null;
     if (response.type !== "receive") {
-      assert(response.type === "failed", "a receive is answered as such, or fails");
+      assert(
+        response.type === "failed",
+        "the store answers a receive with its result or a failure",
+      );
       this.#fail(now, batch);
       return null;
     }
@@ -203,7 +206,7 @@ export class Inbox {
       n++;
     }
     this.#bytes -= bytes;
-    assert(this.#bytes >= 0, "no more bytes leave the inbox than came in");
+    assert(this.#bytes >= 0, "the inbox's byte count does not become negative");
     if (n === queue.length) {
       if (via === "gossip") this.#gossip = [];
       else this.#sync = [];

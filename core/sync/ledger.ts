@@ -170,7 +170,7 @@ export class Ledger {
   /** The store holds `from`..`to` whole now, or did already. Returns how many are new. */
   hold(actor: ActorId, from: number, to: number): number {
     const ledger = this.open(actor);
-    assert(ledger !== null, "what is held was pending, so it has books");
+    assert(ledger !== null, "a held version was pending, so its actor is in the ledger");
     if (from === to) {
       if (ledger.held.has(from)) return 0;
       this.#hold(ledger, from, from);
@@ -189,7 +189,7 @@ export class Ledger {
   /** The store holds this chunk of a version of which others are missing. */
   holdChunk(actor: ActorId, version: number, index: number, count: number): void {
     const ledger = this.open(actor);
-    assert(ledger !== null, "what is held was pending, so it has books");
+    assert(ledger !== null, "a held version was pending, so its actor is in the ledger");
     if (ledger.held.has(version)) return;
     if (this.#haveChunks(ledger, version, count, index, index)) this.#remember();
   }
@@ -230,7 +230,7 @@ export class Ledger {
   /** Hashes of 2^`bits` buckets, hi and lo in turn: the ledger's own buckets folded together. */
   bucketHashes(bits: number): Int32Array {
     const count = 1 << bits;
-    assert(count <= bucketCount, "no finer than the ledger's own buckets");
+    assert(count <= bucketCount, "requested buckets are no finer than the ledger's");
     const folded = new Int32Array(count * 2);
     for (let i = 0; i < bucketCount; i++) {
       const at = (i & (count - 1)) * 2;

@@ -152,13 +152,13 @@ export class MarkerPool {
 
   #dropOldest(): void {
     let oldest = this.#groups[0];
-    assert(oldest !== undefined, "a pool past its bounds has groups");
+    assert(oldest !== undefined, "a pool over its limit has groups");
     for (const group of this.#groups) if (group.touchedMs < oldest.touchedMs) oldest = group;
     this.#drop(oldest);
   }
 
   #drop(group: MarkerGroup): void {
-    assert(this.#groups.includes(group), "drops what is in the pool");
+    assert(this.#groups.includes(group), "a dropped group is in the pool");
     unmark(group);
     this.#groups = this.#groups.filter((other) => other !== group);
   }

@@ -110,7 +110,7 @@ export class Pulls {
     if (pull === undefined || pull.stage !== "telling" || pull.token !== message.token) {
       return this.#late(message.token, this.#nextToken);
     }
-    if (message.page !== pull.nextPage) return "a page out of order";
+    if (message.page !== pull.nextPage) return "page received out of order";
     pull.nextPage++;
     pull.touchedMs = now.monoMs;
     for (const entry of message.entries) pull.offer(this.#ledger, entry);
@@ -144,9 +144,9 @@ export class Pulls {
       const asked = part?.asked.has(index) === true || ledger?.isAsked(version) === true;
       const verdict = this.#ledger.verdict(actor, version, index, count);
       if (verdict === "known") this.duplicates++;
-      else if (!asked) wrong = "a chunk that was not asked for";
+      else if (!asked) wrong = "received a chunk that was not requested";
       else if (verdict === "conflict") {
-        wrong = "a chunk whose count is not that of its version";
+        wrong = "chunk count does not match that of its version";
         this.#inbox.takeContradicting(chunk);
       } else if (this.#inbox.take(chunk, "sync") && index === count - 1) pull.versions++;
     }
@@ -240,7 +240,9 @@ export class Pulls {
 
   /** Judges an answer without an open request: null if it is merely late, an error if this node never asked. */
   #late(number: number, next: number): string | null {
-    return number >= this.#firstNumber && number < next ? null : "an answer to no question";
+    return number >= this.#firstNumber && number < next
+      ? null
+      : "received an answer without a request";
   }
 
   /** Whether the peer has reported holdings that differ from its last listing and are not held here. */

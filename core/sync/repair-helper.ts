@@ -55,8 +55,9 @@ export class RepairHelper {
       help = { peer: from, token, touchedMs: 0, step: null, digests: [], comparable: true };
       this.#helps = [...this.#helps, help];
     }
-    if (help === undefined || help.token !== message.token) return "a step of an unknown repair";
-    if (help.step !== null) return "a step before the last one was answered";
+    if (help === undefined || help.token !== message.token)
+      return "received a step of an unknown repair";
+    if (help.step !== null) return "received a repair step before the previous one was answered";
     help.touchedMs = now.monoMs;
     help.step = message;
     help.digests = [];
@@ -96,13 +97,13 @@ export class RepairHelper {
     }
     switch (step.type) {
       case "tableDigests":
-        assert(response.type === "tableDigests", "answered as asked");
+        assert(response.type === "tableDigests", "the store's result matches the request");
         this.#state.update(response.summary);
         help.step = null;
         this.#tellTables(help, step, response.digests, out);
         break;
       case "rangeDigests":
-        assert(response.type === "rangeDigests", "answered as asked");
+        assert(response.type === "rangeDigests", "the store's result matches the request");
         help.comparable &&= equalHashes(this.#ledger.hash, step.holdings);
         help.digests.push(response.ranges[0] ?? null);
         if (help.digests.length < step.ranges.length) this.#askRange(help, step, out);
@@ -117,7 +118,7 @@ export class RepairHelper {
           if (rows > 0) notify(notice, out);
           this.#read(help, step, out);
         } else {
-          assert(response.type === "readRows", "answered as asked");
+          assert(response.type === "readRows", "the store's result matches the request");
           help.step = null;
           this.#tellRows(help, step, response.rows, response.next, out);
         }

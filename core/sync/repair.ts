@@ -111,7 +111,7 @@ export class Repair {
     }
     const session = this.#session;
     if (session === null || session.peer !== from || session.token !== message.token) {
-      return "an answer to a repair that is not in progress";
+      return "received an answer to a repair that is not in progress";
     }
     session.touchedMs = now.monoMs;
     if (message.type === "tablesDiffer") return this.#tablesDiffer(now, session, message, out);
@@ -137,7 +137,7 @@ export class Repair {
         break;
       case "readRows": {
         const range = session.range;
-        assert(range !== null, "rows are read of a range");
+        assert(range !== null, "rows are read for a range");
         const to = response.next ?? range.to;
         if (response.next !== null) session.stack.push({ from: response.next, to: range.to });
         session.range = { from: range.from, to };
@@ -169,7 +169,7 @@ export class Repair {
       case "receive":
       case "serve":
       case "keepCollection":
-        assert(false, "a repair asks for rows and digests alone");
+        assert(false, "a repair requests only rows and digests");
         break;
       default:
         unreachable(response);
@@ -219,7 +219,7 @@ export class Repair {
     out: Effect[],
   ): string | null {
     const { range, parts } = session;
-    if (range === null || parts.length === 0) return "ranges that were not sent";
+    if (range === null || parts.length === 0) return "answer refers to ranges that were not sent";
     if (!message.comparable) {
       session.stack.push(range);
       if (++session.voids >= maxVoid) this.#end(now);
@@ -228,7 +228,7 @@ export class Repair {
     }
     for (const i of message.ranges) {
       const part = parts[i];
-      if (part === undefined) return "a range that was not sent";
+      if (part === undefined) return "answer refers to a range that was not sent";
       if (session.stack.length >= maxRangeStack) break;
       const from = i === 0 ? range.from : part.from;
       session.stack.push({ from, to: parts[i + 1]?.from ?? range.to });
@@ -240,7 +240,7 @@ export class Repair {
   #rows(now: Now, session: Session, message: Of<"rows">, out: Effect[]): string | null {
     const range = session.range;
     if (range === null || message.table !== session.tables[0])
-      return "rows that were not asked for";
+      return "received rows that were not requested";
     if (message.to.length > 0 && !bytesEqual(message.to, range.to)) {
       // The peer has more rows in the range than fit into one message.
       session.stack.push({ from: message.to, to: range.to });
@@ -256,7 +256,7 @@ export class Repair {
 
   #compareOrSend(session: Session, ranges: readonly RangeDigest[], out: Effect[]): void {
     const range = session.range;
-    assert(range !== null, "digests are of a range");
+    assert(range !== null, "digests are computed for a range");
     const table = session.tables[0] as string;
     let rows = 0;
     for (const part of ranges) rows += part.rows;
@@ -306,7 +306,7 @@ export class Repair {
 
   #end(now: Now): void {
     const session = this.#session;
-    assert(session !== null, "ends a repair in progress");
+    assert(session !== null, "the repair being ended is in progress");
     this.#session = null;
     const { repairIntervalMs, repairIntervalMaxMs } = this.#config;
     if (session.mended > 0) this.#intervalMs = repairIntervalMs;

@@ -166,7 +166,7 @@ export class LiveMerge {
     // A node's last word: that it stops, or that we read too slowly.
     if (typeof k !== "string" || k === "error") {
       const { error } = line;
-      throw new LiveError(typeof error === "string" ? error : "a line that is no event");
+      throw new LiveError(typeof error === "string" ? error : "a line is not a trace event");
     }
     const known = this.#nodes;
     const event: Record<string, unknown> = { ...line };
@@ -208,9 +208,9 @@ function parse(text: string): JsonObject {
   try {
     value = JSON.parse(text);
   } catch {
-    throw new LiveError("a line that is not JSON");
+    throw new LiveError("a line is not valid JSON");
   }
-  if (!isObject(value)) throw new LiveError("a line that is no event");
+  if (!isObject(value)) throw new LiveError("a line is not a trace event");
   return value;
 }
 

@@ -42,7 +42,7 @@ export function untagValue(
     case "object":
       return untagObject(json);
     default:
-      return bad(`a value is null, a number, a string or tagged, not ${typeof json}`);
+      return bad(`a value must be null, a number, a string or tagged, not ${typeof json}`);
   }
 }
 
@@ -55,32 +55,33 @@ function bad(error: string): Untagged {
 function untagObject(json: object): Untagged {
   const entries = Object.entries(json);
   const [tag, content] = entries[0] ?? ["", undefined];
-  if (entries.length !== 1) return bad("a tagged value has one key: int, real or blob");
+  if (entries.length !== 1)
+    return bad("a tagged value must have exactly one key: int, real or blob");
   switch (tag) {
     case "int":
       return untagInteger(content);
     case "real":
       if (content === "inf") return { ok: true, value: { real: Infinity } };
       if (content === "-inf") return { ok: true, value: { real: -Infinity } };
-      if (typeof content !== "number") return bad('real is a number, "inf" or "-inf"');
+      if (typeof content !== "number") return bad('real must be a number, "inf" or "-inf"');
       if (!Number.isInteger(content)) return { ok: true, value: content };
       return { ok: true, value: { real: content === 0 ? 0 : content } };
     case "blob":
       if (typeof content !== "string" || !/^([0-9a-f]{2})*$/.test(content)) {
-        return bad("blob is an even number of lower-case hex digits");
+        return bad("blob must be an even number of lower-case hex digits");
       }
       return { ok: true, value: fromHex(content) };
     default:
-      return bad(`a tagged value's key is int, real or blob, not ${JSON.stringify(tag)}`);
+      return bad(`a tagged value's key must be int, real or blob, not ${JSON.stringify(tag)}`);
   }
 }
 
 function untagInteger(content: unknown): Untagged {
   if (typeof content !== "string" || !/^-?(0|[1-9][0-9]{0,19})$/.test(content)) {
-    return bad("int is a decimal number as text");
+    return bad("int must be a decimal integer in a string");
   }
   const long = BigInt(content);
-  if (long < minLong || long > maxLong) return bad("int is outside 64 bits");
+  if (long < minLong || long > maxLong) return bad("int does not fit in 64 bits");
   const number = Number(long);
   return { ok: true, value: Number.isSafeInteger(number) ? (number === 0 ? 0 : number) : long };
 }

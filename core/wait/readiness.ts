@@ -91,7 +91,7 @@ export class Readiness {
       const unreached = this.#unreached.get(seed);
       if (unreached === undefined || !("why" in unreached)) continue;
       if (unreached.kind === "otherCluster" && isReseeded && !beganEmpty) continue;
-      return `no node lets it join: ${seed}: ${unreached.why}`;
+      return `the node cannot join through ${seed}: ${unreached.why}`;
     }
     const waitedMs = nowMs - this.#beganMs;
     const mayBegin = namesItself || !beganEmpty;
@@ -103,7 +103,7 @@ export class Readiness {
       (mayBegin && gone && waitedMs >= firstAfterMs);
     if (!begins) {
       const leftSec = Math.ceil((patienceMs - waitedMs) / 1000);
-      return `the node has not joined yet: none of ${seeds.length} nodes to join through has answered; it begins alone in ${leftSec} s`;
+      return `the node has not joined yet: none of its ${seeds.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
     }
     if (beganEmpty) this.#first = true;
     else this.#settled = true;
@@ -133,6 +133,6 @@ export class Readiness {
       return `the node catches up: it holds ${held} of ${total} versions that it lacked when it joined, ${missing} are missing`;
     }
     if (this.#first) return null;
-    return `the node has not joined yet: ${told} of ${wanted} peers have told what they hold`;
+    return `the node has not joined yet: ${told} of ${wanted} peers have reported their versions`;
   }
 }

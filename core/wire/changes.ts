@@ -170,7 +170,7 @@ function writeColumn(name: string): void {
 }
 
 function writeHead(key: readonly Value[], causalLength: number, cells: number): void {
-  assert(causalLength >= 1, "a change begins or ends a life, or happens in one");
+  assert(causalLength >= 1, "a change inserts, updates or deletes a row");
   assert(causalLength % 2 === 1 || cells === 0, "a deleted row has no cells");
   for (let i = 0; i < key.length; i++) writeValue(writer, key[i] as Value);
   writer.varint(causalLength);
@@ -190,7 +190,7 @@ export function decodeChanges(payload: Uint8Array): RowChange[] {
     const flag = r.u8();
     if (flag === nextTable) beginGroup(r);
     else if (flag !== sameTable) throw new WireError(`unknown row flag ${flag}`);
-    if (!group.begun) throw new WireError("row without a table");
+    if (!group.begun) throw new WireError("row has no table");
     const row = readRow(r);
     // Usually there is just one row, and an array literal is smaller.
     if (rows.length === 0) rows = [row];
@@ -216,7 +216,7 @@ function beginGroup(r: Reader): void {
   group.table = r.string(maxNameBytes);
   group.keyColumns = r.varint();
   if (group.keyColumns < 1 || group.keyColumns > maxKeyColumns) {
-    throw new WireError("number of key columns");
+    throw new WireError("invalid number of key columns");
   }
   group.begun = true;
   group.names.clear();

@@ -47,7 +47,7 @@ export function readChunk(r: Reader): Chunk {
   const index = r.varint();
   const count = r.varint();
   if (count > maxChunksPerVersion) throw new WireError("too many chunks in a version");
-  if (index >= count) throw new WireError("chunk index past its count");
+  if (index >= count) throw new WireError("chunk index out of range");
   const hlc = readHlc(r);
   return { actor, version, index, count, hlc, payload: ownPayload(r.bytes(maxPayloadBytes)) };
 }

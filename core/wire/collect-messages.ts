@@ -205,7 +205,7 @@ function readVersions(r: Reader): VersionRange[] {
     const actor = r.id() as ActorId;
     const from = r.varint();
     const to = from + r.varint();
-    if (from < 1 || to > versionBound) throw new WireError("version past its bound");
+    if (from < 1 || to > versionBound) throw new WireError("version out of range");
     ranges.push({ actor, from, to });
   }
   return ranges;
@@ -267,7 +267,7 @@ function readStep(r: Reader): CollectMessage {
     case "refused":
       return { type, round, why: r.string(maxWhyBytes) };
     case undefined:
-      throw new WireError("no such step of a round");
+      throw new WireError("unknown step of a collection round");
     default:
       return { type, round };
   }

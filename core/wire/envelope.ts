@@ -53,15 +53,17 @@ export function decodeMessage<Message>(
   table: DecoderTable<Message>,
   maxBytes: number,
 ): Decoded<Message> {
-  if (bytes.length < envelopeBytes) return { type: "rejected", why: "shorter than an envelope" };
-  if (bytes.length > maxBytes) return { type: "rejected", why: `longer than ${maxBytes} bytes` };
+  if (bytes.length < envelopeBytes)
+    return { type: "rejected", why: "message is shorter than its envelope" };
+  if (bytes.length > maxBytes)
+    return { type: "rejected", why: `message is longer than ${maxBytes} bytes` };
   if (bytes[0] !== wireVersion) return { type: "rejected", why: `wire version ${bytes[0]}` };
   const kind = bytes[1] as number;
   const decoder = table[kind];
   if (decoder === undefined) {
     const name = kindNames[kind];
     if (name === undefined) return { type: "unknownKind", kind };
-    return { type: "rejected", why: `${name} is not of this plane` };
+    return { type: "rejected", why: `${name} is not allowed on this plane` };
   }
   const r = reader;
   r.restart(bytes, envelopeBytes);

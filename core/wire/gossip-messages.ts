@@ -150,7 +150,7 @@ function readAnnouncement(r: Reader): Announcement {
 function checkRef(version: number, index: number, count: number): void {
   if (version === 0) throw new WireError("version 0");
   if (count > maxChunksPerVersion) throw new WireError("too many chunks in a version");
-  if (index >= count) throw new WireError("chunk index past its count");
+  if (index >= count) throw new WireError("chunk index out of range");
 }
 
 /** The fields before the payload of a push. Each `peekPush` overwrites them. */

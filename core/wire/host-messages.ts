@@ -139,7 +139,8 @@ export function fitsInMessage(statements: readonly string[]): boolean {
 export function decodeHost(bytes: Uint8Array): HostMessage | null {
   const r = new Reader(bytes);
   const version = r.u8();
-  if (version !== channelVersion) throw new WireError(`host channel version ${version}`);
+  if (version !== channelVersion)
+    throw new WireError(`unsupported host channel version ${version}`);
   const kind = r.u8();
   switch (kind) {
     case hostKinds.askApplied: {
@@ -194,6 +195,6 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
 
 function listOf<T>(r: Reader, most: number, read: () => T): T[] {
   const count = r.varint();
-  if (count > most) throw new WireError(`${count} in a list of at most ${most}`);
+  if (count > most) throw new WireError(`list has ${count} items, the limit is ${most}`);
   return Array.from({ length: count }, read);
 }

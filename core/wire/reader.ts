@@ -64,12 +64,12 @@ export class Reader {
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         if (byte === 0) throw new WireError("varint longer than needed");
-        if (value > Number.MAX_SAFE_INTEGER) throw new WireError("varint past 2^53");
+        if (value > Number.MAX_SAFE_INTEGER) throw new WireError("varint exceeds 2^53");
         return value;
       }
       scale *= 128;
     }
-    throw new WireError("varint past 8 bytes");
+    throw new WireError("varint is longer than 8 bytes");
   }
 
   f64(): number {
@@ -118,7 +118,7 @@ export class Reader {
   count(minBytes: number, max: number): number {
     const n = this.varint();
     if (n > max) throw new WireError(`count ${n} is more than ${max}`);
-    if (n * minBytes > this.remaining) throw new WireError("count is more than the bytes can hold");
+    if (n * minBytes > this.remaining) throw new WireError("count exceeds the remaining bytes");
     return n;
   }
 
@@ -166,6 +166,6 @@ export class Reader {
   }
 
   #short(): never {
-    throw new WireError("bytes end too early");
+    throw new WireError("unexpected end of data");
   }
 }

@@ -141,7 +141,7 @@ function readStep(r: Reader): RepairMessage {
       return { type: "rangesDiffer", token, holdings, comparable, ranges };
     }
     default:
-      throw new WireError("no such step of a repair");
+      throw new WireError("unknown repair step");
   }
 }
 

@@ -120,7 +120,7 @@ export function decodeRowCells(bytes: Uint8Array): RowCells {
   let budget = maxValuesPerPayload;
   for (let i = 0; i < count; i++) {
     const column = r.string(maxNameBytes);
-    if (names.has(column)) throw new WireError("column twice in a row");
+    if (names.has(column)) throw new WireError("duplicate column in a row");
     names.add(column);
     const base = readFlag(r) ? { stamp: readStamp(r, stamps), value: readValue(r) } : null;
     const totals = readTotals(r, stamps);
@@ -149,7 +149,7 @@ function readTotals(r: Reader, stamps: Stamp[]): CounterTotal[] {
 
 function readFlag(r: Reader): boolean {
   const flag = r.u8();
-  if (flag > 1) throw new WireError("a flag is 0 or 1");
+  if (flag > 1) throw new WireError("flag is not 0 or 1");
   return flag === 1;
 }
 

@@ -134,7 +134,7 @@ function readGossip(r: Reader): SwimMessage {
 
 function readDepth(r: Reader): number {
   const depth = r.u8();
-  if (depth > maxDepth) throw new WireError("more groups than there can be");
+  if (depth > maxDepth) throw new WireError("too many groups");
   return depth;
 }
 

@@ -90,7 +90,7 @@ export class RecordBatch {
     const rank = head & stateBits;
     this.ranks[at] = rank;
     const incarnation = r.varint();
-    if (incarnation > incarnationCeiling) throw new WireError("incarnation past its ceiling");
+    if (incarnation > incarnationCeiling) throw new WireError("incarnation out of range");
     this.incarnations[at] = incarnation;
     const accusers = (head >> accuserShift) & 0x03;
     this.accuserCounts[at] = accusers;

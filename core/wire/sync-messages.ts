@@ -229,7 +229,7 @@ export function readRanges(r: Reader, lowest: number, bound: number): Interval[]
   for (let i = 0; i < count; i++) {
     const from = next + r.varint();
     const to = from + r.varint();
-    if (to > bound) throw new WireError("range past its bound");
+    if (to > bound) throw new WireError("range out of bounds");
     ranges.push([from, to]);
     next = to + 1;
   }
@@ -238,7 +238,7 @@ export function readRanges(r: Reader, lowest: number, bound: number): Interval[]
 
 function readVersion(r: Reader): number {
   const version = r.varint();
-  if (version < 1 || version > versionBound) throw new WireError("version past its bound");
+  if (version < 1 || version > versionBound) throw new WireError("version out of range");
   return version;
 }
 
@@ -250,7 +250,7 @@ function readWants(r: Reader): Want[] {
     const actor = r.id() as ActorId;
     const from = readVersion(r);
     const to = from + r.varint();
-    if (to > versionBound) throw new WireError("version past its bound");
+    if (to > versionBound) throw new WireError("version out of range");
     const chunks = readRanges(r, 0, maxChunksPerVersion - 1);
     if (chunks.length === 0) wants.push({ actor, from, to });
     else if (from === to) wants.push({ actor, from, to, chunks });
@@ -270,7 +270,7 @@ function readSummary(r: Reader): SyncMessage {
     for (let i = 0; i < buckets.length; i++) buckets[i] = r.u32();
     return { type: "ask", token, holdings, buckets };
   }
-  if (part !== 1) throw new WireError("neither ask nor tell");
+  if (part !== 1) throw new WireError("message is neither a request nor a reply");
   const page = r.varint();
   const last = r.u8() !== 0;
   const holdings = readHash(r);
@@ -293,7 +293,7 @@ function readEntry(r: Reader): HoldingsEntry {
   for (let i = 0; i < count; i++) {
     const version = readVersion(r);
     const chunks = r.varint();
-    if (chunks < 1 || chunks > maxChunksPerVersion) throw new WireError("count of chunks");
+    if (chunks < 1 || chunks > maxChunksPerVersion) throw new WireError("invalid chunk count");
     partial.push({ version, count: chunks, have: readRanges(r, 0, chunks - 1) });
   }
   return { actor, held, partial };
@@ -317,7 +317,7 @@ function readDone(r: Reader): SyncMessage {
     const actor = r.id() as ActorId;
     const from = readVersion(r);
     const to = from + r.varint();
-    if (to > versionBound) throw new WireError("version past its bound");
+    if (to > versionBound) throw new WireError("version out of range");
     overwritten.push({ actor, from, to });
   }
   return { type: "done", id, failed, overwritten, rest: readWants(r) };

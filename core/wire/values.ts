@@ -57,7 +57,7 @@ export function writeValue(w: Writer, value: Value): void {
 function writeNumber(w: Writer, n: number): void {
   if (Number.isSafeInteger(n)) {
     if (n >= 0) {
-      assert(!Object.is(n, -0), "minus zero is no integer");
+      assert(!Object.is(n, -0), "minus zero is not an integer");
       w.u8(valueTags.integer);
       w.varint(n);
     } else {

@@ -24,7 +24,7 @@ export class Writer {
 
   /** @param capacity bytes to begin with; it doubles as needed. */
   constructor(capacity = 256) {
-    assert(capacity > 0, "a writer has room");
+    assert(capacity > 0, "a writer has a positive capacity");
     this.#bytes = new Uint8Array(capacity);
     this.#view = new DataView(this.#bytes.buffer);
   }
@@ -44,7 +44,7 @@ export class Writer {
 
   /** Truncates to `mark`, an earlier `length`, to abandon a record that does not fit. */
   rewind(mark: number): void {
-    assert(mark >= 0 && mark <= this.#length, "rewinds to what was written");
+    assert(mark >= 0 && mark <= this.#length, "a rewind stays within the written bytes");
     this.#length = mark;
   }
 

@@ -173,7 +173,7 @@ export class SqliteStore implements Store {
       const [problem] = checkTail(engine);
       if (problem !== undefined) {
         throw new StoreOpenError(
-          `${this.#path} does not fit together after the last stop: ${problem.where}: ${problem.what}; ${afterDamage}`,
+          `${this.#path} is inconsistent after the last stop: ${problem.where}: ${problem.what}; ${afterDamage}`,
         );
       }
     }
@@ -307,7 +307,7 @@ export class SqliteStore implements Store {
     return this.transact(wallMs, (transaction) => {
       for (const given of statements) {
         const statement = parseStatement(given);
-        if (statement === null) throw new OpError("SQLITE_MISUSE", "this is no statement");
+        if (statement === null) throw new OpError("SQLITE_MISUSE", "invalid statement");
         transaction.run(statement.sql, statement.parameters);
       }
     });
@@ -436,7 +436,7 @@ export class SqliteStore implements Store {
   }
 
   asCopyOf(source: GivenStore, work: () => void): void {
-    assert(source instanceof SqliteStore, "a store is a copy of one of its kind");
+    assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
     source.fold();
     this.#engine.roots = new Roots(source.#engine);
     try {
@@ -447,7 +447,7 @@ export class SqliteStore implements Store {
   }
 
   withOriginsOf(source: GivenStore, work: () => void): void {
-    assert(source instanceof SqliteStore, "a store is a copy of one of its kind");
+    assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
     withOriginsOf(this.#engine, source.#engine, work);
   }
 

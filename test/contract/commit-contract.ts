@@ -159,8 +159,8 @@ export function commitContract(tested: StoreUnderTest): void {
         [["insert", "kv", { k: "b", z: 1 }], "table kv has no column named z"],
         [["upsert", "kv", { k: "a", z: 1 }], "table kv has no column named z"],
         [["update", "kv", { k: "a" }, { z: 1 }], "table kv has no column named z"],
-        [["update", "kv", { v: "a" }, { n: 1 }], "column v is not of the primary key of kv"],
-        [["delete", "kv", { k: "a", n: 1 }], "column n is not of the primary key of kv"],
+        [["update", "kv", { v: "a" }, { n: 1 }], "column v is not part of the primary key of kv"],
+        [["delete", "kv", { k: "a", n: 1 }], "column n is not part of the primary key of kv"],
       ] as [Op, string][]) {
         expect(commitFails(store, t0, op)).toMatchObject({ code: "SQLITE_ERROR", error });
       }

@@ -56,7 +56,7 @@ export function regionContract(tested: StoreUnderTest): void {
       const store = open(alice, schema);
       const both = ["near", "kv"].map((table) => ["insert", table, { k: "a" }] as const);
       const { error } = commitFails(store, t0, ...both);
-      expect(error).toMatch(/^a transaction writes tables that all nodes share, or regional ones/);
+      expect(error).toMatch(/^a transaction cannot write both regional and non-regional tables/);
     });
 
     test("RG02: what an author of the other kind has written waits", () => {

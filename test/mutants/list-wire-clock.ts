@@ -96,7 +96,7 @@ export const wireMutants: readonly Mutant[] = [
   {
     name: "wire-chunk-index-unchecked",
     file: "core/wire/chunk.ts",
-    find: '  if (index >= count) throw new WireError("chunk index past its count");\n',
+    find: '  if (index >= count) throw new WireError("chunk index out of range");\n',
     replace: "",
     fault: "a chunk may claim a place past the end of its version",
     sim: [{ scenario: "hostile-bytes", seeds: 10 }],
@@ -105,8 +105,8 @@ export const wireMutants: readonly Mutant[] = [
   {
     name: "wire-count-not-held-against-the-bytes",
     file: "core/wire/reader.ts",
-    find: 'if (n * minBytes > this.remaining) throw new WireError("count is more than the bytes can hold");',
-    replace: 'if (n < 0) throw new WireError("count is more than the bytes can hold");',
+    find: 'if (n * minBytes > this.remaining) throw new WireError("count exceeds the remaining bytes");',
+    replace: 'if (n < 0) throw new WireError("count exceeds the remaining bytes");',
     fault: "a few bytes make a reader reserve room for a million records",
     sim: [{ scenario: "hostile-bytes", seeds: 5 }],
     tests: wireTests,

@@ -130,7 +130,7 @@ export class Capture {
     const overflowed = this.#overflowed;
     this.forget();
     if (overflowed) {
-      const why = `a transaction changes at most ${maxChanges} rows; cut it into several`;
+      const why = `a transaction can change at most ${maxChanges} rows; split it into several`;
       throw new OpError("SQLITE_TOOBIG", why);
     }
     return changes;

@@ -134,7 +134,7 @@ export function takenAside(
   return new OpError(
     `SQLITE_CONSTRAINT_${kind}`,
     `UNIQUE constraint failed: ${names}`,
-    "a row that stands aside has it: SELECT * FROM patina_conflicts lists such rows; UPDATE or DELETE that one",
+    "a row that stands aside has this key: find it with SELECT * FROM patina_conflicts, then UPDATE or DELETE it",
   );
 }
 

@@ -69,7 +69,7 @@ function checkSpans(
     }
     const shown = counts.reduce((sum, count) => sum + (count.get(first, last) as number), 0);
     if (shown === expected) continue;
-    const what = `of rows ${first} to ${last} some are missing, or are not deleted`;
+    const what = `some of rows ${first} to ${last} are missing or are not marked as deleted`;
     problems.push({ where: plan.schema.name, what });
   }
 }
@@ -104,7 +104,7 @@ function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): 
   const where = plan.schema.name;
   const columns = db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(where);
   for (const { name } of plan.schema.columns) {
-    if (!columns.includes(name)) problems.push({ where, what: `column ${name} is gone` });
+    if (!columns.includes(name)) problems.push({ where, what: `column ${name} is missing` });
   }
   const guards = db
     .prepare(
@@ -113,7 +113,7 @@ function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): 
     .pluck()
     .get(where);
   if (guards !== 3) {
-    problems.push({ where, what: "the triggers that refuse writes from outside are gone" });
+    problems.push({ where, what: "the triggers that refuse writes by other programs are missing" });
   }
 }
 
@@ -153,20 +153,20 @@ function checkTable(
   if (shown !== sum.rows) {
     problems.push({
       where,
-      what: `${String(shown)} rows stand in the table, ${sum.rows} are known`,
+      what: `the table has ${String(shown)} rows, expected ${sum.rows}`,
     });
   }
   if (dead !== plan.dead) {
-    problems.push({ where, what: `${dead} tombstones are there, ${plan.dead} are counted` });
+    problems.push({ where, what: `found ${dead} tombstones, expected ${plan.dead}` });
   }
   if (sum.rows !== plan.sum.rows) {
-    problems.push({ where, what: `${sum.rows} rows are there, ${plan.sum.rows} are counted` });
+    problems.push({ where, what: `found ${sum.rows} rows, expected ${plan.sum.rows}` });
     return false;
   }
   if (sum.hex() !== plan.sum.hex()) {
     problems.push({
       where,
-      what: `its rows give the digest ${sum.hex()}, kept was ${plan.sum.hex()}`,
+      what: `the digest of its rows is ${sum.hex()}, expected ${plan.sum.hex()}`,
     });
   }
   return true;
@@ -195,9 +195,10 @@ function checkHeld(engine: Engine, above: number, problems: Problem[]): void {
     const versions = seen.get(actor) ?? new IntervalSet();
     seen.set(actor, versions);
     const name = `version ${version} of ${log.actor}`;
-    if (versions.add(version) === 0) report(problems, where, `${name} is there twice`);
-    if (!log.held.has(version)) report(problems, where, `${name} is there, but not held`);
-    if (id > engine.lastId) report(problems, where, `row ${id} is above the ids given out`);
+    if (versions.add(version) === 0) report(problems, where, `${name} is stored twice`);
+    if (!log.held.has(version))
+      report(problems, where, `${name} is stored, but not recorded as held`);
+    if (id > engine.lastId) report(problems, where, `row ${id} is above the highest allocated id`);
   }
   for (const log of engine.actors.logs) {
     for (const { version } of log.partials.values()) {
@@ -205,7 +206,7 @@ function checkHeld(engine: Engine, above: number, problems: Problem[]): void {
         report(
           problems,
           "patina_part",
-          `version ${version} of ${log.actor} is held whole and in parts`,
+          `version ${version} of ${log.actor} is stored both complete and as partial chunks`,
         );
       }
     }
@@ -243,18 +244,23 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
     known.add(id);
     const counted = counts.get(id);
     if (counted === undefined) {
-      report(problems, where, `row ${id} is not counted`);
+      report(problems, where, `row ${id} has no reference count`);
       continue;
     }
     const found = live.get(id) ?? 0;
     if (found === counted) continue;
-    report(problems, where, `row ${id} counts ${counted} living pieces, ${found} are there`);
+    report(
+      problems,
+      where,
+      `row ${id} has reference count ${counted}, but ${found} references were found`,
+    );
   }
   for (const id of live.keys()) {
-    if (!known.has(id)) report(problems, where, `row ${id} is gone, though rows stem from it`);
+    if (!known.has(id)) report(problems, where, `row ${id} is missing, but table rows refer to it`);
   }
   for (const id of counts.keys()) {
-    if (!known.has(id)) report(problems, "patina_live", `row ${id} is counted, though it is gone`);
+    if (!known.has(id))
+      report(problems, "patina_live", `row ${id} has a reference count, but is missing`);
   }
   const waiting = engine.db
     .prepare(
@@ -262,7 +268,8 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
     )
     .pluck()
     .get() as number;
-  if (waiting > 0) report(problems, "patina_quarantine", "it does not list what is quarantined");
+  if (waiting > 0)
+    report(problems, "patina_quarantine", "its list does not match the quarantined versions");
 }
 
 function* idsCounted(engine: Engine): Generator<number> {

@@ -86,7 +86,7 @@ export class Scrub {
       for (const id of listed) there.add(id);
     }
     for (const id of ids) {
-      if (!there.has(id)) this.#report(`log row ${id} is gone, though rows stem from it`);
+      if (!there.has(id)) this.#report(`log row ${id} is missing, but table rows refer to it`);
     }
   }
 

@@ -97,7 +97,7 @@ function unpackBlob(shape: ClockShape, r: Reader, row: Row, origins: Origins): v
   row.counters = rules.hasCounters ? rules.dataColumns.map(() => null) : null;
   for (let slot = r.remaining > 0 ? r.varint() : 0; slot !== 0; slot = r.varint()) {
     const i = shape.slots.indexOf(slot - 1);
-    assert(i >= 0 && row.counters !== null, "a counter is of a column that there is");
+    assert(i >= 0 && row.counters !== null, "a counter belongs to an existing column");
     const counter: Counter = { base: readValue(r), tallies: [] };
     for (let n = r.varint(); n > 0; n--) {
       counter.tallies.push({ origin: origins.get(r.varint()), total: readValue(r) });
@@ -116,7 +116,7 @@ export function takeValues(row: Row, values: Value[]): void {
 }
 
 export function packCell(shape: ClockShape, row: Row): ClockCell {
-  assert(row.causalLength >= 1, "a row that never was has no clock");
+  assert(row.causalLength >= 1, "a row that was never inserted has no clock");
   const sentinel = row.sentinel as LogOrigin | null;
   if (row.causalLength === 2 && sentinel !== null) return -sentinel.id;
   if (row.causalLength === 1) {
@@ -315,7 +315,7 @@ function readVarint(): number {
     if (code < base) return value + code * scale;
     value += (code - base) * scale;
   }
-  throw new InconsistencyError("a row's clock ends too early");
+  throw new InconsistencyError("a row's clock is truncated");
 }
 
 const read: PlainClock = { causalLength: 0, sentinel: 0, ids: [] };

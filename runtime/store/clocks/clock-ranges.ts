@@ -78,7 +78,7 @@ export function checkLength(plan: CountedClocks, { first, last }: ClockRange): v
 }
 
 function impossible(plan: ClockTable): InconsistencyError {
-  return new InconsistencyError(`table ${plan.table} has an impossible span of clocks`);
+  return new InconsistencyError(`table ${plan.table} has an invalid span of clocks`);
 }
 
 /** An SQL expression for the clock that a span gives the row with key `key`; NULL if no span covers it. */

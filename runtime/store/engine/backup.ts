@@ -124,7 +124,8 @@ export const useAnother = "use another backup";
  */
 export function restoreBackup(from: string, to: string, look: BackupValidator = () => {}): Copied {
   refusePlace(to);
-  if (!existsSync(from)) throw new StoreOpenError(`${from} is not there; name a backup`);
+  if (!existsSync(from))
+    throw new StoreOpenError(`${from} does not exist; give the path of a backup`);
   checkDatabaseFile(from);
   const partial = partialOf(to);
   try {
@@ -167,12 +168,14 @@ export function placeBackup(
 /** Checks that a database can be put at `to` without overwriting anything. @throws StoreOpenError */
 export function refusePlace(to: string): void {
   if (existsSync(to)) {
-    throw new StoreOpenError(`${to} exists already; move ${to}* to another folder first`);
+    throw new StoreOpenError(`${to} already exists; move ${to}* to another folder first`);
   }
   refuseTarget(to);
   for (const suffix of ["-wal", "-shm"]) {
     if (!existsSync(to + suffix)) continue;
-    throw new StoreOpenError(`${to}${suffix} is left of another database; move it away first`);
+    throw new StoreOpenError(
+      `${to}${suffix} is left over from another database; move it away first`,
+    );
   }
 }
 
@@ -183,7 +186,9 @@ function removeDatabase(path: string): void {
 function copyFailure(to: string, error: unknown): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (code !== "ENOSPC" && code !== "EDQUOT") return error;
-  return new StoreOpenError(`${to}: the disk is full; make room, nothing was changed`);
+  return new StoreOpenError(
+    `${to}: the disk is full; nothing was changed; free some space and try again`,
+  );
 }
 
 /**
@@ -207,14 +212,14 @@ export function moveBackup(from: string, to: string): Copied {
 }
 
 function refuseTarget(path: string): void {
-  if (existsSync(path)) throw new StoreOpenError(`${path} exists already; choose a new file name`);
+  if (existsSync(path)) throw new StoreOpenError(`${path} already exists; choose a new file name`);
   try {
     accessSync(dirname(path), constants.X_OK);
   } catch (error) {
     const isClosed = (error as NodeJS.ErrnoException).code === "EACCES";
     const why = isClosed
-      ? "there is no permission for its folder; give it, or name another"
-      : "its folder is not there; make it";
+      ? "permission denied for its folder; grant access, or choose another folder"
+      : "its folder does not exist; create it";
     throw new StoreOpenError(`${path}: ${why}`);
   }
 }

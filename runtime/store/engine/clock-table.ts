@@ -46,7 +46,7 @@ export function readClocks(
     readByKey(statements, plan, keys, asked, cells);
     return cells;
   }
-  assert(rowids !== null, "who reads clocks that may stand under rowids tells the rowids");
+  assert(rowids !== null, "rowids are given when reading clocks that may be stored by rowid");
   const byKey = plan.keyed ? asked : asked.filter((i) => rowids[i] === 0);
   if (byKey.length > 0) readByKey(statements, plan, keys, byKey, cells);
   for (const i of byKey) if (cells[i] !== null) rowids[i] = 0;

@@ -267,7 +267,7 @@ export class Engine {
 
   /** Begins one transaction of a group commit. It can be rolled back on its own. */
   beginMember(): void {
-    assert(this.db.inTransaction, "a member is of a group under way");
+    assert(this.db.inTransaction, "a member belongs to the group commit in progress");
     this.statements.get("SAVEPOINT patina_member").run();
     this.#beginChanges();
   }
@@ -403,7 +403,7 @@ export class Engine {
 
   /** Writes all buffered state to its tables. Call inside a transaction. */
   fold(): void {
-    assert(this.db.inTransaction, "folding writes");
+    assert(this.db.inTransaction, "a fold runs inside a write transaction");
     this.waiting.fold(this.plans.values());
     this.log.fold();
     this.live.fold();
@@ -459,7 +459,7 @@ export class Engine {
    * under the old id are thus never reused.
    */
   renew(actor: ActorId, node: NodeId | null): void {
-    assert(this.actors.find(actor) === undefined, "a fresh author has written nothing");
+    assert(this.actors.find(actor) === undefined, "a new actor has written nothing");
     this.keys.renew(actor);
     this.inTransaction(() => {
       const { identity } = this;
@@ -567,7 +567,7 @@ export class Engine {
     }
     for (const effect of tables) {
       const plan = [...this.plans.values()].find(({ n }) => n === effect.n);
-      assert(plan !== undefined, "what waits to be folded is of a table that is there");
+      assert(plan !== undefined, "pending clocks belong to an existing table");
       plan.sum.a = effect.a;
       plan.sum.b = effect.b;
       plan.sum.rows = effect.rows;

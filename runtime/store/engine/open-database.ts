@@ -101,7 +101,7 @@ function syncLeftoverWal(path: string): void {
     // If the log is not writable, SQLite reports that next, with the reason.
     const { code = "" } = error as NodeJS.ErrnoException;
     if (code === "EIO" || code === "ENOSPC")
-      throw new StoreOpenError(`${log} cannot be brought to the disk (${code}); look at the disk`);
+      throw new StoreOpenError(`could not fsync ${log} (${code}); check the disk`);
   }
 }
 
@@ -114,12 +114,12 @@ export function checkDatabaseFile(path: string): void {
   if (path === ":memory:") return;
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory() === true) {
-    throw new StoreOpenError(`${path} is a folder; name a file in it`);
+    throw new StoreOpenError(`${path} is a folder; give the path of a file`);
   }
   const bytes = found?.size ?? 0;
   if (bytes === 0 || bytes >= smallestPage || existsSync(`${path}-journal`)) return;
   throw new StoreOpenError(
-    `${path} is not a SQLite database (${bytes} bytes long); move it away, or name another file`,
+    `${path} is not a SQLite database (${bytes} bytes long); move it away, or choose another file`,
   );
 }
 
@@ -135,7 +135,7 @@ function prepare(db: Db, options: DatabaseOptions): void {
     const mode = db.pragma("journal_mode = WAL", { simple: true }) as string;
     if (mode !== "wal")
       throw new StoreOpenError(
-        `${options.path} cannot keep a write-ahead log here: journal mode is ${mode}`,
+        `${options.path} cannot use a write-ahead log on this file system: journal mode is ${mode}`,
       );
   }
   db.pragma(`synchronous = ${options.synchronous}`);
@@ -190,7 +190,7 @@ export function checkLayout(db: Db, path: string): void {
   const version = db.pragma("user_version", { simple: true }) as number;
   if (version > collectedLayout) {
     throw new StoreOpenError(
-      `${path} was written by a newer Patina (layout ${version}; this one knows ${collectedLayout}); run that one, or restore a backup from before`,
+      `${path} was written by a newer Patina (layout ${version}; this release supports up to ${collectedLayout}); run the newer release, or restore an earlier backup`,
     );
   }
 }
@@ -241,7 +241,7 @@ export function lockDatabase(path: string): Db {
     lock?.close();
     if ((error as { code?: string }).code !== "SQLITE_BUSY") throw toOpenError(path, error);
     throw new StoreOpenError(
-      `${path} is open in another process; stop that one, or give this node a file of its own`,
+      `${path} is open in another process; stop that process, or give this node a file of its own`,
       "SQLITE_BUSY",
     );
   }

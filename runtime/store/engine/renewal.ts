@@ -61,20 +61,20 @@ export function mayBeImage(
 export function renew(engine: Engine, renewal: Renewal, options: RenewalOptions): void {
   const { path, actor, node } = options;
   const needs = {
-    asked: "was asked to go on",
-    backup: "is a backup and goes on",
-    copy: "is a copy of another file and goes on",
-    "lost commits": "may have lost commits with the power and goes on",
+    asked: "was asked to continue",
+    backup: "is a backup and must continue",
+    copy: "is a copy of another file and must continue",
+    "lost commits": "may have lost commits in a power failure and must continue",
   };
-  const told = `${path} ${needs[renewal.why]} under a fresh id`;
+  const told = `${path} ${needs[renewal.why]} under a new id`;
   if (engine.actors.find(actor) !== undefined) {
     throw new StoreOpenError(
-      `${told}; actor ${actor} has been used already, so give it a new random one`,
+      `${told}; actor ${actor} has already been used, so supply a new random id`,
     );
   }
   if (renewal.what === "node" && node === renewal.before.node && node !== noNode) {
     throw new StoreOpenError(
-      `${told}; node ${node} is the one that it was, so give it a new random one`,
+      `${told}; node ${node} is its previous node id, so supply a new random id`,
     );
   }
   engine.renew(actor, renewal.what === "node" ? node : null);

@@ -12,6 +12,6 @@ export function requireFreeSpace(path: string, bytes: number): void {
   const [needed, free] = [bytes * (1 + margin), bavail * bsize];
   if (needed <= free) return;
   throw new Error(
-    `${Math.ceil(needed / 1e6)} MB are needed in ${folder}, and ${Math.floor(free / 1e6)} MB are free; make room`,
+    `not enough disk space in ${folder}: ${Math.ceil(needed / 1e6)} MB needed, ${Math.floor(free / 1e6)} MB free`,
   );
 }

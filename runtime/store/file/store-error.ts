@@ -20,7 +20,7 @@ export class StoreError extends Error {
 
 /** What to do about a damaged file. */
 export const afterDamage =
-  "stop the node and restore a backup, or move the file away to begin empty and be filled by the peers";
+  "stop the node and restore a backup, or move the file away so that the node starts empty and syncs from its peers";
 
 /**
  * Whether SQLite rejected a row or something computed from it: a constraint, a type, a generated column, an expression
@@ -55,13 +55,13 @@ function explain(kind: ErrorClass, code: string, path: string, message: string):
         ? `${path} is not a SQLite database, or its first page is damaged; ${afterDamage}`
         : `${path} is damaged (${message}); ${afterDamage}`;
     case "full":
-      return `${path}: the disk is full; make room, nothing was lost but what was being written`;
+      return `${path}: the disk is full; free some space; only the write in progress was lost`;
     case "disk":
-      return `${path}: the disk failed (${code}: ${message}); look at the machine's log`;
+      return `${path}: disk I/O error (${code}: ${message}); check the system log`;
     case "locked":
-      return `${path} is locked by another process; stop that one`;
+      return `${path} is locked by another process; stop that process`;
     case "memory":
-      return `${path}: there is no memory left; give the node more, nothing was lost but what was being written`;
+      return `${path}: out of memory; give the node more memory; only the write in progress was lost`;
     case "statement":
     case "program":
       return null;

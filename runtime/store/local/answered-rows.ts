@@ -51,7 +51,7 @@ function bytesOf(value: Value): number {
 function tooMuch(): OpError {
   return new OpError(
     "SQLITE_TOOBIG",
-    `a transaction answers with at most ${mostBytes / 1024 / 1024} MB of rows`,
-    "return fewer columns, cut the transaction into several, or read the rows by a query",
+    `a transaction can return at most ${mostBytes / 1024 / 1024} MB of rows`,
+    "return fewer columns, split the transaction into several, or read the rows with a query",
   );
 }

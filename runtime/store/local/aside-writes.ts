@@ -137,8 +137,8 @@ export class AsideWrites {
       return true;
     }
     if (left.rounds < mostRounds) return false;
-    const why = "OR IGNORE cannot tell which of these rows to leave as they are";
-    throw new OpError("SQLITE_CONSTRAINT", why, "change them by several statements");
+    const why = "OR IGNORE cannot determine which of these rows to skip";
+    throw new OpError("SQLITE_CONSTRAINT", why, "change them in separate statements");
   }
 }
 

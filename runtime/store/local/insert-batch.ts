@@ -133,7 +133,7 @@ export class InsertBatch {
     this.#capture.expectRows(plan, rows);
     const parameters = flattenRows(rows, goesOn ? 1 : 0);
     const { lastInsertRowid } = runWith(this.#statementOf(insert, count, goesOn), parameters);
-    assert(lastInsertRowid === last, "rows get the keys that they were inserted with");
+    assert(lastInsertRowid === last, "inserted rows keep their keys");
     this.#stored = last;
   }
 

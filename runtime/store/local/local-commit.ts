@@ -413,7 +413,7 @@ class LocalCommit {
     const net = netChange(plan.rules, before, pending, this.#author);
     if (net === null) {
       // A replaced row begins a new life, so a row with a new rowid always gets a clock.
-      assert(!(pending.born && pending.alive), "a row that is inserted changes something");
+      assert(!(pending.born && pending.alive), "an insert produces a change");
       return;
     }
     const origin = this.#version();
@@ -423,7 +423,7 @@ class LocalCommit {
     }
     this.#encoder.add(net.sent);
     const won = mergeChange(row, net.change, origin, plan.sum);
-    assert(won > 0, "what is written locally wins");
+    assert(won > 0, "a local write wins the merge");
     plan.dead += Number(!row.alive) - Number(wasDead);
     this.#putClock(plan, pending, packCell(plan, row), cell === null);
   }
@@ -436,7 +436,7 @@ class LocalCommit {
     if (hlc === null) {
       throw new OpError(
         "SQLITE_RANGE",
-        "a cell has the last stamp there is and cannot be written again",
+        "a cell has the highest possible stamp and cannot be written again",
       );
     }
     const version = this.#log.head + 1;
@@ -477,8 +477,8 @@ class LocalCommit {
     if (count > maxChunksPerVersion || payloads.some((bytes) => bytes.length > maxPayloadBytes)) {
       throw new OpError(
         "SQLITE_TOOBIG",
-        "a row or the whole transaction is too large to be sent",
-        "a row takes 64 MB at the most; cut it into several",
+        "a row or the transaction is too large to replicate",
+        "a row can be at most 64 MB; split the row or the transaction",
       );
     }
     const { actor, version, hlc } = origin;

@@ -326,7 +326,7 @@ function mayBeHalfDone({ statement }: Prepared, error: Error): boolean {
 }
 
 function ended(): OpError {
-  return new OpError("SQLITE_ABORT", "an earlier statement has rolled the transaction back");
+  return new OpError("SQLITE_ABORT", "an earlier statement rolled the transaction back");
 }
 
 interface Savepoint {

@@ -223,16 +223,16 @@ function falseCorruptionError(db: Db, error: unknown): OpError | null {
   if (quickCheck(db, 1).length > 0) return null;
   return new OpError(
     "SQLITE_ERROR",
-    "SQLite cannot run this statement because of a bug in SQLite: it reports damage, but the file is sound",
-    "write it in another way, such as one row a statement",
+    "SQLite cannot run this statement because of a bug in SQLite: it reports corruption, but the file is intact",
+    "rewrite the statement, for example with one row per statement",
   );
 }
 
 const lastKeyGiven: CommitOutcome = {
   type: "failed",
   code: "SQLITE_RANGE",
-  error: "a table with AUTOINCREMENT has a row with the last key that there is, and gives no other",
-  hint: "say which key the row is to have",
+  error: "a table with AUTOINCREMENT has reached the largest possible key",
+  hint: "give the row an explicit key",
 };
 
 /** Whether an AUTOINCREMENT sequence is exhausted, which SQLite reports as a full disk (sqlite.org/autoinc.html). */

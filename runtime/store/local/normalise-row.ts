@@ -56,7 +56,7 @@ function tableOf(engine: Engine, plan: TablePlan, { standsAside }: RowChange): R
 /** U+FFFD may stand for invalid UTF-8, so this checks the raw bytes. @throws OpError */
 function checkText(table: RowTable, plan: TablePlan, key: readonly Value[], i: number): void {
   const bytes = table.bytesOf(key, i);
-  assert(bytes !== null, "a row that was written is there");
+  assert(bytes !== null, "a written row exists");
   if (!isUtf8(bytes))
     throw notUtf8(`column ${plan.rules.dataColumns[i]?.name} of ${plan.schema.name}`);
 }

@@ -10,9 +10,9 @@ import type { SqlValue } from "../file/sql-value.ts";
 type Raw = readonly SqlValue[];
 
 export const asideRowsHint =
-  "rows that stand aside count too: SELECT * FROM patina_conflicts lists them";
+  "rows that stand aside are also checked: SELECT * FROM patina_conflicts lists them";
 const notReferred =
-  "the row referred to stands aside, and none can refer to it until it is in its table: SELECT * FROM patina_conflicts says why it is not";
+  "the referenced row stands aside and cannot be referenced until it is back in its table: SELECT * FROM patina_conflicts shows why";
 
 /** @param mark changes captured since then are rolled back, but not truncated yet. */
 export function referenceHint(

@@ -153,8 +153,8 @@ export class UserStatements {
       this.#db.prepare(written);
       throw new OpError(
         "SQLITE_ERROR",
-        "the keys of these rows cannot be chosen here",
-        "give each row its key, such as a random number below 2^53",
+        "could not generate keys for these rows",
+        "give each row an explicit key, such as a random number below 2^53",
       );
     }
   }

@@ -137,7 +137,7 @@ export class ActorTable {
   }
 
   #add(log: ActorLog): ActorLog {
-    assert(this.#byNumber[log.n] === undefined, "authors have numbers of their own");
+    assert(this.#byNumber[log.n] === undefined, "actor numbers are unique");
     if (!log.stored) this.allStored = false;
     this.#byId.set(log.actor, log);
     this.#byNumber[log.n] = log;
@@ -177,7 +177,7 @@ export function loadActors(statements: StatementCache, actors: ActorTable): void
   type ActorRow = [number, ActorId, Uint8Array, number | null];
   for (const [n, actor, held, sum] of rows.raw().all() as ActorRow[]) {
     if (!isHexId(actor) || (sum !== null && sum !== sumOfHeld(actor, held))) {
-      throw new CorruptionError(`what is held of author ${n} is damaged`);
+      throw new CorruptionError(`the record of held versions of actor ${n} is damaged`);
     }
     actors.load(n, actor, held);
   }

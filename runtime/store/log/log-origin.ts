@@ -131,7 +131,7 @@ export class Origins {
       return this.add(id, this.#actors.idOf(actor), { ms, counter }, version);
     }
     const row = this.#select.get(id) as [number, number, number, number] | undefined;
-    assert(row !== undefined, `log row ${id} is there as long as a clock points to it`);
+    assert(row !== undefined, `log row ${id} exists as long as a clock points to it`);
     const [actor, ms, counter, version] = row;
     return this.add(id, this.#actors.idOf(actor), { ms, counter }, version);
   }

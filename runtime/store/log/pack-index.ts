@@ -116,7 +116,7 @@ export class PackIndex {
   add(head: PackEntry): void {
     head.asked = ++this.#now;
     const at = this.#indexAfter(head.first);
-    assert(this.#heads[at - 1]?.first !== head.first, "a head is kept once");
+    assert(this.#heads[at - 1]?.first !== head.first, "a pack's head is cached once");
     this.#heads.splice(at, 0, head);
     this.#bytes += head.bytes;
     if (this.#bytes > this.#mostBytes) this.#dropHalf();

@@ -120,7 +120,7 @@ export class PackedLog {
       let next = i + 1;
       while (next < to && this.#waiting.idOf(next) === first + next - i) next++;
       const { changes } = remove.run(first, first + next - i - 1);
-      assert(changes === next - i, "what is packed stands in the log");
+      assert(changes === next - i, "a version being packed is in the log");
       i = next;
     }
   }
@@ -160,7 +160,7 @@ export class PackedLog {
     const content = this.#contentIn(head);
     const end = at + size;
     if (end + sealSize > content.length) {
-      throw new InconsistencyError(`the content of ${nameOfPack(head.first)} is cut short`);
+      throw new InconsistencyError(`the content of ${nameOfPack(head.first)} is truncated`);
     }
     return {
       payload: content.slice(at, end),
@@ -236,7 +236,7 @@ export class PackedLog {
   /** The log ids in the pack that begins with log row `first`, read from the file. @throws CorruptionError */
   idsIn(first: number): readonly number[] {
     const row = this.#rowAt(first);
-    assert(row?.[0] === first, "a pack is asked for by its first log row");
+    assert(row?.[0] === first, "a pack is requested by its first log row");
     const ids: number[] = [];
     const reader = new HeadReader(row[2], nameOfPack(first));
     while (reader.next()) ids.push(reader.id);
@@ -367,5 +367,5 @@ export class PackedLog {
 
 /** For messages. */
 function nameOfPack(first: number): string {
-  return `the versions packed from log row ${first} on`;
+  return `the versions packed from log row ${first} onward`;
 }

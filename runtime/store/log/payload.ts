@@ -124,7 +124,7 @@ function crcOf(head: ChunkHead | null, bytes: Uint8Array, how: number): number {
 
 function putNumber(at: number, number: number): void {
   // A NULL would be written as 0.
-  if (typeof number !== "number") throw new TypeError("a number became something else");
+  if (typeof number !== "number") throw new TypeError("a number was decoded as another type");
   copiedView.setFloat64(at, number, true);
 }
 

@@ -94,7 +94,7 @@ export class RefCounts {
     }
     const at = id % idsPerBlock;
     const code = Math.max(1, this.#codes[at] as number) + pieces;
-    assert(code >= 1, "no more pieces of a version go than there were");
+    assert(code >= 1, "a reference count does not become negative");
     this.#codes[at] = code;
   }
 
@@ -112,7 +112,7 @@ export class RefCounts {
       places[i] = Math.floor((this.#changedIds[i] as number) / idsPerBlock) * count + i;
     }
     places.sort();
-    assert(count === 0 || Number.isSafeInteger(places[count - 1]), "a place is a safe integer");
+    assert(count === 0 || Number.isSafeInteger(places[count - 1]), "a position is a safe integer");
     return places;
   }
 
@@ -239,7 +239,7 @@ function decodeBlock(bytes: Uint8Array, codes = new Float64Array(idsPerBlock)): 
   const size = (bytes.length - 1) / width;
   const known: readonly number[] = widths;
   if (!known.includes(width) || !Number.isInteger(size) || size > idsPerBlock) {
-    throw new CorruptionError("a list of what stems from versions is damaged");
+    throw new CorruptionError("a list of reference counts is damaged");
   }
   if (width === 1) for (let i = 0; i < size; i++) codes[i] = bytes[1 + i] as number;
   else decodeWide(bytes, codes, width);

@@ -141,7 +141,10 @@ export class VersionLog {
 
   /** Writes a row with only a stamp, from which `live` pieces of state stem that came by repair. */
   appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
-    assert(origin.version === 0 && live > 0, "a stamp alone is of no version, and is needed");
+    assert(
+      origin.version === 0 && live > 0,
+      "a stamp-only log row has no version and is referenced",
+    );
     this.#statements
       .get("INSERT INTO patina_log VALUES (?, ?, 0, ?, ?, 0, ?, 0, NULL, NULL, NULL)")
       .run(origin.id, log.n, origin.hlc.ms, origin.hlc.counter, live);
@@ -226,7 +229,7 @@ export class VersionLog {
       packed?.id === last ? null : this.#highestRow((packed?.id ?? first - 1) + 1, last);
     const best = found ?? (packed === null ? null : loggedOf(packed));
     if (best !== null && best.version !== version + best.id - id) {
-      throw new InconsistencyError(`log row ${best.id} is not the version that it was given for`);
+      throw new InconsistencyError(`log row ${best.id} does not hold the expected version`);
     }
     return best;
   }
@@ -274,7 +277,7 @@ export class VersionLog {
             .raw()
             .get(id * chunkStride + index);
     if (row === undefined) {
-      throw new InconsistencyError(`chunk ${index} of log row ${id} is not there`);
+      throw new InconsistencyError(`chunk ${index} of log row ${id} is missing`);
     }
     const [sum, bytes, seal] = row as [number, Uint8Array, Uint8Array | null];
     const head = { author, version, index, count, ...hlc, seal };

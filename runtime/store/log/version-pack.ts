@@ -66,7 +66,7 @@ export class HeadWriter {
     size: number,
     sealSize: number,
   ): void {
-    assert(id > this.#id && at >= this.#end, "versions of a pack lie in order");
+    assert(id > this.#id && at >= this.#end, "the versions of a pack are in order");
     const step = id - this.#id;
     const inStep = actor === this.#actor && version === this.#version + step;
     const gap = at - this.#end;

@@ -94,7 +94,7 @@ class Receiving {
       return;
     }
     if (index >= count || count < 1 || count > maxChunksPerVersion) {
-      this.#reject(chunk, "chunk index past its count");
+      this.#reject(chunk, "chunk index out of range");
       return;
     }
     if (count === 1 && !log.partials.has(version)) {

@@ -53,7 +53,7 @@ export class RowPlaces {
 
   constructor(engine: Engine, plan: TablePlan, known: KnownRows) {
     const rows = engine.rows(plan);
-    assert(rows.aside !== null, "the table has a place aside");
+    assert(rows.aside !== null, "the table has an aside table");
     this.#engine = engine;
     this.#plan = plan;
     this.#rows = rows;
@@ -310,7 +310,7 @@ export class RowPlaces {
     const known = this.#known(rowKey);
     if (known !== null) return known;
     const [cell] = readClocks(this.#engine.statements, plan, [rowKey], [key]);
-    assert(cell !== null && cell !== undefined, "a row that stands somewhere has a clock");
+    assert(cell !== null && cell !== undefined, "a stored row has a clock");
     const row = new Row(plan.rules, keyText, key);
     unpackCell(plan, cell, row, this.#engine.origins);
     const [stored] = this.#rows.read([key]);

@@ -74,7 +74,7 @@ export class CopyWriter {
 
   #tick(overwritten: Hlc | null): Hlc {
     const stamp = this.#engine.clock.tick(this.#wallMs, overwritten);
-    assert(stamp !== null, "there is a stamp left for a change of the schema");
+    assert(stamp !== null, "a stamp is available for the schema change");
     return stamp;
   }
 

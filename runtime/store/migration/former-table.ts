@@ -298,7 +298,8 @@ function numberOf(db: Db, change: string, id: string): number | null {
 
 function rulesOf(sql: string): TableRules {
   const parsed = parseSchema([sql]);
-  if (!parsed.ok) throw new Error(`a former table is stored as what it cannot be: ${parsed.error}`);
+  if (!parsed.ok)
+    throw new Error(`could not parse the stored definition of a former table: ${parsed.error}`);
   const rules = new TableRules(parsed.tables[0] as TableSchema);
   rules.isCommon = true;
   return rules;

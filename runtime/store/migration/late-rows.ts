@@ -155,7 +155,7 @@ export class LateRows {
         for (const { n } of taken) remove.run(n);
       });
       this.#messages.push(
-        `${first.id}: sent ${countRows(taken.length)} to the node on which it began anew, written here before that was known`,
+        `${first.id}: sent ${countRows(taken.length)} written here under the old primary key to the node that changed the key`,
       );
     }
   }
@@ -221,9 +221,11 @@ export class LateRows {
       for (const row of merged) if (!left.has(row)) row.keep();
     });
     const lacking =
-      left.size === 0 ? "" : `; ${left.size} left out, as the new key is NULL or taken`;
+      left.size === 0
+        ? ""
+        : `; ${left.size} left out because the new key is NULL or already in use`;
     this.#messages.push(
-      `${target.plan.schema.name}: took over ${countRows(merged.length - left.size)} that another node had written before it heard of the change${lacking}`,
+      `${target.plan.schema.name}: adopted ${countRows(merged.length - left.size)} that another node had written before it received the change${lacking}`,
     );
   }
 
@@ -240,7 +242,7 @@ export class LateRows {
     for (const { name, place } of waitingRows(this.#engine))
       counts.set(name, (counts.get(name) ?? 0) + place);
     return [...counts].map(([table, count]) => {
-      return `${table}: ${countRows(count)} written before its new key was known everywhere, to be taken over by the node on which that was applied; if that node or its database is gone for good, run patina schema adopt`;
+      return `${table}: ${countRows(count)} written under the old primary key, waiting to be adopted by the node that changed the key; if that node or its database is permanently lost, run patina schema adopt`;
     });
   }
 

@@ -231,7 +231,7 @@ function keepBirths({ db, lastId }: Engine, from: string, to: string): void {
   const { sql } = read.get(to) as { readonly sql: string };
   const parsed = parseSchema([sql]);
   const schema = parsed.ok ? (parsed.tables[0] as TableSchema) : null;
-  if (schema === null) throw new Error(`table ${to} is stored as what it cannot be`);
+  if (schema === null) throw new Error(`could not parse the stored definition of table ${to}`);
   const left = new Set(schema.columns.map(idOf));
   const births = [...parseBirths(before.since)]
     .filter(([id]) => left.has(id))

@@ -111,7 +111,7 @@ export function filledData(db: Db, { table, column, count, value }: MadeUp): Des
   const what =
     value === undefined
       ? "its DEFAULT, evaluated now"
-      : `${shown(db, value)}, as it is NOT NULL without a DEFAULT`;
+      : `${shown(db, value)}, because it is NOT NULL without a DEFAULT`;
   const text = `column ${table}.${column}: ${counted(count, "row")} filled with ${what}`;
   return { kind: "filled", table, column, count, text };
 }

@@ -75,7 +75,7 @@ export function changeChecks(db: Db, table: string, { dropped, added }: Checks):
       const at = definitions.findIndex((one) => one.text === text);
       const [before, gone] = [definitions[at - 1], definitions[at]];
       if (before === undefined || gone === undefined)
-        throw new Error(`«${text}» of ${table} is in the database's schema`);
+        throw new Error(`«${text}» was not found in the stored definition of ${table}`);
       next = next.slice(0, before.at + before.sql.length) + next.slice(gone.at + gone.sql.length);
     }
     const last = definitionsIn(next).at(-1);
@@ -118,7 +118,8 @@ function rewrite(db: Db, table: string, edit: (sql: string) => string): void {
 /** The folded name of the column being defined. */
 function nameIn(definition: string): string {
   const [first] = tokenize(definition);
-  if (first?.kind !== "name" && first?.kind !== "string") throw new Error("a column has a name");
+  if (first?.kind !== "name" && first?.kind !== "string")
+    throw new Error("a column definition has no name");
   return foldCase(first.name);
 }
 

@@ -40,7 +40,7 @@ export class TableAlterer {
     const now = splitSchema([{ name: "stored", text: stored.sql }]);
     const before = now.ok ? now.objects[0] : undefined;
     if (before === undefined)
-      throw new Error(`table ${stored.name} is stored as what it cannot be`);
+      throw new Error(`could not parse the stored definition of table ${stored.name}`);
     const diff = tableDiff(before, object);
     if (diff.type === "refused") refuseObject(object, whyIn(object, diff.why));
     const { added, dropped } = diff.checks;
@@ -85,7 +85,7 @@ export class TableAlterer {
       );
       attempt(object, () => {
         if (broken.get() !== undefined)
-          throw new Error(`a row breaks CHECK (${sql}); correct it first`);
+          throw new Error(`an existing row violates CHECK (${sql}); correct it first`);
       });
     }
   }
@@ -117,7 +117,7 @@ export class TableAlterer {
         const loosened = next === null && defaultIn(was) === undefined && sameDefault;
         const mend = loosened
           ? `write DEFAULT ${literal(this.#engine.db, value)} where NOT NULL was`
-          : "put it back and give the value in the INSERT, or add a column of another name";
+          : "restore the DEFAULT and give the value in the INSERT, or add a column with another name";
         refuseObject(object, why.replace(/in place; .*$/s, `in place; ${mend}`));
       }
       const isOld = (plan.births.get(idOfColumn(plan.schema, column))?.since ?? 0) === 0;
@@ -161,7 +161,9 @@ export class TableAlterer {
 
 /** A replicated table could be rewritten instead. */
 function whyIn({ local }: SchemaObject, why: string): string {
-  return local ? why.replace(" in place;", " in place, and a local table is not rewritten;") : why;
+  return local
+    ? why.replace(" in place;", " in place, and local tables are never rewritten;")
+    : why;
 }
 
 function idOfColumn({ columns }: TableSchema, name: string): string {

@@ -252,8 +252,8 @@ class Applying {
       if (!isAboutRow(error)) throw error;
       const { source, line } = object;
       const key = keyOfUnfit(db, object, schema);
-      const row = key === null ? "some row" : `the row with the key ${key}`;
-      const why = `${(error as Error).message} in ${row}; mend it, or leave such rows out of the index with WHERE`;
+      const row = key === null ? "some row" : `the row with key ${key}`;
+      const why = `${(error as Error).message} in ${row}; correct the row, or exclude such rows from the index with WHERE`;
       unfit(new SchemaRefusedError({ source, line, why: withObjectName(object, why) }));
       return false;
     }
@@ -320,7 +320,7 @@ class Applying {
       if (schema.columns.length > maxColumns) {
         refuseObject(
           object,
-          `table ${object.name} has more than ${maxColumns} columns; cut it into two`,
+          `table ${object.name} has more than ${maxColumns} columns; split it into two`,
         );
       }
       schemas.set(schema.name, schema);
@@ -352,12 +352,15 @@ class Applying {
         });
       }
       if (stored.kind === "virtual" && object.sql !== stored.sql) {
-        const why = `virtual table ${stored.name} holds rows and stays as it was; take another name`;
+        const why = `virtual table ${stored.name} contains rows and cannot be changed; use another name`;
         refuseObject(object, why);
       }
       if (object.kind !== stored.kind || object.local !== (stored.local === 1)) {
         const was = stored.local === 1 ? "local" : "replicated";
-        refuseObject(object, `table ${stored.name} was ${was} and stays so; take another name`);
+        refuseObject(
+          object,
+          `table ${stored.name} was ${was} and this cannot be changed; use another name`,
+        );
       }
     }
     for (const object of this.#objects) {

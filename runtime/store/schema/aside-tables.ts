@@ -105,7 +105,7 @@ export function leaveEntangledRowids(engine: Engine, schemas: readonly TableSche
 export function makeAside(engine: Engine, table: string): void {
   const schemas = [...engine.plans.values()].map(({ schema }) => schema);
   const schema = schemas.find(({ name }) => name === table);
-  assert(schema !== undefined, "a table of the schema gets a place aside");
+  assert(schema !== undefined, "a table in the schema has an aside table");
   leaveRowids(engine, schema);
   keepAside(engine.db, schema, uniqueIndexesOf(engine.db, schema));
   makeConflictsView(engine.db, schemas);

@@ -182,7 +182,7 @@ function differences(
     const what = `${kind} ${name}`;
     if (theirs === undefined) {
       const isGone = cluster.known.has(keyOf(object, ids));
-      if (isGone) found.push({ what: `${what} is gone from the cluster`, asks: true });
+      if (isGone) found.push({ what: `${what} no longer exists in the cluster`, asks: true });
     } else if (theirs.name !== name) {
       found.push({ what: `${what} is called ${theirs.name} in the cluster`, asks: true });
     } else if (kind === "table") found.push(...tableDifferences(name, theirs.sql, sql));
@@ -211,7 +211,7 @@ function tableDifferences(table: string, cluster: string, file: string): SchemaD
   const found: SchemaDifference[] = [];
   if (isRegional !== inFiles) {
     const where = isRegional === true ? "the cluster" : "the files";
-    found.push({ what: `table ${table} is regional in ${where} alone`, asks: true });
+    found.push({ what: `table ${table} is regional only in ${where}`, asks: true });
   }
   const renamed = new Map<string, string>(
     [...theirs.values()].flatMap(({ column, was }) => {
@@ -225,7 +225,7 @@ function tableDifferences(table: string, cluster: string, file: string): SchemaD
       theirs.delete(`column ${foldCase(name)}`);
       found.push({ what: `${told(part)} is called ${name} in the cluster`, asks: true });
     } else if (other === undefined) {
-      found.push({ what: `${told(part)} is in the files alone`, asks: true });
+      found.push({ what: `${told(part)} is only in the files`, asks: true });
     } else if (oneLine(other.sql) !== oneLine(part.sql)) {
       const what = `${told(part)} is «${oneLine(other.sql)}» in the cluster and «${oneLine(part.sql)}» in the files`;
       found.push({ what, asks: true });

@@ -22,7 +22,7 @@ export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[
       const { name, source, line } = object;
       const reason = whyNoRow(db, name);
       if (reason === null) return [];
-      return [{ source, line, why: `table ${name} can take no row: ${reason}` }];
+      return [{ source, line, why: `table ${name} cannot accept any rows: ${reason}` }];
     });
   } catch (error) {
     // This is only a warning and must not block startup: what an older SQLite accepted may fail to be created now.
@@ -47,9 +47,9 @@ function whyNoRow(db: Database.Database, table: string): string | null {
 export function whyDead(message: string): string | null {
   const missing = /^no such table: main\.(.+)$/s.exec(message)?.[1];
   if (missing !== undefined) {
-    return `its foreign key refers to ${missing}, which is no table of the schema; add that table, or leave the foreign key out`;
+    return `its foreign key refers to ${missing}, which is not a table in the schema; add that table, or remove the foreign key`;
   }
   const parent = /^foreign key mismatch - ".*" referencing "(.+)"$/s.exec(message)?.[1];
   if (parent === undefined) return null;
-  return `its foreign key refers to columns of ${parent} that are neither its primary key nor UNIQUE; make a UNIQUE index on them, or leave the foreign key out`;
+  return `its foreign key refers to columns of ${parent} that are neither its primary key nor UNIQUE; create a UNIQUE index on them, or remove the foreign key`;
 }

@@ -80,7 +80,7 @@ export function whyNoExpression(table: TableSchema, column: ColumnSchema): strin
   if (column.defaultExpression === undefined) return null;
   const worked = evaluate(column.defaultExpression);
   if (worked instanceof Error) {
-    return `column ${column.name} of ${table.name}: ${worked.message}: mend its DEFAULT`;
+    return `column ${column.name} of ${table.name}: ${worked.message}: correct its DEFAULT`;
   }
   return whyNot(table, column, worked.value);
 }

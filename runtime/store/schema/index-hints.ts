@@ -5,11 +5,11 @@ import type { Token } from "../../../core/crdt/sql-tokens.ts";
 const hints: readonly (readonly [RegExp, string])[] = [
   [
     /^non-deterministic /,
-    "an index keeps what stays the same; leave that out of it, and ask for it in the query",
+    "an index can only use deterministic expressions; move this one to the query",
   ],
   [
     /^subqueries prohibited /,
-    "an index sees one row alone; keep what it looks up in a column of the table, and index that",
+    "an index can only use the columns of its own row; store the value in a column of the table and index that column",
   ],
 ];
 
@@ -43,8 +43,8 @@ export function asksForTime(kind: "index" | "table", tokens: readonly Token[]): 
     const name = timeAsked(tokens.slice(at, endOfParentheses(tokens, at)));
     if (name === null) continue;
     return isCheck
-      ? `non-deterministic use of ${name}() in a CHECK constraint: what is checked stays the same; compare with the time in a trigger, BEFORE INSERT`
-      : `non-deterministic use of ${name}() in a generated column: it is worked out of its row alone; ask for the time in the query`;
+      ? `non-deterministic use of ${name}() in a CHECK constraint: compare with the current time in a BEFORE INSERT trigger instead`
+      : `non-deterministic use of ${name}() in a generated column: use the current time in the query instead`;
   }
   return null;
 }

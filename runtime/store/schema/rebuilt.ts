@@ -112,7 +112,7 @@ export function refuseRebuild(
   };
   if (from.regional === true) {
     refuse(
-      "its key and the way it merges stay, as each region has rows of its own; make a table of another name, and copy the rows in each region",
+      "the primary key and merge policies of a regional table cannot be changed; create a table with another name, and copy the rows in each region",
     );
   }
   const known = new Map(from.columns.map((column) => [idOf(column), column]));
@@ -124,18 +124,18 @@ export function refuseRebuild(
   });
   if (to.strict && isOther) {
     refuse(
-      "change the primary key by itself, and types of a STRICT table with another patina schema apply",
+      "change the primary key and the column types of a STRICT table in separate runs of patina schema apply",
     );
   }
   const fresh = keysOf(to).find((column) => !known.has(idOf(column)));
   if (fresh !== undefined) {
     refuse(
-      `column ${fresh.name} is new, and rows that are there need a key; add it, fill it, and make it the key then`,
+      `column ${fresh.name} is new, so existing rows would have no key; add it and fill it first, then make it the key`,
     );
   }
   const aside = asideNameOf(from.name);
   if (isTable(db, aside) && db.prepare(`SELECT 1 FROM ${quoteName(aside)} LIMIT 1`).get()) {
-    refuse("some rows stand aside; settle them first (SELECT * FROM patina_conflicts)");
+    refuse("some rows stand aside; resolve their conflicts first (SELECT * FROM patina_conflicts)");
   }
   refuseKeys(engine, from, to, refuse);
 }
@@ -178,7 +178,7 @@ function refuseKeys(
     const [fault, query] = faults
       .map(([what, where]) => [what, `SELECT * FROM ${table} ${where}`] as const)
       .find(([, select]) => db.prepare(`${select} LIMIT 1`).get() !== undefined) ?? [
-      "does not tell its rows apart",
+      "is not unique",
       `SELECT ${list}, count(*) FROM ${table} GROUP BY ${stored} HAVING count(*) > 1`,
     ];
     const key = keys.map(({ name }) => name).join(", ");

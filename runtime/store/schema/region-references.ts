@@ -24,14 +24,14 @@ export function brokenByRegions(
     for (const { table: to, on_update, on_delete } of references.all(table) as Reference[]) {
       if (!regional.has(foldCase(to)) || regional.get(foldCase(to)) === isRegional) continue;
       if (isRegional !== true) {
-        const why = `all nodes have its rows, and ${to} is regional; leave the foreign key out, or make ${table} regional too`;
+        const why = `the table is on all nodes, but ${to} is regional; remove the foreign key, or make ${table} regional too`;
         return { table, why };
       }
       const acts = [on_update, on_delete].find(
         (what) => what !== "NO ACTION" && what !== "RESTRICT",
       );
       if (acts === undefined) continue;
-      const why = `${acts} would reach the rows of one region alone when ${to} changes; leave it out, and delete them in each region`;
+      const why = `${acts} would affect only one region's rows when ${to} changes; remove it, and delete the rows in each region`;
       return { table, why };
     }
   }

@@ -69,7 +69,7 @@ function asRefusal(
   if (code !== "SQLITE_ERROR") return error;
   // SQLite 3.54 misses the INTEGER PRIMARY KEY in a UNIQUE constraint of such a table.
   const hint = /\bROWID\b/i.test(options)
-    ? "; if a UNIQUE constraint names the key, leave that constraint out first, in a change of its own"
+    ? "; if a UNIQUE constraint includes the key, remove that constraint first, in a separate change"
     : "";
   const { source = "schema", line = 1 } = next.find((object) => object.name === name) ?? {};
   const why = `SQLite cannot rename the columns of ${name} (${message})${hint}`;

@@ -24,9 +24,10 @@ export interface Checks {
 }
 
 /** Advice for a change that is refused. */
-const otherwise = "put it back, or add a column of another name and copy the values with an UPDATE";
+const otherwise =
+  "restore the definition, or add a column with another name and copy the values with an UPDATE";
 
-const uniqueOtherwise = "leave it out, and write CREATE UNIQUE INDEX";
+const uniqueOtherwise = "remove it, and use CREATE UNIQUE INDEX";
 
 function isUnique(definition: string): boolean {
   return / UNIQUE\b/i.test(` ${definition}`);
@@ -76,7 +77,7 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
     const twin = added[at];
     const why =
       twin === undefined
-        ? `${what} of ${next.name} is gone from the schema; put it back`
+        ? `${what} of ${next.name} is missing from the schema; put it back`
         : `${what} of ${next.name} was «${gone.text}» and cannot become «${twin.text}» in place; ${isUnique(twin.text) && !isUnique(gone.text) ? uniqueOtherwise : otherwise}`;
     if (column === null || twin === undefined || essenceOf(gone.sql) !== essenceOf(twin.sql)) {
       return { type: "refused", why };
@@ -87,7 +88,7 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
   const checks = added.filter(({ column, sql }) => column === null && isCheck(sql));
   const constraint = added.find((one) => one.column === null && !checks.includes(one));
   if (constraint !== undefined) {
-    const why = `table ${next.name} exists without «${constraint.text}», which cannot be added in place; ${isUnique(constraint.text) ? uniqueOtherwise : "leave it out, or make a new table and copy the rows"}`;
+    const why = `table ${next.name} exists without «${constraint.text}», which cannot be added in place; ${isUnique(constraint.text) ? uniqueOtherwise : "remove it, or create a new table and copy the rows"}`;
     return { type: "refused", why };
   }
   return {

@@ -39,7 +39,9 @@ export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TableP
     .map((stored) => {
       const parsed = parseSchema([stored.sql]);
       if (!parsed.ok)
-        throw new Error(`table ${stored.name} is stored as what it cannot be: ${parsed.error}`);
+        throw new Error(
+          `could not parse the stored definition of table ${stored.name}: ${parsed.error}`,
+        );
       const schema = withConstants(parsed.tables[0] as TableSchema);
       const births = parseBirths(stored.since);
       const plan = new TablePlan(

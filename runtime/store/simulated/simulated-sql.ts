@@ -55,14 +55,14 @@ export class SimulatedQueries {
 }
 
 function notReadonly(): OpError {
-  return new OpError("NOT_READONLY", "the statement writes; a query only reads");
+  return new OpError("NOT_READONLY", "a query cannot modify the database");
 }
 
 /** @throws OpError */
 export function statementOf(given: unknown): SqlStatement {
   const statement = parseStatement(given);
   if (statement !== null) return statement;
-  throw new OpError("SQLITE_MISUSE", 'a statement is "SQL" or ["SQL", [parameters]]');
+  throw new OpError("SQLITE_MISUSE", 'a statement must be "SQL" or ["SQL", [parameters]]');
 }
 
 /** better-sqlite3 reports wrong parameters, and several statements in one text, without a code of SQLite's. */

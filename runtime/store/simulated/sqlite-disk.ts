@@ -87,7 +87,7 @@ export function sqliteStores(options: SqliteDiskOptions = {}, parent = tmpdir())
     name: "sqlite",
     disk: diskOf,
     copy: (node, of) => {
-      assert(of instanceof SqliteDisk, "disks of one run are of one kind");
+      assert(of instanceof SqliteDisk, "all disks of a run are of the same kind");
       const disk = diskOf(node);
       disk.imageOf(of);
       return disk;
@@ -282,7 +282,7 @@ export class SqliteDisk {
 
   open(opening: DiskOpening): OpenedDisk {
     const { schema, freshActor, freshNodeId, wallMs, region = "", name = "" } = opening;
-    assert(this.#store === null, "a disk is open once");
+    assert(this.#store === null, "a disk is not opened twice");
     this.#name = name;
     this.#region = region;
     const fresh = !this.#exists;
@@ -300,7 +300,10 @@ export class SqliteDisk {
 
   /** Replaces this disk's file with that of `image`, a copy of another disk. */
   adopt(image: object): void {
-    assert(this.#store === null && image instanceof SqliteDisk, "a closed disk takes an image");
+    assert(
+      this.#store === null && image instanceof SqliteDisk,
+      "an image is taken of a closed disk",
+    );
     this.#aside = { path: this.#path, schema: this.#schema };
     this.#generation++;
     copyFileSync(image.#path, this.#path);
@@ -320,7 +323,7 @@ export class SqliteDisk {
 
   /** Makes this disk, which is new, an image of another. */
   imageOf(other: SqliteDisk): void {
-    assert(!this.#exists, "a new disk is made an image of another");
+    assert(!this.#exists, "only a new disk is initialized from an image");
     if (!other.#exists) return;
     other.#store?.checkpoint();
     other.#store?.file.checkpointWal({ maxBytes: 0 });

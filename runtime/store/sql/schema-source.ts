@@ -70,7 +70,10 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
         if (twin !== undefined && source.builtIn === true) continue;
         if (twin !== undefined) {
           const where = `${twin.source}:${twin.line}`;
-          return refused(object, `${object.kind} ${object.name} is there twice (also at ${where})`);
+          return refused(
+            object,
+            `${object.kind} ${object.name} is defined twice (also at ${where})`,
+          );
         }
         seen.set(folded, object);
         objects.push(object);
@@ -169,7 +172,7 @@ function refuseOddCharacters(token: Token): void {
   if (token.kind !== "name" || token.quote !== "") return;
   const odd = oddSignIn(token.name);
   if (odd === null) return;
-  const why = `${odd} is taken for a letter of the name ${token.name}; type it anew, or quote the name`;
+  const why = `${odd} is read as part of the name ${token.name}; retype it, or quote the name`;
   throw new SchemaError(why, token.at);
 }
 
@@ -201,27 +204,27 @@ function triggerWord(tokens: readonly Token[], at: number): boolean {
 
 /** Advice for pragmas that are common in schema files, by folded name. */
 const pragmas: Readonly<Record<string, string>> = {
-  foreign_keys: "foreign keys are always on; leave it out",
-  journal_mode: "the database is always in WAL mode; leave it out",
+  foreign_keys: "foreign keys are always on; remove the statement",
+  journal_mode: "the database is always in WAL mode; remove the statement",
   synchronous: "set db.synchronous in the node's configuration instead",
-  recursive_triggers: "docs/schema.md says how triggers fire; leave it out",
-  encoding: "texts are always UTF-8; leave it out",
+  recursive_triggers: "docs/schema.md describes how triggers fire; remove the statement",
+  encoding: "text is always UTF-8; remove the statement",
 };
 
 function pragmaAdvice(token: Token | undefined): string {
   const name = token?.kind === "name" ? foldCase(token.name) : "";
-  return ownValue(pragmas, name) ?? "a node sets what its database needs; leave it out";
+  return ownValue(pragmas, name) ?? "the node sets its own pragmas; remove the statement";
 }
 
 const mends: Readonly<Record<string, string>> = {
-  INSERT: "a schema file writes no rows; insert them through a node",
-  REPLACE: "a schema file writes no rows; insert them through a node",
-  UPDATE: "a schema file writes no rows; update them through a node",
-  DELETE: "a schema file writes no rows; delete them through a node",
-  DROP: "leave the statement out, and what it drops as well",
-  ALTER: "change the CREATE statement itself; an added column is found and added",
-  BEGIN: "all schema files are applied in one transaction anyway; leave it out",
-  COMMIT: "all schema files are applied in one transaction anyway; leave it out",
+  INSERT: "a schema file cannot write rows; insert them through a node",
+  REPLACE: "a schema file cannot write rows; insert them through a node",
+  UPDATE: "a schema file cannot write rows; update them through a node",
+  DELETE: "a schema file cannot write rows; delete them through a node",
+  DROP: "remove this statement and the CREATE statement of the object that it drops",
+  ALTER: "change the CREATE statement instead; new columns are detected and added",
+  BEGIN: "schema files are always applied in one transaction; remove the statement",
+  COMMIT: "schema files are always applied in one transaction; remove the statement",
 };
 
 /** @throws SchemaError */
@@ -234,12 +237,12 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
     const found = source.text.slice(first.at, (isPragma ? (words[1] as Token) : first).end);
     const mend =
       (verb === "PRAGMA" ? pragmaAdvice(words[1]) : mends[verb]) ??
-      "a schema file holds CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER alone";
+      "a schema file can contain only CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER";
     throw new SchemaError(`${found}: ${mend}`, first.at);
   }
   let at = 1;
   if (isWord(words[at], "TEMP") || isWord(words[at], "TEMPORARY")) {
-    throw new SchemaError("a schema file makes nothing temporary; leave out TEMP", first.at);
+    throw new SchemaError("a schema file cannot create temporary objects; remove TEMP", first.at);
   }
   const isVirtual = isWord(words[at], "VIRTUAL");
   if (isVirtual) at++;
@@ -256,11 +259,11 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
   if (isWord(words[at], "IF")) at += 3;
   const name = nameOf(words[at], first.at, `the ${kind}'s name`);
   if (isPunctuation(words[at + 1], ".")) {
-    throw new SchemaError(`${kind} ${name}: leave out the schema name before the dot`, first.at);
+    throw new SchemaError(`${kind} ${name}: remove the schema name before the dot`, first.at);
   }
   if (foldCase(name).startsWith(ownPrefix)) {
     throw new SchemaError(
-      `${kind} ${name}: names that begin with ${ownPrefix} are Patina's own; take another`,
+      `${kind} ${name}: names beginning with ${ownPrefix} are reserved for Patina; use another name`,
       first.at,
     );
   }
@@ -297,9 +300,9 @@ function refuseRegional(
   if (said === undefined) return;
   const why =
     kind !== "table"
-      ? "only a table can be regional; leave the comment out"
+      ? "only a table can be regional; remove the comment"
       : saysLocal(head)
-        ? "a table is local or regional, not both"
+        ? "a table cannot be both local and regional"
         : said.at < named.at
           ? `write CREATE TABLE ${name} /* patina: ${regionalWord} */ (…)`
           : null;
@@ -327,7 +330,7 @@ const modules = "fts5 fts4 fts3 rtree rtree_i32 geopoly fts5vocab fts4aux".split
 function refuseModule(words: readonly Token[], name: string): void {
   const module = moduleOf(words);
   if (module !== null && modules.includes(module)) return;
-  const why = `virtual table ${name}: there is no module ${module ?? "named"}; take one of ${modules.join(", ")}`;
+  const why = `virtual table ${name}: no such module: ${module ?? "(none given)"}; use one of ${modules.join(", ")}`;
   throw new SchemaError(why, (words[0] as Token).at);
 }
 
@@ -338,7 +341,7 @@ function refuseModule(words: readonly Token[], name: string): void {
 function refuseRollback(words: readonly Token[], what: string): void {
   const at = conflictClause(words, "ROLLBACK");
   if (at < 0) return;
-  const why = "ROLLBACK would end more than the statement; write ABORT";
+  const why = "ROLLBACK would abort more than the statement; use ABORT";
   throw new SchemaError(`${what}: ${why}`, (words[at] as Token).at);
 }
 
@@ -376,7 +379,7 @@ function refuseOwnNames(words: readonly Token[], kind: ObjectKind, name: string)
     const own = ownName(words, i);
     if (own === null || (kind === "view" && !isPunctuation(words[i + 1], "("))) continue;
     throw new SchemaError(
-      `${kind} ${name}: ${own} is Patina's own, as all names that begin with ${ownPrefix}; leave it out`,
+      `${kind} ${name}: cannot refer to ${own}; names beginning with ${ownPrefix} are reserved for Patina`,
       (words[i] as Token).at,
     );
   }
@@ -390,7 +393,8 @@ function kindOf(token: Token | undefined): ObjectKind | null {
 }
 
 function tableAfterOn(words: readonly Token[], from: number, at: number): string {
-  if (!isWord(words[from], "ON")) throw new SchemaError("an index says ON which table it is", at);
+  if (!isWord(words[from], "ON"))
+    throw new SchemaError("CREATE INDEX requires ON and a table name", at);
   return nameOf(words[from + 1], at, "the table's name");
 }
 

@@ -38,7 +38,7 @@ function conditional(object: SchemaObject, first: string): string {
   const { sql, tokens } = object;
   const base = (tokens[0] as Token).at;
   let on = tokens.findIndex((token) => isWord(token, "ON"));
-  if (on < 0) throw new SchemaError(`trigger ${object.name} says ON which table it is`, base);
+  if (on < 0) throw new SchemaError(`trigger ${object.name} requires ON and a table name`, base);
   on += 2;
   if (isPunctuation(tokens[on], ".")) on += 2;
   if (isWord(tokens[on], "FOR")) on += 3;

@@ -57,7 +57,7 @@ export class KeyRuns {
     this.#seed = seed;
     db.function("patina_next_key", { deterministic: false }, (table: unknown) => {
       const run = this.#runs.get(foldCase(String(table)));
-      assert(run !== undefined, "keys are looked for before they are asked for");
+      assert(run !== undefined, "keys are searched before the result is read");
       return BigInt(this.#next(run));
     });
   }

@@ -73,7 +73,7 @@ export class RowStore {
     const beside = this.asideCount > 0 ? (this.aside?.read([key])[0] ?? null) : null;
     if (beside !== null) return beside;
     const { table } = this.plan;
-    throw new InconsistencyError(`table ${table} has lost the row with key ${describeKey(key)}`);
+    throw new InconsistencyError(`table ${table} is missing the row with key ${describeKey(key)}`);
   }
 
   /** Records that a local transaction moved a row between the table and the aside table. */
@@ -93,7 +93,7 @@ export class RowStore {
    */
   putAside(row: NewRow, why: string | null, rival: readonly Value[] | null = null): void {
     const { aside, plan } = this;
-    assert(aside !== null, "a row stands aside where there is a place");
+    assert(aside !== null, "a table with a row aside has an aside table");
     aside.insert([row]);
     if (this.#changes.isOn) this.#changes.addKey(plan, row.key);
     this.asideCount++;
@@ -103,7 +103,7 @@ export class RowStore {
 
   takeAside(key: readonly Value[]): void {
     const { aside, plan } = this;
-    assert(aside !== null, "a row stands aside where there is a place");
+    assert(aside !== null, "a table with a row aside has an aside table");
     dropReason(this.#statements, plan, aside.name, plan.keyToSql(key));
     if (plan.worksOut) dropRival(this.#statements, plan, key);
     aside.remove(key);

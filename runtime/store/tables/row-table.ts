@@ -122,7 +122,7 @@ export class RowTable {
       .raw()
       .safeIntegers()
       .get(this.#keyParameters([key], 0, 1));
-    assert(Array.isArray(found), "the row was there a moment ago");
+    assert(Array.isArray(found), "the row just read still exists");
     return found.map(fromSqlExact);
   }
 
@@ -209,7 +209,7 @@ export class RowTable {
         this.#statements.get(this.#updateSql(columns, count)),
         parameters,
       );
-      assert(changes === count, "rows that are updated are there");
+      assert(changes === count, "updated rows exist");
       from += count;
     }
   }
@@ -260,7 +260,7 @@ export class RowTable {
     });
     const parameters = this.#keyParameters([key], 0, 1);
     const { changes } = this.#statements.get(sql).run([...parameters, ...parameters]);
-    assert(changes === 1, "a row whose key is rewritten is there");
+    assert(changes === 1, "a row whose key is rewritten exists");
   }
 
   remove(key: readonly Value[]): void {
@@ -284,7 +284,7 @@ export class RowTable {
             .get(`DELETE FROM ${this.name} WHERE ${keyNames[0]} BETWEEN ? AND ?`)
             .run(keys[from]?.[0], keys[to - 1]?.[0])
         : this.#removeEach(one, keys, from, to);
-      assert(changes === to - from, "rows that are deleted are there");
+      assert(changes === to - from, "deleted rows exist");
       from = to;
     }
   }

@@ -33,7 +33,7 @@ export class SearchTables {
       if (table !== undefined) return null;
       return `its content ${content} is no table of the schema; name one, or write triggers that fill ${object.name}`;
     }
-    return `what is written into it stays on this node; keep the rows in a table, and fill ${object.name} by triggers on that (docs/schema.md shows how), or write /* patina: local */ before USING`;
+    return `rows written to it would not be replicated; store the rows in a table and fill ${object.name} with triggers on that table (see docs/schema.md), or write /* patina: local */ before USING`;
   }
 
   /**

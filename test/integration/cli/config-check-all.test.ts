@@ -140,7 +140,7 @@ CREATE TABLE b (id INTEGER PRIMARY KEY, c INT REFERENCES c);
 `;
   const { status, stdout, stderr } = await run("config check", good, schema);
   expect([status, stdout]).toEqual([0, expect.stringMatching(/2 tables in the schema$/m)]);
-  expect(stderr).toMatch(/^schema\.sql:2: table b can take no row: .* refers to c,/);
+  expect(stderr).toMatch(/^schema\.sql:2: table b cannot accept any rows: .* refers to c,/);
   const asJson = await run("config check --json", good, schema);
   expect(JSON.parse(asJson.stdout)).toMatchObject({ ok: true, warnings: [stderr.trim()] });
 });

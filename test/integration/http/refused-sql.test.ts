@@ -192,7 +192,7 @@ describe("the statement to blame", () => {
       "INSERT INTO file VALUES (1, NULL)",
       {
         error: "no such table: main.kinds",
-        hint: "its foreign key refers to kinds, which is no table of the schema; add that table, or leave the foreign key out",
+        hint: "its foreign key refers to kinds, which is not a table in the schema; add that table, or remove the foreign key",
       },
     ],
   ])("%j is told by its number, whoever finds it wrong", async (statement, error) => {

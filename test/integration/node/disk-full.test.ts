@@ -88,11 +88,12 @@ test(
     expect(await write("before", 10)).toBe(200);
     disk.fill();
     expect(await write("large", 8 << 20)).toBe(507);
-    const why = /"why":"what clients write cannot be stored: [^"]*the disk is full; make room/;
+    const why =
+      /"why":"what clients write cannot be stored: [^"]*the disk is full; free some space/;
     expect(await get("/readyz")).toEqual([503, expect.stringMatching(why)]);
     expect(await get("/v1/health")).toEqual([
       503,
-      expect.stringMatching(/"store_failing":"[^"]*the disk is full; make room/),
+      expect.stringMatching(/"store_failing":"[^"]*the disk is full; free some space/),
     ]);
     expect((await get("/metrics"))[1]).toMatch(/^patina_ready 0$/m);
     expect(cluster.log(0)).toContain("a transaction of a client could not be stored");
@@ -126,7 +127,7 @@ test(
     expect(await backup()).toEqual([
       507,
       {
-        error: expect.stringMatching(/backup\.db: the disk is full; make room/),
+        error: expect.stringMatching(/backup\.db: the disk is full; .*free some space/),
         code: "disk_full",
         hint: expect.any(String),
         sqlite: "SQLITE_FULL",
@@ -160,7 +161,7 @@ test(
       patina(["restore", from, "--set", `db.path=${join(disk.path, "state.db")}`], { cwd: kept });
     const results = [await restore(file), await restore(kept)];
     expect(results.map(({ status }) => status)).toEqual([1, 1]);
-    expect(results[0]?.stderr).toMatch(/state\.db: the disk is full; free some space/);
+    expect(results[0]?.stderr).toMatch(/state\.db: the disk is full; .*free some space/);
     expect(results[1]?.stderr).toMatch(/needs another \d+ MB, but only 0 MB are free/);
     expect(readdirSync(disk.path).filter((name) => !name.endsWith(".partial"))).toEqual([]);
     const full = await cluster.start(0, ["--set", `backup.target=${disk.path}`]);

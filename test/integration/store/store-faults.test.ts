@@ -63,7 +63,7 @@ describe("a full disk", () => {
         history.take(store, step);
         step++;
       } catch (error) {
-        expect(String(error)).toMatch(/the disk is full; make room/);
+        expect(String(error)).toMatch(/the disk is full; free some space/);
         failures++;
         // The step itself may have been taken, and only the checkpoint behind it did not fit.
         if (step % 37 === 36 && stepsOf(store) > step) step++;
@@ -161,7 +161,7 @@ describe("a damaged file", () => {
       db.exec(`UPDATE patina_live SET counts = ${counts}`);
       db.close();
       const store = open();
-      expect(() => store.check()).toThrow(/a list of what stems from versions is damaged; stop/);
+      expect(() => store.check()).toThrow(/a list of reference counts is damaged; stop/);
       store.abandon();
     },
   );
@@ -195,7 +195,7 @@ describe("a file that cannot be used is refused in one line that says what to do
     db.pragma("user_version = 99");
     db.close();
     expect(message()).toMatch(
-      /was written by a newer Patina \(layout 99; this one knows \d+\); run that one/,
+      /was written by a newer Patina \(layout 99; this release supports up to \d+\); run the newer release/,
     );
   });
 
@@ -219,12 +219,12 @@ describe("a file that cannot be used is refused in one line that says what to do
     expect(message()).toMatch(/cannot be written|directory/);
     path = join(directory, "folder");
     mkdirSync(path);
-    expect(message()).toMatch(/is a folder; name a file in it$/);
+    expect(message()).toMatch(/is a folder; give the path of a file$/);
   });
 
   test("BK31: open in another store", () => {
     const store = open();
-    expect(message()).toMatch(/is open in another process; stop that one/);
+    expect(message()).toMatch(/is open in another process; stop that process/);
     store.close();
     expect(message()).toBe("opened");
   });

@@ -97,7 +97,7 @@ test.each([
   [ops(["update", "kv", { k: "a" }, { k: "b" }]), "workload[0].ops[0][3].k: unknown key"],
   [
     ops(["upsert", "kv", { k: "a", n: true }]),
-    "ops[0][2].n: a value is null, a number, a string or",
+    "ops[0][2].n: a value must be null, a number, a string or",
   ],
   [ops(["upsert", "kv", { k: "a", n: 1e300 }]), "for an integer this large"],
   [ops(["fill", "kv", 5, 2, { k: "$i" }]), "workload[0].ops[0][2]: 5 is after 2; swap them"],

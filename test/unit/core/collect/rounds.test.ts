@@ -75,7 +75,7 @@ describe("a round of collection", () => {
     cluster.run(2 * forgetAfterMs);
     cluster.handle(1, { type: "collect" });
     const seed = cluster.node(0).identity.address;
-    expect(whys(cluster, 1)).toEqual([expect.stringContaining(`it waits for ${seed}`)]);
+    expect(whys(cluster, 1)).toEqual([expect.stringContaining(`waiting for ${seed}`)]);
   });
 
   test("CT01: a member agrees once it holds what anybody held", () => {
@@ -328,7 +328,7 @@ describe("a round of collection", () => {
     cluster.handle(1, { type: "collect" });
     cluster.handle(0, { type: "collect" });
     cluster.run(1000);
-    expect(whys(cluster)).toEqual(["n1 refused: it forgets nothing"]);
+    expect(whys(cluster)).toEqual(["n1 refused: it has tombstone collection disabled"]);
   });
 
   test("CT09: a damaged order is refused", () => {
@@ -339,7 +339,7 @@ describe("a round of collection", () => {
     order[order.length - 1] = (order.at(-1) ?? 0) ^ 4;
     const from = cluster.node(0).identity.address;
     cluster.handle(1, { type: "message", from, plane: "sync", bytes: order });
-    expect(cluster.notices(1, "rejected").map(({ why }) => why)).toEqual(["damaged on its way"]);
+    expect(cluster.notices(1, "rejected").map(({ why }) => why)).toEqual(["damaged in transit"]);
   });
 });
 
@@ -422,7 +422,7 @@ describe("who missed a round", () => {
     cluster.run(forgetAfterMs);
     cluster.handle(0, { type: "collect" });
     cluster.run(1000);
-    expect(whys(cluster)).toEqual(["too few members are there"]);
+    expect(whys(cluster)).toEqual(["too few members are present"]);
   });
 
   test("CT04: none of its data is taken, and none of theirs comes to it", () => {

@@ -37,18 +37,21 @@ describe("merge policies", () => {
   test.each([
     [
       "c INTEGER COUNTER",
-      /^column c of t: a counter is NOT NULL and counts integers; write INTEGER COUNTER NOT NULL DEFAULT 0$/,
+      /^column c of t: a counter must be a NOT NULL integer; write INTEGER COUNTER NOT NULL DEFAULT 0$/,
     ],
-    ["c TEXT COUNTER NOT NULL", /counts integers/],
-    ["c REAL COUNTER NOT NULL", /counts integers/],
-    ["c INTEGER COUNTER NOT NULL DEFAULT 'x'", /column c of t counts integers: mend its DEFAULT/],
+    ["c TEXT COUNTER NOT NULL", /requires an integer|NOT NULL integer/],
+    ["c REAL COUNTER NOT NULL", /requires an integer|NOT NULL integer/],
+    [
+      "c INTEGER COUNTER NOT NULL DEFAULT 'x'",
+      /column c of t is a counter and requires an integer: correct its DEFAULT/,
+    ],
     [
       "c INTEGER /* patina: largest */",
-      /^column c of t: "patina: largest" is no merge policy; there are counter, max, min and lww$/,
+      /^column c of t: "patina: largest" is not a merge policy; use counter, max, min or lww$/,
     ],
     [
       "c INTEGER MAX /* patina: min */",
-      /^column c of t: its type says max and its comment says min$/,
+      /^column c of t: its type declares the merge policy max, but its comment declares min$/,
     ],
   ])("CR18: refused: %s", (definition, error) => {
     expect(errorOf(`CREATE TABLE t (k INTEGER PRIMARY KEY, ${definition})`)).toMatch(error);
@@ -91,31 +94,31 @@ describe("tables that cannot be replicated", () => {
   test.each([
     [
       "CREATE TABLE t (a INT)",
-      "table t has no primary key: rows are told apart by it on every node, so declare one",
+      "table t has no primary key: replication needs one to identify rows, so declare one",
     ],
     [
       "CREATE TABLE t (a INT NOT NULL, b TEXT NOT NULL, c TEXT, UNIQUE (a, c), CONSTRAINT once UNIQUE (b, A))",
-      "table t has no primary key: rows are told apart by it on every node, so declare one; write PRIMARY KEY in place of UNIQUE (b, A)",
+      "table t has no primary key: replication needs one to identify rows, so declare one; write PRIMARY KEY in place of UNIQUE (b, A)",
     ],
     [
       "CREATE TABLE t (a INT UNIQUE, b TEXT NOT NULL UNIQUE)",
-      "table t has no primary key: rows are told apart by it on every node, so declare one; b is UNIQUE: write PRIMARY KEY there",
+      "table t has no primary key: replication needs one to identify rows, so declare one; b is UNIQUE: write PRIMARY KEY there",
     ],
     [
       "CREATE TABLE t (a INT, b TEXT NOT NULL, c BLOB, PRIMARY KEY (a, b, c))",
-      "columns a, c of t: SQLite lets this primary key be NULL, many times over; add NOT NULL to each",
+      "columns a, c of t: SQLite would allow NULL in this primary key; add NOT NULL to each",
     ],
     [
       "CREATE TABLE t (k TEXT PRIMARY KEY)",
-      "column k of t: SQLite lets this primary key be NULL, many times over; add NOT NULL",
+      "column k of t: SQLite would allow NULL in this primary key; add NOT NULL",
     ],
     [
       "CREATE TABLE t (a TEXT NOT NULL, b TEXT, PRIMARY KEY (a, b))",
-      "column b of t: SQLite lets this primary key be NULL, many times over; add NOT NULL",
+      "column b of t: SQLite would allow NULL in this primary key; add NOT NULL",
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY DESC)",
-      "column k of t: SQLite lets this primary key be NULL, many times over; add NOT NULL",
+      "column k of t: SQLite would allow NULL in this primary key; add NOT NULL",
     ],
     [
       "CREATE TABLE t (k NOT NULL PRIMARY KEY)",
@@ -127,19 +130,19 @@ describe("tables that cannot be replicated", () => {
     ],
     [
       "CREATE TABLE t (k TEXT NOT NULL COLLATE NOCASE PRIMARY KEY)",
-      "column k of t: COLLATE NOCASE would make keys of different bytes equal; leave it out of the primary key",
+      "column k of t: COLLATE NOCASE would treat different keys as equal; remove it from the primary key",
     ],
     [
       "CREATE TABLE t (k TEXT NOT NULL, PRIMARY KEY (k COLLATE RTRIM))",
-      "column k of t: COLLATE RTRIM would make keys of different bytes equal; leave it out of the primary key",
+      "column k of t: COLLATE RTRIM would treat different keys as equal; remove it from the primary key",
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY AUTOINCREMENT)",
-      "column k of t: AUTOINCREMENT counts on one node only; leave it out, and keys that an INSERT leaves out are chosen so that no two nodes choose the same",
+      "column k of t: AUTOINCREMENT is not supported in a replicated table; remove it, and a key omitted from an INSERT is generated so that it is unique across nodes",
     ],
     [
       "CREATE TABLE t (k INTEGER COUNTER NOT NULL PRIMARY KEY)",
-      "column k of t: a primary key does not merge; leave out COUNTER",
+      "column k of t: a primary key cannot have a merge policy; remove COUNTER",
     ],
     [
       "CREATE TABLE t (a INT PRIMARY KEY, b INT PRIMARY KEY)",
@@ -151,45 +154,45 @@ describe("tables that cannot be replicated", () => {
     ],
     [
       "CREATE TABLE t (a INT, PRIMARY KEY (b))",
-      "the primary key of t names b, which is no stored column",
+      "the primary key of t names b, which is not a stored column",
     ],
     ["CREATE TABLE t (a INT NOT NULL, PRIMARY KEY (a, A))", "the primary key of t names A twice"],
-    ["CREATE TABLE t (k INTEGER PRIMARY KEY, a INT, A INT)", "column A of t is there twice"],
+    ["CREATE TABLE t (k INTEGER PRIMARY KEY, a INT, A INT)", "column A of t is defined twice"],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY); CREATE TABLE T (k INTEGER PRIMARY KEY)",
-      "table T is there twice",
+      "table T is defined twice",
     ],
     [
       "CREATE TABLE sqlite_t (k INTEGER PRIMARY KEY)",
-      "table sqlite_t: names that begin with sqlite_ are SQLite's own",
+      "table sqlite_t: names beginning with sqlite_ are reserved for SQLite",
     ],
     [
       "CREATE TEMP TABLE t (k INTEGER PRIMARY KEY)",
-      "a temporary table cannot be replicated: leave out TEMP",
+      "a temporary table cannot be replicated: remove TEMP",
     ],
     ["CREATE VIRTUAL TABLE t USING fts5(x)", "a virtual table cannot be replicated"],
     ["CREATE TABLE t AS SELECT 1", "table t: list the columns instead of AS SELECT"],
     [
       "CREATE TABLE main.t (k INTEGER PRIMARY KEY)",
-      "table main: leave out the schema name before the dot",
+      "table main: remove the schema name before the dot",
     ],
     [
       "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY ON CONFLICT REPLACE)",
-      "k: leave out ON CONFLICT REPLACE; say OR REPLACE where you write",
+      "k: ON CONFLICT REPLACE is not supported in the schema; use OR REPLACE in the INSERT or UPDATE instead",
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY, v VARCHAR(5)) STRICT",
-      "column v of t: a STRICT table knows INT, INTEGER, REAL, TEXT, BLOB and ANY, not VARCHAR(5)",
+      "column v of t: a STRICT table allows INT, INTEGER, REAL, TEXT, BLOB and ANY, not VARCHAR(5)",
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY, v) STRICT",
-      "column v of t: a STRICT table knows INT, INTEGER, REAL, TEXT, BLOB and ANY, not a missing type",
+      "column v of t: a STRICT table allows INT, INTEGER, REAL, TEXT, BLOB and ANY, not a missing type",
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY, v INT DEFAULT 'x') STRICT",
-      "column v of the STRICT table t holds integer, not text: mend its DEFAULT",
+      "column v of the STRICT table t requires integer, not text: correct its DEFAULT",
     ],
-    ['CREATE TABLE "" (k INTEGER PRIMARY KEY)', "table : a name is not empty"],
+    ['CREATE TABLE "" (k INTEGER PRIMARY KEY)', "table : the name must not be empty"],
     ["CREATE INDEX i ON t (a)", "expected CREATE TABLE, found INDEX"],
     ["SELECT 1", "expected CREATE TABLE, found SELECT"],
     [

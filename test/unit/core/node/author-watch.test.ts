@@ -87,7 +87,7 @@ describe("a node that runs", () => {
     expect(told()).toEqual([]);
     meets(elsewhere(99));
     meets({ ...elsewhere(100), actor: other });
-    expect(told()).toEqual(["the node at elsewhere wrote as the same author until now"]);
+    expect(told()).toEqual(["the node at elsewhere has been writing under the same actor id"]);
   });
 
   test("AU01: of two that began in the same millisecond one gives way first", () => {
@@ -153,7 +153,7 @@ describe("a node that has another address, too", () => {
   });
 
   test("AU04: takes a fresh one when nobody can say so", () => {
-    const why = [expect.stringContaining("no other node knows")];
+    const why = [expect.stringContaining("no other node has seen")];
     expect(watching("moved").passes(askForMs)).toEqual(why);
     expect(watching("moved", true).told()).toEqual(why);
     const unknown = watching("moved");

@@ -389,7 +389,12 @@ describe("peers that do wrong", () => {
       bytes: encodeDone(7, false, [{ actor: actorOf(3), from: 1, to: 2 ** 40 }], []),
     });
     expect(cluster.notices(0, "rejected")).toEqual([
-      { type: "rejected", from: unknown, plane: "sync", why: "an answer to no question" },
+      {
+        type: "rejected",
+        from: unknown,
+        plane: "sync",
+        why: "received an answer without a request",
+      },
     ]);
     expect(cluster.node(0).replica.stats().sync.markerRanges).toBe(0);
   });

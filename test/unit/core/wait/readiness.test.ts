@@ -58,7 +58,7 @@ describe("alone", () => {
     const readiness = new Readiness(0);
     readiness.unreached(b, unreachedOf(why, "refusedByPeer"));
     expect(readiness.look(60_000, alone, 0)).toBe(
-      `no node lets it join: ${b}: the peer is in the cluster with id 1, but this node has id 2; check gossip.cluster_id and gossip.bootstrap`,
+      `the node cannot join through ${b}: the peer is in the cluster with id 1, but this node has id 2; check gossip.cluster_id and gossip.bootstrap`,
     );
     readiness.unreached(b, { kind: "closed" });
     expect(readiness.look(60_000, alone, 0)).toBeNull();
@@ -70,7 +70,7 @@ describe("among others", () => {
 
   test("RD01: it is ready when it holds what they held, and says until then how much is missing", () => {
     const readiness = new Readiness(0);
-    expect(readiness.look(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have told/);
+    expect(readiness.look(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have reported/);
     expect(readiness.look(10, { ...joined, missing: 30, total: 40 }, 0)).toMatch(
       /holds 10 of 40 versions .* 30 are missing/,
     );

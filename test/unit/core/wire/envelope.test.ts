@@ -63,7 +63,7 @@ describe("the edge", () => {
     const bytes = Uint8Array.of(wireVersion, messageKinds.push, 0);
     expect(decodeMessage(bytes, table, 1200)).toEqual({
       type: "rejected",
-      why: "push is not of this plane",
+      why: "push is not allowed on this plane",
     });
   });
 
@@ -92,7 +92,7 @@ describe("the edge", () => {
     }
     expect(decodeMessage(whole.slice(0, 4), table, 1200)).toEqual({
       type: "rejected",
-      why: "ping: count is more than the bytes can hold",
+      why: "ping: count exceeds the remaining bytes",
     });
   });
 

@@ -218,7 +218,7 @@ describe("mistakes are one line with place, key and mend", () => {
     ],
     ["[db]\npath = 3\n", "node.toml:2: db.path "],
     ["[db]\npath = \n", "node.toml:2: invalid TOML: "],
-    ["[db]\npath\u00a0= 'a'\n", "the line contains a space that is no plain one (U+00A0)"],
+    ["[db]\npath\u00a0= 'a'\n", "the line contains a non-standard space (U+00A0)"],
     ["[db]\npath = \u201ca\u201d\n", "the line contains a typographic quote (U+201C)"],
     [
       '[gossip]\naddr = "nowhere"\n',

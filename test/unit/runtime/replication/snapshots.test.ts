@@ -162,7 +162,7 @@ test("CT11: a snapshot that the disk has no room for is not begun", async () => 
     return false;
   };
   await world.run(1);
-  expect(world.progress).toMatch(/MB are needed in .* make room/);
+  expect(world.progress).toMatch(/not enough disk space in .* MB needed/);
   expect(world.files).toEqual([]);
 });
 

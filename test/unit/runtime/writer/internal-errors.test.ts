@@ -49,7 +49,7 @@ function fileWith(change: string, definitions = schema) {
 }
 
 describe.each([
-  ["an impossible span", "UPDATE patina_span SET step = 0.5"],
+  ["an invalid span", "UPDATE patina_span SET step = 0.5"],
   ["a clock without its version", "UPDATE patina_span SET c = 99"],
   ["a live row with a tombstone", "UPDATE patina_span SET c = -c"],
 ])("%s", (_, change) => {
@@ -81,7 +81,7 @@ test("BK38: a merge that meets a missing row fails, and other merges go on", () 
     return server.carryOut({ type: "protocol", request });
   };
   expect(receive("UPDATE kv SET v = 0 WHERE k = 'k1'")).toMatchObject({
-    response: { type: "failed", why: expect.stringMatching(/has lost the row.*doctor --deep/) },
+    response: { type: "failed", why: expect.stringMatching(/is missing the row.*doctor --deep/) },
   });
   expect(receive("DELETE FROM kv WHERE k = 'k2'")).toMatchObject({ response: { type: "receive" } });
   server.carryOut({ type: "close" });

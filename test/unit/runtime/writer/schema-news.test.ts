@@ -52,7 +52,9 @@ describe("a reload of the schema", () => {
     const told = news(accounts, files);
     expect(told).toEqual([
       "added: 1 table (files)",
-      expect.stringMatching(/^table files can take no row: its foreign key refers to kinds,/),
+      expect.stringMatching(
+        /^table files cannot accept any rows: its foreign key refers to kinds,/,
+      ),
     ]);
     const kinds = "CREATE TABLE kinds (id INTEGER PRIMARY KEY)";
     expect(news(accounts, files, "CREATE INDEX i ON files (kind)")).toEqual(["added: 1 index (i)"]);

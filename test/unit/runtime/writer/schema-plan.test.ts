@@ -57,7 +57,7 @@ describe("the plan of a schema", () => {
       expect(() => a.changeSchema(table(renamed, ", UNIQUE (n, a)"), { destructive })).toThrow(
         expect.objectContaining({
           name: "SchemaRefusedError",
-          message: expect.stringContaining("leave that constraint out first"),
+          message: expect.stringContaining("remove that constraint first"),
         }),
       );
     }
@@ -159,7 +159,7 @@ describe("the plan of a schema", () => {
       expect(node.planSchema(next).loses).toEqual([
         "column hosts.at: 2 rows filled with its DEFAULT, evaluated now",
         "column hosts.token: 2 rows filled with its DEFAULT, evaluated now",
-        "column hosts.n: 2 rows filled with 0, as it is NOT NULL without a DEFAULT",
+        "column hosts.n: 2 rows filled with 0, because it is NOT NULL without a DEFAULT",
       ]);
       const other = open("b", hosts);
       sync(node.sqlite, other.sqlite);
@@ -196,9 +196,9 @@ describe("the plan of a schema", () => {
     ["INTEGER", "'legacy-7'", "is not an integer in some rows", [[2, "legacy-7"]]],
     ["INTEGER", "1.5", "is not an integer in some rows", [[2, 1.5]]],
     ["INTEGER", "NULL", "is NULL in some rows", [[2, null]]],
-    ["INTEGER", "'01'", "does not tell its rows apart", [[1, 2]]],
-    ["REAL", "'1.0'", "does not tell its rows apart", [[1, 2]]],
-    ["TEXT", "'1'", "does not tell its rows apart", [[1, 2]]],
+    ["INTEGER", "'01'", "is not unique", [[1, 2]]],
+    ["REAL", "'1.0'", "is not unique", [[1, 2]]],
+    ["TEXT", "'1'", "is not unique", [[1, 2]]],
   ])(
     "SC10: the refusal of a key of %s for 1 and %s has a query that finds them",
     (type, value, why, rows) => {

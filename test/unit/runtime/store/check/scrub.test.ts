@@ -84,7 +84,7 @@ describe("a look through the log", () => {
     expect(damage).toBeGreaterThan(0);
     expect(told).toHaveLength(damage);
     for (const line of told)
-      expect(line).toMatch(/^log row \d+ is gone, though rows stem from it$/);
+      expect(line).toMatch(/^log row \d+ is missing, but table rows refer to it$/);
   });
 
   test("BK24: is part of a node's upkeep, which tells what it found and when it was done", () => {
@@ -131,6 +131,6 @@ describe("a look through the log", () => {
     const { told, damage } = look(store);
     store.abandon();
     expect(damage).toBeGreaterThan(0);
-    for (const line of told) expect(line).toMatch(/is damaged|is not there/);
+    for (const line of told) expect(line).toMatch(/is damaged|is missing/);
   });
 });

@@ -120,7 +120,7 @@ describe("clocks of neighbours", () => {
     db.exec(change);
     for (const [, text] of guards) db.exec(text);
     db.close();
-    expect(() => files.open("a")).toThrow("does not fit together");
+    expect(() => files.open("a")).toThrow("is inconsistent");
   });
 
   test("BK31: a database from before spans keeps what it has, and gets them", () => {
@@ -163,7 +163,7 @@ describe("clocks of neighbours", () => {
       db.close();
       const store = files.open("a");
       expect(store.check().map(({ what }) => what)).toContain(
-        'table "kv" has an impossible span of clocks',
+        'table "kv" has an invalid span of clocks',
       );
     },
   );

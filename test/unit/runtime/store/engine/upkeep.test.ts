@@ -88,8 +88,8 @@ describe("a backup", () => {
     fill(store, 1, 3);
     store.file.backupTo(files.path("copy.db"));
     const path = files.path("copy.db");
-    expect(() => files.open("a", { path })).toThrow(/has been used already, so give it a new/);
-    expect(() => files.open("b", { path, node: store.nodeId })).toThrow(/is the one that it was/);
+    expect(() => files.open("a", { path })).toThrow(/has already been used, so supply a new/);
+    expect(() => files.open("b", { path, node: store.nodeId })).toThrow(/is its previous node id/);
     expect(files.open("b", { path }).actor).toBe("b".repeat(32));
   });
 
@@ -98,13 +98,15 @@ describe("a backup", () => {
     fill(store, 1, 20, 500);
     const [copy, there] = [files.path("copy.db"), files.path("there.db")];
     writeFileSync(there, "something");
-    expect(() => store.file.backupTo(there)).toThrow(/exists already; choose a new file name/);
+    expect(() => store.file.backupTo(there)).toThrow(/already exists; choose a new file name/);
     expect(() => store.file.backupTo(files.path("none/copy.db"))).toThrow(
-      /its folder is not there/,
+      /its folder does not exist/,
     );
     store.file.backupTo(copy);
-    expect(() => restoreBackup(copy, there)).toThrow(/exists already/);
-    expect(() => restoreBackup(files.path("no.db"), files.path("new.db"))).toThrow(/is not there/);
+    expect(() => restoreBackup(copy, there)).toThrow(/already exists/);
+    expect(() => restoreBackup(files.path("no.db"), files.path("new.db"))).toThrow(
+      /does not exist/,
+    );
     const db = new Database(copy);
     db.unsafeMode();
     db.pragma("writable_schema = ON");

@@ -275,7 +275,7 @@ describe("rows that stand aside, and an INSERT", () => {
       expect(outcome).toMatchObject({ error: "FOREIGN KEY constraint failed" });
       return (outcome as { hint?: string }).hint;
     };
-    const isAside = expect.stringContaining("referred to stands aside");
+    const isAside = expect.stringContaining("the referenced row stands aside");
     expect(hintOf("INSERT INTO pass VALUES (?, ?, ?)", 2, "b", null)).toEqual(isAside);
     expect(hintOf("INSERT INTO pass VALUES (2, 'b', NULL)")).toEqual(isAside);
     expect(hintOf("UPDATE pass SET person = 'b'")).toEqual(isAside);

@@ -99,7 +99,7 @@ describe("the cluster's schema", () => {
     expect(b.tables[0]).toEqual(a.tables[0]);
     expect(b.cluster.unlike).toEqual([
       { what: "column v of kv is «TEXT» in the cluster and «INTEGER» in the files", asks: true },
-      { what: "column x of kv is in the files alone", asks: true },
+      { what: "column x of kv is only in the files", asks: true },
       { what: "the files lack column w of kv", asks: false },
       { what: "the files lack index by_w", asks: false },
     ]);
@@ -265,7 +265,7 @@ describe("a plan", () => {
       ]);
       const orphan = [{ name: "s.sql", text: child }];
       expect(() => node.changeSchema(orphan, { destructive: true })).toThrow(
-        /child can take no row.* kv/,
+        /child cannot accept any rows.* kv/,
       );
       node.changeSchema(bad, { destructive: true });
       const other = [

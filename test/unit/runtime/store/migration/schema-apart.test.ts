@@ -160,7 +160,7 @@ test.each(["the writer", "a new node"])(
     meet(b, c, fresh);
     expect(c.schemaTrouble().join()).toMatch(/6 rows written .* patina schema adopt/);
     const node = who === "the writer" ? c : fresh;
-    expect(node.adoptRows().news.join()).toMatch(/took over 5 rows .*; 1 left out/);
+    expect(node.adoptRows().news.join()).toMatch(/adopted 5 rows .*; 1 left out/);
     expect(meet(b, c, fresh)).toEqual([
       [1, "a", "late", 3],
       [2, "moved", "maker", 3],

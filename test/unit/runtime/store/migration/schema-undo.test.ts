@@ -179,7 +179,7 @@ describe("what begins anew", () => {
         .replace("mail TEXT", "address /* patina: was mail */ TEXT NOT NULL PRIMARY KEY");
       const counting = hit.replace("n INTEGER", "n INTEGER COUNTER NOT NULL DEFAULT 0");
       expect(() => a.planSchema(files(byMail, hit))).toThrow(
-        /^s\.sql:1: table people: \(address\) does not tell its rows apart/,
+        /^s\.sql:1: table people: \(address\) is not unique/,
       );
       send([{ chunks: sql(a.sqlite, "DELETE FROM people WHERE id = 3") }]);
       const { steps, loses, anew } = a.planSchema(files(byMail, counting));

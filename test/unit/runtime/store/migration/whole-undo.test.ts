@@ -197,7 +197,7 @@ describe("what an undo changes", () => {
 
   const random = "DEFAULT (hex(randomblob(8)))";
   const evaluated = "column t.w: 3 rows filled with its DEFAULT, evaluated now";
-  const empty = "column t.w: 3 rows filled with '', as it is NOT NULL without a DEFAULT";
+  const empty = "column t.w: 3 rows filled with '', because it is NOT NULL without a DEFAULT";
   const aside = "table t: 2 rows set aside (UNIQUE constraint failed: t.w)";
   test.each([
     ["", "NOT NULL UNIQUE", `${empty}; ${aside}`, [0]],
@@ -363,7 +363,7 @@ describe("local tables", () => {
   test("a refused change of type says that the table is local", () => {
     const [a] = cluster(local);
     expect(() => apply(a, local.replace("v TEXT", "v INTEGER"))).toThrow(
-      "a local table is not rewritten",
+      "local tables are never rewritten",
     );
   });
 

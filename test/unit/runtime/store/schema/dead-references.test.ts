@@ -16,7 +16,7 @@ test("a table that refers to one which is not there can take no row", () => {
 );
 CREATE TABLE notes (id INTEGER PRIMARY KEY, file INT REFERENCES files);`;
   expect(told(schema)).toEqual([
-    "1: table files can take no row: its foreign key refers to char sets, which is no table of the schema; add that table, or leave the foreign key out",
+    "1: table files cannot accept any rows: its foreign key refers to char sets, which is not a table in the schema; add that table, or remove the foreign key",
   ]);
 });
 
@@ -24,7 +24,7 @@ test("a foreign key needs columns that are a key or UNIQUE together, by an index
   const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);
 CREATE TABLE posts (id INTEGER PRIMARY KEY, author TEXT REFERENCES users (name));`;
   expect(told(schema)).toEqual([
-    "2: table posts can take no row: its foreign key refers to columns of users that are neither its primary key nor UNIQUE; make a UNIQUE index on them, or leave the foreign key out",
+    "2: table posts cannot accept any rows: its foreign key refers to columns of users that are neither its primary key nor UNIQUE; create a UNIQUE index on them, or remove the foreign key",
   ]);
   expect(told(`${schema}\nCREATE UNIQUE INDEX users_name ON users (name);`)).toEqual([]);
 });

@@ -149,18 +149,18 @@ describe("a default that is an expression", () => {
       return "";
     };
     expect(refusal("DEFAULT (nosuch())")).toMatch(
-      /^schema 1:1: column c of t: no such function: nosuch: mend its DEFAULT$/,
+      /^schema 1:1: column c of t: no such function: nosuch: correct its DEFAULT$/,
     );
     expect(refusal("DEFAULT (json('x'))")).toMatch(
-      /column c of t: malformed JSON: mend its DEFAULT/,
+      /column c of t: malformed JSON: correct its DEFAULT/,
     );
     expect(refusal("INTEGER DEFAULT CURRENT_TIMESTAMP", " STRICT")).toMatch(
-      /column c of the STRICT table t holds integer, not text: mend its DEFAULT/,
+      /column c of the STRICT table t requires integer, not text: correct its DEFAULT/,
     );
     expect(refusal("INTEGER COUNTER NOT NULL DEFAULT CURRENT_TIMESTAMP")).toMatch(
-      /column c of t counts integers: mend its DEFAULT/,
+      /column c of t is a counter and requires an integer: correct its DEFAULT/,
     );
-    expect(refusal("DEFAULT (patina_is_local())")).toMatch(/Patina's own/);
+    expect(refusal("DEFAULT (patina_is_local())")).toMatch(/reserved for Patina/);
     for (const column of ["DEFAULT (k)", "DEFAULT (SELECT 1)", "DEFAULT (?)", "DEFAULT"]) {
       expect(refusal(column)).not.toBe("");
     }
@@ -212,7 +212,7 @@ describe("a column that comes later with an expression for its default", () => {
     sql(store, "INSERT INTO t VALUES (1, 'x')");
     const grown = (column: string) => [old.replace("a TEXT", `a TEXT, ${column}`)];
     expect(() => store.migrate(t0, grown("at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP"))).toThrow(
-      "column at of t is new and NOT NULL, and for rows that are there DEFAULT CURRENT_TIMESTAMP gives no value that is the same on all nodes; leave out NOT NULL, and they have NULL, or write a literal",
+      "column at of t is new and NOT NULL, but DEFAULT CURRENT_TIMESTAMP would not give existing rows the same value on all nodes; use a literal, or remove NOT NULL so that they get NULL",
     );
     store.migrate(t0, grown("at TEXT DEFAULT CURRENT_TIMESTAMP"));
     store.migrate(
@@ -235,7 +235,7 @@ describe("a column that comes later with an expression for its default", () => {
     store.migrate(t0, table(" DEFAULT CURRENT_TIMESTAMP", " DEFAULT (hex(randomblob(2)))", ""));
     sql(store, "INSERT INTO t (k) VALUES (2)");
     expect(() => store.migrate(t0, table("", "", " DEFAULT 5"))).toThrow(
-      /column c of t was «c CHECK .*» and cannot become «c DEFAULT 5 CHECK .*» in place; put it back and give the value in the INSERT/,
+      /column c of t was «c CHECK .*» and cannot become «c DEFAULT 5 CHECK .*» in place; restore the DEFAULT and give the value in the INSERT/,
     );
     sql(store, "INSERT INTO t (k) VALUES (3)");
     store.migrate(t0, table("", " DEFAULT ''", " DEFAULT (random())"));
@@ -264,7 +264,7 @@ describe("a column that comes later with an expression for its default", () => {
       ["b TEXT NOT NULL DEFAULT ''", "c DEFAULT CURRENT_TIMESTAMP"],
     ] as const) {
       expect(() => store.migrate(t0, table(b, c))).toThrow(
-        /cannot become .* in place; put it back/,
+        /cannot become .* in place; restore the/,
       );
     }
     expect(rows(store, "t")).toEqual([[1, "x", "", "none"]]);

@@ -15,11 +15,11 @@ const table = (columns: string): string => `CREATE TABLE t (id INTEGER PRIMARY K
 const actor = actorId("a".repeat(32));
 
 test.each([
-  ["INTEGER COUNTR NOT NULL DEFAULT 0", "COUNTR is no merge policy; did you mean COUNTER?"],
-  ["integer maximum", "MAXIMUM is no merge policy"],
-  ["TEXT ORSET", "ORSET is no merge policy; there are COUNTER, MAX and MIN"],
-  ["INT PN COUNTERS(5)", "PN is no merge policy"],
-  ["ORSET", "ORSET is no merge policy"],
+  ["INTEGER COUNTR NOT NULL DEFAULT 0", "COUNTR is not a merge policy; did you mean COUNTER?"],
+  ["integer maximum", "MAXIMUM is not a merge policy"],
+  ["TEXT ORSET", "ORSET is not a merge policy; use COUNTER, MAX or MIN"],
+  ["INT PN COUNTERS(5)", "PN is not a merge policy"],
+  ["ORSET", "ORSET is not a merge policy"],
   ["COUNTER INTEGER", "COUNTER must be the last word"],
   ["INTEGER /* patina counter */", "write /* patina: counter */"],
   ["INTEGER /* Patina: MAX */", "write /* patina: max */"],

@@ -13,12 +13,12 @@ test.each([
   [
     `CREATE TABLE site ${regional} (id INTEGER PRIMARY KEY)`,
     "CREATE TABLE visit (id INTEGER PRIMARY KEY, site INTEGER REFERENCES site)",
-    /^schema 2:1: table visit: all nodes have its rows, and site is regional; leave the foreign key out/,
+    /^schema 2:1: table visit: the table is on all nodes, but site is regional; remove the foreign key/,
   ],
   [
     parent,
     `CREATE TABLE visit ${regional} (id INTEGER PRIMARY KEY, site INTEGER REFERENCES site ON DELETE CASCADE)`,
-    /^schema 2:1: table visit: CASCADE would reach the rows of one region alone when site changes/,
+    /^schema 2:1: table visit: CASCADE would affect only one region's rows when site changes/,
   ],
   [
     parent,
@@ -43,6 +43,6 @@ test("RG05: a regional row may refer to one that all share", () => {
       parent,
       "CREATE TABLE visit (id INTEGER PRIMARY KEY, site INTEGER REFERENCES site)",
     ]),
-  ).toThrow(/table visit has rows of its region alone and stays so/);
+  ).toThrow(/table visit is regional and this cannot be changed/);
   store.close();
 });

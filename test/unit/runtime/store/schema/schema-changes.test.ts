@@ -82,7 +82,7 @@ describe("a change of a table that exists", () => {
           try {
             changed.migrate(t0, [next]);
           } catch (error) {
-            expect((error as Error).message).toMatch(/cannot become|may hold NULL already/);
+            expect((error as Error).message).toMatch(/cannot become|may already contain NULL/);
             continue;
           }
           taken++;
@@ -140,7 +140,7 @@ describe("a change of a table that exists", () => {
     for (const statement of [fill, "DELETE FROM job"]) {
       sql(store, statement);
       expect(() => store.migrate(t0, [job.replace(from, to)])).toThrow(
-        /^schema 1:1: column .*(put it back, or add a column of another name and copy the values with an UPDATE$|put it back and give the value in the INSERT, or add a column of another name$|write CREATE UNIQUE INDEX$|write DEFAULT 0 where NOT NULL was$)/,
+        /^schema 1:1: column .*(restore the definition, or add a column with another name and copy the values with an UPDATE$|restore the DEFAULT and give the value in the INSERT, or add a column with another name$|use CREATE UNIQUE INDEX$|write DEFAULT 0 where NOT NULL was$)/,
       );
     }
   });
@@ -149,8 +149,12 @@ describe("a change of a table that exists", () => {
     const local = "CREATE TABLE here /* patina: local */ (a INT CHECK (a > 0), CHECK (a < 9))";
     const store = open("a", [local]);
     sql(store, "INSERT INTO here VALUES (5)");
-    expect(() => store.migrate(t0, [local.replace("< 9", "< 4")])).toThrow(/a row breaks CHECK/);
-    expect(() => store.migrate(t0, [local.replace("> 0", "> 6")])).toThrow(/a row breaks CHECK/);
+    expect(() => store.migrate(t0, [local.replace("< 9", "< 4")])).toThrow(
+      /an existing row violates CHECK/,
+    );
+    expect(() => store.migrate(t0, [local.replace("> 0", "> 6")])).toThrow(
+      /an existing row violates CHECK/,
+    );
     store.migrate(t0, [local.replace("< 9", "< 99")]);
     sql(store, "INSERT INTO here VALUES (50)");
   });

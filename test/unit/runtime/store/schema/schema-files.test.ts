@@ -23,22 +23,25 @@ describe("what a schema file cannot say", () => {
   test.each([
     [
       "INSERT INTO kv VALUES (1, 2)",
-      /^1.sql:1: INSERT: a schema file writes no rows; insert them through a node$/,
+      /^1.sql:1: INSERT: a schema file cannot write rows; insert them through a node$/,
     ],
-    ["\n\nDROP TABLE kv", /^1.sql:3: DROP: leave the statement out/],
+    ["\n\nDROP TABLE kv", /^1.sql:3: DROP: remove this statement/],
     [
       "CREATE TABLE t (k TEXT PRIMARY KEY NOT NULL,\n  v\u00a0TEXT)",
-      /^1.sql:2: a space that is no plain one \(U\+00A0\) .+ quote the name$/,
+      /^1.sql:2: a non-standard space \(U\+00A0\) .+ quote the name$/,
     ],
     [
       "CREATE TABLE t (k TEXT PRIMARY KEY NOT NULL, v TEXT DEFAULT \u2018x\u2019)",
       /^1.sql:1: a typographic quote \(U\+2018\)/,
     ],
-    ["ALTER TABLE kv ADD x", /^1.sql:1: ALTER: change the CREATE statement itself/],
-    ["PRAGMA journal_mode = DELETE", /^1.sql:1: PRAGMA journal_mode: .* always in WAL mode; leave/],
-    ["PRAGMA Foreign_Keys=ON", /^1.sql:1: PRAGMA Foreign_Keys: foreign keys are always on; leave/],
+    ["ALTER TABLE kv ADD x", /^1.sql:1: ALTER: change the CREATE statement instead/],
+    [
+      "PRAGMA journal_mode = DELETE",
+      /^1.sql:1: PRAGMA journal_mode: .* always in WAL mode; remove/,
+    ],
+    ["PRAGMA Foreign_Keys=ON", /^1.sql:1: PRAGMA Foreign_Keys: foreign keys are always on; remove/],
     ["PRAGMA synchronous = FULL", /^1.sql:1: PRAGMA synchronous: set db.synchronous in the node's/],
-    ["PRAGMA mmap_size = 1", /^1.sql:1: PRAGMA mmap_size: a node sets what its database needs; /],
+    ["PRAGMA mmap_size = 1", /^1.sql:1: PRAGMA mmap_size: the node sets its own pragmas; /],
     [
       "CREATE TABLE a (id INTEGER PRIMARY KEY);\nCREATE INDEX ai ON a (id)\nCREATE TABLE b (id INTEGER PRIMARY KEY)",
       /^1.sql:2: index ai: a semicolon is missing before the next CREATE$/,
@@ -47,18 +50,27 @@ describe("what a schema file cannot say", () => {
       `${kv};\nCREATE TRIGGER g AFTER INSERT ON kv BEGIN SELECT 1;\nCREATE TABLE b (id INTEGER PRIMARY KEY)`,
       /^1.sql:2: trigger g: END and a semicolon are missing before the next CREATE$/,
     ],
-    ["BEGIN; CREATE TABLE t (k INTEGER PRIMARY KEY); COMMIT", /^1.sql:1: BEGIN: .*leave it out/],
+    [
+      "BEGIN; CREATE TABLE t (k INTEGER PRIMARY KEY); COMMIT",
+      /^1.sql:1: BEGIN: .*remove the statement/,
+    ],
     [
       "ATTACH 'x' AS y",
-      /^1.sql:1: ATTACH: a schema file holds CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER alone/,
+      /^1.sql:1: ATTACH: a schema file can contain only CREATE TABLE, VIRTUAL TABLE, INDEX, VIEW and TRIGGER/,
     ],
-    ["CREATE TEMP TABLE t (k INTEGER PRIMARY KEY)", /leave out TEMP/],
-    ["CREATE VIRTUAL TABLE t USING fts5 (x)", /virtual table t: what is written into it stays/],
-    ["CREATE VIRTUAL TABLE t (x)", /virtual table t: there is no module named; take one of fts5/],
-    ["CREATE TABLE main.t (k INTEGER PRIMARY KEY)", /leave out the schema name before the dot/],
+    ["CREATE TEMP TABLE t (k INTEGER PRIMARY KEY)", /remove TEMP/],
+    [
+      "CREATE VIRTUAL TABLE t USING fts5 (x)",
+      /virtual table t: rows written to it would not be replicated/,
+    ],
+    [
+      "CREATE VIRTUAL TABLE t (x)",
+      /virtual table t: no such module: \(none given\); use one of fts5/,
+    ],
+    ["CREATE TABLE main.t (k INTEGER PRIMARY KEY)", /remove the schema name before the dot/],
     [
       "CREATE TABLE patina_log (k INTEGER PRIMARY KEY)",
-      /names that begin with patina_ are Patina's own; take another/,
+      /names beginning with patina_ are reserved for Patina; use another name/,
     ],
     [
       "-- first\nCREATE TABLE t (\n  a TEXT,\n  b TEXT\n)",
@@ -68,11 +80,11 @@ describe("what a schema file cannot say", () => {
     ["CREATE TABLE t (\n\n  k NOT NULL PRIMARY KEY)", /^1.sql:3: column k of t: .*type/],
     [
       "CREATE TABLE t (k TEXT NOT NULL COLLATE NOCASE PRIMARY KEY)",
-      /^1.sql:1: column k of t: COLLATE NOCASE .*leave it out/,
+      /^1.sql:1: column k of t: COLLATE NOCASE .*remove it/,
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY AUTOINCREMENT)",
-      /AUTOINCREMENT counts on one node only; leave it out/,
+      /AUTOINCREMENT is not supported in a replicated table; remove it/,
     ],
     ["CREATE TABLE t (k INTEGER PRIMARY KEY,\n v TEXT UNIQUE ON CONFLICT REPLACE)", /ON CONFLICT/],
     [
@@ -84,15 +96,15 @@ describe("what a schema file cannot say", () => {
     [`${kv};\nCREATE VIEW w AS SELEKT 1`, /^1.sql:2: view w: near "SELEKT"/],
     [
       `${kv};\n\nCREATE TRIGGER g AFTER INSERT ON kv BEGIN\n SELECT RAISE(ROLLBACK, 'x'); END`,
-      /^1.sql:4: trigger g: ROLLBACK would end more than the statement; write ABORT$/,
+      /^1.sql:4: trigger g: ROLLBACK would abort more than the statement; use ABORT$/,
     ],
     [
       `${kv};\nCREATE TRIGGER g AFTER INSERT ON kv BEGIN DELETE FROM 'patina_log'; END`,
-      /^1.sql:2: trigger g: patina_log is Patina's own/,
+      /^1.sql:2: trigger g: cannot refer to patina_log/,
     ],
     [
       `${kv};\nCREATE VIEW w AS SELECT patina_capture_1_insert(1, 2)`,
-      /^1.sql:2: view w: patina_capture_1_insert is Patina's own/,
+      /^1.sql:2: view w: cannot refer to patina_capture_1_insert/,
     ],
     [
       "CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT DEFAULT 'a",
@@ -104,14 +116,14 @@ describe("what a schema file cannot say", () => {
 
   test("CR18: one name twice, in two files", () => {
     expect(refusal(kv, `\n${kv.replace("kv", "KV")}`)).toBe(
-      "2.sql:2: table KV is there twice (also at 1.sql:1)",
+      "2.sql:2: table KV is defined twice (also at 1.sql:1)",
     );
   });
 
   test("CR18: more columns than a change can carry", () => {
     const columns = Array.from({ length: 400 }, (_, i) => `c${i} TEXT`);
     expect(refusal(`CREATE TABLE t (k INTEGER PRIMARY KEY, ${columns.join(", ")})`)).toMatch(
-      /has more than 400 columns; cut it into two/,
+      /has more than 400 columns; split it into two/,
     );
   });
 
@@ -124,14 +136,14 @@ describe("what a schema file cannot say", () => {
         store.migrate(t0, schema);
     expect(migrate(note)).toThrow(/table kv is gone from the schema; put it back/);
     expect(migrate(kv, "CREATE TABLE note (x TEXT NOT NULL PRIMARY KEY)")).toThrow(
-      /table note was local and stays so; take another name/,
+      /table note was local and this cannot be changed; use another name/,
     );
     expect(migrate(kv.replace("v TEXT", "v INTEGER"), note)).toThrow(/column v of kv/);
     expect(migrate(kv.replace(")", ", UNIQUE (v))"), note)).toThrow(
-      /cannot be added in place; leave it out/,
+      /cannot be added in place; remove it/,
     );
     expect(migrate(kv.replace(")", ", w TEXT NOT NULL)"), note)).toThrow(
-      /^schema 1:1: column w of kv is new and NOT NULL, .*; write DEFAULT and a literal, or leave out NOT NULL$/,
+      /^schema 1:1: column w of kv is new and NOT NULL, .*; add a literal DEFAULT, or remove NOT NULL$/,
     );
     sql(store, "INSERT INTO kv VALUES ('a', 'b')");
   });

@@ -67,7 +67,7 @@ describe("an index that SQLite cannot work out for a row", () => {
     const store = open("a", [person]);
     sql(store, `INSERT INTO person (id, doc) VALUES (1, '{"n":1}'), (2, NULL), (3, '{'), (4, 'x')`);
     expect(() => store.migrate(t0, [person, wrong], { unfit: refuse })).toThrow(
-      `schema 2:1: index doc_n: malformed JSON in the row with the key ${key}; mend it, or leave such rows out of the index with WHERE`,
+      `schema 2:1: index doc_n: malformed JSON in the row with key ${key}; correct the row, or exclude such rows from the index with WHERE`,
     );
     expect(rows(store, "person")).toHaveLength(4);
     store.migrate(t0, [person, `${index} WHERE json_valid(doc)`], { unfit: refuse });
@@ -98,7 +98,7 @@ describe("an index that SQLite cannot work out for a row", () => {
     const told: string[] = [];
     const options = { schema: [person, index], unfit: (why: Error) => told.push(why.message) };
     const second = files.open("a", options);
-    expect(told).toEqual([expect.stringContaining("the row with the key 1;")]);
+    expect(told).toEqual([expect.stringContaining("the row with key 1;")]);
     expect(rows(second, "person")).toHaveLength(1);
     sql(second, "UPDATE person SET doc = '{}'");
     second.close();

@@ -176,11 +176,11 @@ describe("search tables", () => {
     };
     const notes = "CREATE VIRTUAL TABLE notes USING fts5(text)";
     expect(refused(notes)).toMatch(
-      /virtual table notes: what is written into it stays on this node; .* triggers/,
+      /virtual table notes: rows written to it would not be replicated; .* triggers/,
     );
     expect(refused(search)).toMatch(/its content docs is no table of the schema/);
     expect(refused("CREATE VIRTUAL TABLE x USING csv(filename='/etc/passwd')")).toMatch(
-      /no module csv; take one of fts5/,
+      /no such module: csv; use one of fts5/,
     );
     expect(refused(docs, search.replace("title, body", "title, text"))).toMatch(/text/);
     const store = open("b", [notes.replace("notes", "notes /* patina: local */")]);
