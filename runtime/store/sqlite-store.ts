@@ -221,7 +221,7 @@ export class SqliteStore implements Store {
       if (!(error instanceof SchemaRefusedError) || postponed === undefined) throw error;
       if (isRestored) setRestoredMark(db, true);
       else if (error instanceof MisspeltPolicyError) throw error;
-      // Files that no database would accept are refused in any case.
+      // Files that are invalid even for an empty database are always refused.
       new SqliteStore({ path: ":memory:", actor, schema }).close();
       if (!isRestored) {
         const why = `${error.refusal.why} (if patina schema apply made this change while the node was down, start it once without db.schema_paths)`;
@@ -588,7 +588,7 @@ export class SqliteStore implements Store {
     this.#engine.saveEpoch(epoch);
   }
 
-  // The same as the methods of `file`.
+  // Shortcuts for the methods of `file`.
 
   sizeBytes(): number {
     return this.file.sizeBytes();

@@ -41,7 +41,7 @@ export class StoreFile {
     return this.#work.guard(() => vacuumSome(this.#db, pages));
   }
 
-  /** Bytes of the write-ahead log. */
+  /** The size of the write-ahead log in bytes. */
   walBytes(): number {
     return walBytesOf(this.#path);
   }

@@ -13,7 +13,7 @@ export interface SqliteStoreOptions {
   /** Used for a new database; an existing one keeps its own. */
   readonly actor: ActorId;
   readonly node?: NodeId;
-  /** The node's name, by which canary tables list the nodes that go first. */
+  /** The node's name, by which canary tables list the nodes that apply changes first. */
   readonly name?: string;
   /** Replicated and local tables, indexes, views and triggers. Null, or no statement, keeps the file's schema. */
   readonly schema: readonly (string | SchemaSource)[] | null;
@@ -46,7 +46,7 @@ export interface SqliteStoreOptions {
   readonly maxBytes?: number;
   /** How many small versions are stored in one row. Default 512. */
   readonly versionsPerPack?: number;
-  /** For tests: the sizes at which the store takes another path. */
+  /** For tests: the sizes at which the store switches to another code path. */
   readonly thresholds?: Thresholds;
   /** Signs each chunk of a local version; null or absent: none is signed. */
   readonly sealer?: Sealer | null;

@@ -51,7 +51,7 @@ class Making {
   make(object: SchemaObject): void {
     const text = readTrigger(object);
     if (text === null) return;
-    // Virtual tables know nothing of rows that stand aside.
+    // Virtual tables do not index rows that stand aside.
     const own = text.statements.filter(({ writes }) => !this.#virtual.has(writes ?? ""));
     const reaching = own.flatMap((statement) => this.#rewriteForAside(statement) ?? []);
     if (reaching.length > 0) this.#create(object, text.head, reaching);

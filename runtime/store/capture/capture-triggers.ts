@@ -26,7 +26,7 @@ export function triggerNames(plan: TablePlan): string[] {
     .concat(updates);
 }
 
-/** An argument in SQL. */
+/** An argument of a capture function, as SQL. */
 interface Told {
   readonly sql: string;
   readonly affinity: Affinity;

@@ -47,7 +47,7 @@ export interface CapturedStream {
  * - insert, delete: the key, then the data columns;
  * - update: the data column's position, the key, the old value and the new value;
  * - rekey: the whole old row, then the whole new row;
- * - `was`: a whole row that is about to change, in entangled tables;
+ * - `was`: a whole row that is about to change, in reentrant tables;
  * - `aside`: an aside row that is about to be updated or deleted;
  * - `moved`: an aside row's new key, then its old key.
  *
@@ -92,7 +92,7 @@ export class Capture {
     this.keysAside = new KeysAside(db, this.frames);
   }
 
-  /** The number of recorded changes, usable as a mark for `cut`. */
+  /** The number of recorded changes, usable as a position for `cut`. */
   get length(): number {
     return this.#args.length;
   }
@@ -116,7 +116,7 @@ export class Capture {
     return { stream: this.#streams[at] as CapturedStream, args: this.#args[at] as unknown[] };
   }
 
-  /** Discards the changes recorded since `mark`, which were rolled back. */
+  /** Discards the changes recorded since position `mark`, which were rolled back. */
   cut(mark: number): void {
     this.#expectedPlan = null;
     if (mark === this.length) return;
@@ -316,7 +316,7 @@ function ambiguityTest(plan: TablePlan, kind: CapturedKind): (args: readonly unk
   const keys = plan.keyAffinities;
   const affinityOf =
     kind === "update"
-      ? // The position of the column comes first and is never in doubt.
+      ? // The first argument is the column's position, which is never ambiguous.
         (i: number, args: readonly unknown[]) =>
           i === 0 ? "integer" : (keys[i - 1] ?? plan.dataAffinities[Number(args[0])] ?? "blob")
       : (i: number) => row[i % row.length] ?? "blob";

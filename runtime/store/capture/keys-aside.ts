@@ -142,7 +142,7 @@ function nameOf(plan: TablePlan, key: readonly unknown[]): string {
   return `${plan.n} ${encodeKeyText(readKey(plan, key, 0, true))}`;
 }
 
-/** @param folded in any order */
+/** Whether the columns are the same. @param folded case-folded column names, in any order */
 function isSameColumns(names: readonly string[], folded: readonly string[]): boolean {
   return names.length === folded.length && names.every((name) => folded.includes(foldCase(name)));
 }

@@ -34,7 +34,7 @@ export class RowChange {
   rowidBefore = 0;
   /** Its final rowid; 0 if it has none that a clock can be stored under. */
   rowid = 0;
-  /** In an entangled table: the data columns just before the first change to this key; null if there was none. */
+  /** In a reentrant table: the data columns just before the first change to this key; null if there was none. */
   was: readonly Value[] | null = null;
   /** Whether a row with this key was deleted or given another key. */
   left = false;
@@ -48,7 +48,7 @@ export class RowChange {
   standsAside = false;
   /** How many captured changes it combines. */
   touches = 0;
-  /** Whether any change was captured in the table itself, rather than its aside table. */
+  /** Whether any change was captured in the table itself, rather than in its aside table. */
   told = false;
   /** Whether the row in the table is unchanged: an aside row only took its key temporarily. */
   untouched = false;
@@ -64,7 +64,7 @@ export class RowChange {
   }
 
   /**
-   * Corrects the change from the actual row, since SQLite may report changes to an entangled table out of order.
+   * Corrects the change from the actual row, since SQLite may report changes to a reentrant table out of order.
    * @param isThere whether the table had the row before the transaction.
    * @param now the current row; null if there is none.
    */
@@ -261,7 +261,7 @@ export class RowChanges {
 
 type TouchKind = "insert" | "delete" | "update" | "leave" | "arrive" | "was" | "aside" | "moved";
 
-/** If a row's first change is one of these, the table did not have the row before. */
+/** Change kinds that, as a row's first change, mean that the table did not have the row before. */
 const comes: readonly TouchKind[] = ["insert", "arrive", "aside", "moved"];
 
 /** The index at which the key begins in a change's arguments. */
@@ -322,7 +322,7 @@ function applyChange(
 function remove(row: RowChange, values: Value[]): void {
   if (row.aliveBefore && row.alive && !row.born) {
     if (row.before === noValues) row.before = values;
-    // Columns that the transaction had not changed until now are still as they were before it.
+    // Columns that the transaction has not changed yet still have their original values.
     else
       for (let i = 0; i < values.length; i++) {
         if (row.before[i] === undefined) row.before[i] = values[i] as Value;

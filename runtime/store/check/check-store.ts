@@ -23,7 +23,7 @@ export interface Problem {
   readonly what: string;
 }
 
-/** The most problems reported of one kind; more would only repeat them. */
+/** The limit on reported problems of one kind; more would add nothing. */
 const mostTold = 20;
 
 /** Checks the last transactions before a shutdown. Takes milliseconds, whatever the size of the store. */
@@ -222,9 +222,9 @@ interface KnownVersion {
   readonly count: number;
 }
 
-/** All versions whose content is here and whose log id is above `above`. */
+/** All versions with stored content and a log id above `above`. */
 function* versionsAbove(engine: Engine, above: number): Generator<KnownVersion> {
-  // The last transactions are in no pack yet.
+  // The latest transactions are not packed yet.
   if (above < engine.packs.packed) {
     for (const version of engine.packs.all())
       if (version.id > above) yield { ...version, count: 1 };
@@ -235,7 +235,7 @@ function* versionsAbove(engine: Engine, above: number): Generator<KnownVersion> 
   yield* rows.iterate(above) as IterableIterator<KnownVersion>;
 }
 
-/** Checks each version's reference count against the live pieces that stem from it. */
+/** Checks each version's reference count against the live pieces of state that refer to it. */
 function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: Problem[]): void {
   const where = "patina_log";
   const counts = new Map(engine.live.all());

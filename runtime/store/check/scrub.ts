@@ -5,7 +5,7 @@
 import { CorruptionError, findingOf, InconsistencyError } from "../file/store-error.ts";
 import type { Engine } from "../engine/engine.ts";
 
-/** The most messages per pass; more would only repeat them. */
+/** The limit on messages per pass; more would add nothing. */
 const mostTold = 20;
 
 type LogRow = readonly [id: number, actor: number, version: number, count: number];
@@ -40,12 +40,12 @@ export class Scrub {
     return false;
   }
 
-  /** What was found since the last call, a line each. */
+  /** Returns the problems found since the last call, one line each. */
   takeTold(): readonly string[] {
     return this.#messages.splice(0);
   }
 
-  /** No read stays open across a yield, because versions come and go between steps. */
+  /** No read stays open across a yield, because versions are added and removed between steps. */
   *#walk(): Generator<undefined, void> {
     let packed = 0;
     for (let block = -1; ; ) {
@@ -81,7 +81,7 @@ export class Scrub {
     const there = new Set(rows.map(([id]) => id));
     for (const pack of packs) {
       const listed = this.#try(() => this.#engine.packs.idsIn(pack));
-      // The pack is unreadable, so there is no telling which ids are missing.
+      // The pack is unreadable, so the missing ids cannot be determined.
       if (listed === undefined) return;
       for (const id of listed) there.add(id);
     }

@@ -1,8 +1,8 @@
 /**
  * A row's merge metadata, packed into the single column `c` of its clock table:
- * - an integer n > 0: the row is in its first life, and log row n wrote every column that the table had then (or the
- *   row itself, if the table has only key columns);
- * - an integer −n: log row n deleted the row after its first life;
+ * - an integer n > 0: the row has never been deleted, and log row n wrote every column that the table had then (or
+ *   the row itself, if the table has only key columns);
+ * - an integer −n: log row n deleted the row, for the first time;
  * - a text for any other row without counters: the causal length, the log row of the change without cells (0: none),
  *   then runs of (length, log row or 0) over the columns in the order they were added. A shorter form is used if it is
  *   enough (`clockText`);
@@ -154,7 +154,7 @@ export function coversAll({ lastSince }: ClockShape, id: number): boolean {
 
 const wholeIds: number[] = [];
 
-/** The clock of a row that log row `id` wrote whole, after `by` wrote data column `i`. */
+/** The clock of a row that log row `id` wrote in full, after log row `by` updated data column `i`. */
 export function packReplaced(shape: ClockShape, id: number, i: number, by: number): ClockCell {
   const { slots } = shape;
   if (slots.length === 1) return by;
@@ -164,7 +164,7 @@ export function packReplaced(shape: ClockShape, id: number, i: number, by: numbe
   return clockText(shape, 1, 0, wholeIds);
 }
 
-/** The log row that alone wrote this first-life row, in all columns that existed then; 0 if there is none. */
+/** The log row that wrote all columns of this never-deleted row (those that existed then); 0 if no single one did. */
 function uniformId({ since, lastSince }: ClockShape, row: Row): number {
   const sentinel = row.sentinel as LogOrigin | null;
   const origins = row.origins as (LogOrigin | null)[];
@@ -254,7 +254,7 @@ function putVarint(value: number): void {
   codes.push(1 + rest);
 }
 
-/** The short form: a first-life row that log row `id` wrote whole, after which `by` wrote the column in `slot`. */
+/** The short form: log row `id` wrote all columns of a never-deleted row, then `by` updated the column in `slot`. */
 function replacedText(slot: number, id: number, by: number): string {
   emptyList(codes);
   codes.push(slot + 1);

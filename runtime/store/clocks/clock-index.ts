@@ -47,7 +47,7 @@ export class ClockIndex {
 
   get(rowKey: RowKey): BufferedClock | undefined {
     const list = this.#list;
-    // At most half of the slots are taken, so that a free one is near.
+    // Keep the table at most half full, so that probes stay short.
     let size = this.#slots.length;
     while (2 * list.length > size) size *= 4;
     if (size > this.#slots.length) {
@@ -123,7 +123,7 @@ function isInOrder(clocks: readonly BufferedClock[]): boolean {
   return true;
 }
 
-/** The sort is stable, so one row's clocks stay in the order they came. */
+/** The sort is stable, so one row's clocks stay in the order they were added. */
 function byKey(left: BufferedClock, right: BufferedClock): number {
   return left.rowKey < right.rowKey ? -1 : left.rowKey > right.rowKey ? 1 : 0;
 }

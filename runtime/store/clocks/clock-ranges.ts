@@ -61,7 +61,7 @@ export function readRanges(
   return spans.length > 0 && (spans[0] as ClockRange).last < first ? spans.slice(1) : spans;
 }
 
-/** @throws InconsistencyError for an impossible span. */
+/** @throws InconsistencyError for an invalid span. */
 function spanOf(plan: ClockTable, [first, last, cell, step]: SpanRow): ClockRange {
   const whole = [first, last, cell, step].every(Number.isSafeInteger);
   if (!whole || last < first) throw impossible(plan);
@@ -70,7 +70,7 @@ function spanOf(plan: ClockTable, [first, last, cell, step]: SpanRow): ClockRang
 
 /**
  * Call before visiting every key of a span, which might take forever in a damaged file. Only for spans of INTEGER keys,
- * where each key is a row or a tombstone: a span of rowids also covers rows that were deleted and forgotten.
+ * where each key is a row or a tombstone: a span of rowids also covers rows that were deleted and collected.
  * @throws InconsistencyError
  */
 export function checkLength(plan: CountedClocks, { first, last }: ClockRange): void {

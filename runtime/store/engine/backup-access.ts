@@ -2,7 +2,7 @@
 import { chmodSync, chownSync, lstatSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-/** What follows the database's name in the names of the files with rows that a node keeps beside it. */
+/** Suffixes of the files next to the database that contain its rows. */
 const withRows =
   /^(?:-live|-region|-reseed|\.next|\.before-upgrade|\.left-behind-[\dT]+|\.snapshot[-\w]*)?(?:\.partial)?(?:-wal|-shm|-journal)?$/;
 
@@ -12,7 +12,7 @@ export function createLike(database: string, path: string): void {
   copyMode(database, path);
 }
 
-/** Takes the permissions that the database lacks from the files beside it, which may predate a `chmod`. */
+/** Restricts the files next to the database to its permissions, since they may predate a `chmod`. */
 export function restrictFilesOf(database: string): void {
   const [folder, name] = [dirname(database), basename(database)];
   ifSupported(() => {
@@ -23,7 +23,7 @@ export function restrictFilesOf(database: string): void {
   });
 }
 
-/** Takes from a file the permissions of group and others that the database lacks, if both exist. */
+/** Removes the file's group and other permissions that the database lacks, if both files exist. */
 export function restrictTo(database: string, path: string): void {
   ifSupported(() => {
     const file = lstatSync(path);
@@ -40,7 +40,7 @@ export function copyAccess(database: string, path: string): void {
 
 /** Lets the node use files and folders that root has created for it. */
 export function copyOwner(database: string, path: string): void {
-  // Not even tried otherwise: a hardened service may be killed for the system call.
+  // Only root attempts this: a hardened service may be killed for the system call.
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(database);
   ifSupported(() => chownSync(path, uid, gid));

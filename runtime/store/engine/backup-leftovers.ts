@@ -12,14 +12,14 @@ const abandonedMs = 86_400_000;
 const noteEnding = ".note";
 let made = 0;
 
-/** A new name for a file or folder of this process. @param base the database, or another path to put it beside */
+/** A new temporary path for this process. @param base the database, or another path to put it next to */
 export function temporaryOf(base: string): string {
   return `${base}.temporary-${process.pid}-${made++}`;
 }
 
 /**
- * Records beside the database that the backup file `to` is being written, which may be in any folder.
- * @returns removes the record, and the file if it is incomplete
+ * Records next to the database that the backup file `to` is being written, which may be in any folder.
+ * @returns a function that removes the record, and the file if it is incomplete
  */
 export function noteBackupFile(database: string, to: string): () => Promise<void> {
   const note = temporaryOf(database) + noteEnding;
@@ -52,14 +52,14 @@ function removeIfAbandoned(path: string, ending: string): void {
   const owner = pid ?? /\d+$/.exec(ending)?.[0];
   if (owner !== undefined && isRunning(Number(owner)) && Date.now() - mtimeMs < abandonedMs) return;
   if (ending.endsWith(noteEnding)) {
-    // Root must not remove whatever another user names.
+    // Root must not remove a path that another user has recorded.
     if (uid !== (process.getuid?.() ?? uid)) return;
     for (const file of partialsOf(readFileSync(path, "utf8"))) rmSync(file, { force: true });
   }
   rmSync(path, { recursive: true, force: true });
 }
 
-/** Earlier releases kept packs under names that users give to backups too, so the contents decide. */
+/** Earlier releases stored packs under names that users also give to backups, so check the contents. */
 function isFormerSpool(path: string, ending: string): boolean {
   if (!/^-backup(-\d+)?$/.test(ending)) return false;
   const names = readdirSync(path);

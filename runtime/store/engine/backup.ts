@@ -107,7 +107,7 @@ function createPrivate(path: string): void {
 /** A private copy of a backup, not yet in place. */
 export interface Candidate extends BackupContents {
   readonly path: string;
-  /** Whether the file has a checksum, which then has been verified. */
+  /** Whether the file has a checksum. If so, it has been verified. */
   readonly hasChecksum: boolean;
 }
 

@@ -40,7 +40,7 @@ export class ClockBuffer {
   /** The writer used last; the next clock is usually for the same table. */
   #writer: ClockWriter | null = null;
   #direct = false;
-  /** Transactions begun so far; a reload from the file counts as one. */
+  /** The number of transactions begun so far; a reload from the file counts as one. */
   begun = 0;
   /** A run of consecutive new rows that may become a span: `#runCount` rows of `#runPlan`, up to key `#runLast`. */
   #runPlan: TablePlan | null = null;
@@ -175,7 +175,7 @@ export class ClockBuffer {
    */
   placeBorn(plan: TablePlan): void {
     const born = this.#born;
-    // A row that was deleted and inserted again gives up a rowid too, which an earlier one of these may have taken.
+    // A row that was deleted and inserted again also frees a rowid, which an earlier row in this list may have taken.
     if (this.#direct) for (const { forgets } of born) this.#forget(forgets);
     this.#deleteForgotten(plan);
     if (born.length === 0) return;

@@ -25,7 +25,7 @@ export class Collected {
     return this.#collection;
   }
 
-  /** Whether any round has begun an era. */
+  /** Whether any collection round has completed and begun an era. */
   get any(): boolean {
     return this.#collection.era > 0 || this.#collection.region !== undefined;
   }

@@ -3,16 +3,16 @@ import { heldPattern } from "../../../core/crdt/canary.ts";
 import type { Engine } from "./engine.ts";
 
 export interface StoreCounts {
-  /** Living rows and tombstones of all replicated tables. */
+  /** Live rows and tombstones of all replicated tables. */
   readonly rows: number;
   readonly tombstones: number;
-  /** Rows that lose a UNIQUE constraint and stand aside. */
+  /** Rows that lost a UNIQUE conflict and stand aside. */
   readonly aside: number;
   /** Versions that wait for a schema that knows their tables and columns. */
   readonly quarantined: number;
-  /** Versions of which some chunks are missing. */
+  /** Versions with missing chunks. */
   readonly partial: number;
-  /** Authors known. */
+  /** Known authors. */
   readonly actors: number;
 }
 

@@ -110,7 +110,7 @@ export class Engine {
   deferred = false;
   /** Rows whose committed changes may let rows that stand aside return to their table. */
   freed: Freed[] = [];
-  /** A bug met by work that follows a commit. The commit stands, so the writer's upkeep reports it. */
+  /** An internal error in work that followed a commit. The commit remains valid, so the writer's upkeep reports it. */
   lateError: Error | null = null;
   /** `plans` as an array, since every small transaction iterates over it. */
   #planList: readonly TablePlan[] = [];
@@ -122,7 +122,7 @@ export class Engine {
   #folded = 0;
   /** The last log id before the current transaction. */
   #idBefore = 0;
-  /** Whether the log has had a far-future stamp. Never reset, since nothing tracks when the last one is gone. */
+  /** Whether the log has had a far-future stamp. Never reset, since the removal of the last one is not tracked. */
   #farSeen = false;
   #own: ActorLog;
 

@@ -2,36 +2,36 @@
  * Patina's own tables, in the same file as the user's. All replication state changes in the same transaction as the
  * rows.
  *
- * - `patina_log`: one row for each version held with its content, except those in packs. `id` rises as versions arrive
- *   here; clocks point to it. `live`: the version's initial reference count (pieces of state that stem from it); NULL
- *   while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
+ * - `patina_log`: one row for each version held with its content, except those in packs. `id` rises as versions
+ *   arrive here; clocks point to it. `live`: the version's initial reference count (pieces of state that it wrote);
+ *   NULL while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
  *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is folded. A version of
  *   several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
  *   a row with version 0 holds only a stamp, such as one that came by repair.
  * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
  *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
- * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many of
- *   these counts are zero.
- * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on. Versions
- *   whose content was dropped are missing at those ids.
- * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in rows
- *   written before layout 4.
+ * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many
+ *   of these counts are zero.
+ * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on.
+ *   Versions whose content was dropped are missing at those ids.
+ * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in
+ *   rows written before layout 4.
  * - `patina_part`: chunks of versions that are not complete yet.
  * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the author's signature of a chunk; NULL if unsigned.
  * - `patina_credential`: authors' keys, each with proof of its owner.
  * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
  * - `patina_object`: tables, indexes, views and triggers of the schema files. For replicated tables also the digest,
  *   and the log id since which each column exists.
- * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was last
- *   opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's form
- *   (`legacy-values.ts`).
+ * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was
+ *   last opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's
+ *   form (`legacy-values.ts`).
  * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
- * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`). `keyed`
- *   in `patina_object`: some may still be stored by key.
+ * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`).
+ *   `keyed` in `patina_object`: some may still be stored by key.
  * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
- * - `patina_arrived`: with which received version each row came (`arrival-log.ts`).
+ * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
  * - `patina_left_out`: writes that a rebuild could not bring into the cluster (`left-out-table.ts`).
- * - `patina_rival`: for some tables, the rows for which others stand aside (`rivals.ts`).
+ * - `patina_rival`: for some tables, the rows that aside rows conflict with (`rivals.ts`).
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
 

@@ -6,7 +6,7 @@ import { leftOutColumns, leftOutTable } from "../sql/left-out-columns.ts";
 
 export const leftOutTableSql = `CREATE TABLE IF NOT EXISTS ${leftOutTable} (id INTEGER PRIMARY KEY, ${leftOutColumns});`;
 
-/** Replaces the entries of a snapshot, which are its sender's, with those of the `former` database and new ones. */
+/** Replaces the entries that came with a snapshot (its sender's) with those of the `former` database and new ones. */
 export function keepLeftOut(db: Db, former: Db, entries: readonly LeftOut[]): void {
   const insert = db.prepare(`INSERT INTO ${leftOutTable} VALUES (?, ?, ?, ?, ?, ?, ?, ?)`);
   db.transaction(() => {
@@ -15,7 +15,7 @@ export function keepLeftOut(db: Db, former: Db, entries: readonly LeftOut[]): vo
     for (const row of kept.iterate()) insert.run(row);
     for (const { table, key, action, values, row, reason, writtenMs } of entries) {
       const whole = row === null ? null : objectText(new Map([...key, ...row]));
-      // A peer may have sent any stamp.
+      // The stamp comes from a peer, so it may not be a valid date.
       const at = new Date(writtenMs).toJSON() as string | null;
       insert.run(null, table, objectText(key), action, objectText(values), whole, reason, at);
     }
@@ -31,7 +31,7 @@ function objectText(values: NamedValues): string {
   return `{${members.join(",")}}`;
 }
 
-/** As SQLite's JSON functions read it back exactly. JSON has no BLOBs, so these become objects. */
+/** JSON that SQLite's JSON functions read back exactly. JSON has no BLOBs, so these become objects. */
 function jsonOf(value: Value): string {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return JSON.stringify(value);

@@ -34,7 +34,7 @@ export class StoreOpenError extends Error {
 export type Synchronous = "full" | "normal" | "off";
 
 export interface DatabaseOptions {
-  /** ":memory:" for a store that is gone when it is closed. */
+  /** ":memory:" for an in-memory store. */
   readonly path: string;
   /** Used only for a new database. */
   readonly actor: ActorId;
@@ -48,8 +48,8 @@ export interface DatabaseOptions {
   readonly beforeUpgrade?: (db: Db) => void;
 }
 
-// Pages have SQLite's usual 4,096 bytes. With 2,048 a transaction of one row costs 6 % less and a small
-// update 16 %, but a scan of a whole table 12 % more, and reading a row of 2 KB 17 %.
+// The page size is SQLite's default, 4,096 bytes. With 2,048, a one-row transaction costs 6 % less and a small update
+// 16 % less, but a table scan costs 12 % more and reading a 2 KB row 17 % more.
 
 /**
  * SQLite checkpoints the write-ahead log at this many pages (63 MiB). Larger is cheaper, since a page that many

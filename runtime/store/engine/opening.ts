@@ -1,4 +1,4 @@
-/** Decides, on opening a file, which ids it is written under and whether other nodes may run from images of it. */
+/** Decides, on opening a file, which ids to write under, and whether other nodes may be running from copies of it. */
 import type { Engine } from "./engine.ts";
 import { mayBeImage, type Renewal, type RenewalOptions, renew, renewalOf } from "./renewal.ts";
 import { type StoredOpening, type StoredState, writeOpening } from "./stored-state.ts";

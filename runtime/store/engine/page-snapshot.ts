@@ -191,7 +191,7 @@ function scanOnce(log: number): Scanned {
     for (let i = 0; i + frameBytes <= bytes; i += frameBytes) {
       const frame = piece.subarray(i, i + frameBytes);
       const [page, size] = [frame.readUInt32BE(0), frame.readUInt32BE(4)];
-      // The remaining frames are left over from an earlier log, or still being written.
+      // The remaining frames are left over from an earlier log, or are still being written.
       if (!frame.subarray(8, 16).equals(header.subarray(16, 24))) return ended();
       const told = Buffer.from(frame.subarray(16, 24));
       sums.add(frame.subarray(0, 8));

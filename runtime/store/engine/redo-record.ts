@@ -145,7 +145,7 @@ export function decodeRedoRecord(bytes: Uint8Array): RedoRecord {
   for (let count = r.varint(); count > 0; count--) live.push(r.varint(), readValue(r) as number);
   const inserted = r.remaining > 0 ? readFingerprints(r) : null;
   const arrivals = readArrivals(r);
-  // Before arrivals, an empty list only keeps its place.
+  // If arrivals follow, an empty list is written as a placeholder.
   const isOwn = arrivals.length === 0 || inserted?.length !== 0;
   return { clock, farSeen, tables, live, inserted: isOwn ? inserted : null, arrivals };
 }

@@ -1,6 +1,6 @@
 /**
- * Looks up which versions a store's rows stem from, for a store that is being rebuilt from those versions. The versions
- * also mention deleted rows whose tombstones all members have collected, and those rows must not come back.
+ * Looks up which versions a store's rows originate from, for a store that is being rebuilt from those versions. The
+ * versions also mention deleted rows whose tombstones all members have collected, and those rows must not come back.
  */
 import type { Origin } from "../../../core/crdt/origin.ts";
 import { Row } from "../../../core/crdt/row.ts";
@@ -56,5 +56,5 @@ function isSame(a: Origin | null, b: Origin): boolean {
   return a?.version === b.version && a.actor === b.actor;
 }
 
-/** Whether any part of row `i` stems from this version. */
+/** Whether any part of row `i` originates from this version. */
 export type RowRoots = (i: number, version: Origin) => boolean;

@@ -13,7 +13,7 @@ import { rowidName } from "../tables/rowid-clocks.ts";
 const another = 4;
 /** Entries read per index. With a limit SQLite keeps no value samples, which would make it replan for each value. */
 const entries = 4000;
-/** The least time between two analyses, since each makes readers start over with a fresh connection. */
+/** The minimum time between two analyses, since each makes readers reconnect. */
 const pauseMs = 60_000;
 
 export class Statistics {

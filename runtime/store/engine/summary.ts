@@ -1,4 +1,4 @@
-/** Sums up the digests of all tables. */
+/** Combines the digests of all tables. */
 import { schemaTable } from "../../../core/crdt/schema-rows.ts";
 import { StateSum } from "../../../core/crdt/state-hash.ts";
 import type { StoreSummary } from "../../../core/node/store.ts";

@@ -18,7 +18,7 @@ export function copyBeforeUpgrade(db: Db): UpgradeCopy | null {
   if (db.prepare("SELECT backup FROM patina_state").pluck().get() === 1) return null;
   const path = `${db.name}.before-upgrade`;
   try {
-    // An earlier copy can go: the file itself is newer, and the former release can still open it.
+    // An earlier copy can be deleted: the file itself is newer, and the former release can still open it.
     rmSync(path, { force: true });
     requireFreeSpace(path, statSync(db.name).size);
     backupFrom(db, path);

@@ -37,7 +37,10 @@ export class StatementCache {
     this.thresholds = thresholds;
   }
 
-  /** How many of `left` rows go into the next statement. A few fixed sizes mean few statements to prepare and to run. */
+  /**
+   * How many of the `left` remaining rows the next statement takes. Using a few fixed sizes keeps the number of
+   * prepared statements small.
+   */
   stepOf(left: number): number {
     const most = this.thresholds.statementRows;
     return left >= most ? most : left >= 16 ? 16 : left >= 4 ? 4 : 1;

@@ -11,7 +11,7 @@ export type ErrorClass =
   | "full"
   /** The file cannot be written by this node. */
   | "unwritable"
-  /** The disk fails. */
+  /** An I/O error. */
   | "disk"
   /** The file's content cannot be trusted. */
   | "damaged"
@@ -51,7 +51,7 @@ const classes: Readonly<Record<string, ErrorClass>> = {
 export function classOfCode(code: unknown): ErrorClass | null {
   if (typeof code !== "string") return null;
   if (code === "SQLITE_IOERR_NOMEM") return "memory";
-  // A virtual table is out of step with its content rows; the file is intact.
+  // A virtual table is out of sync with its content rows; the file is intact.
   if (code === "SQLITE_CORRUPT_VTAB") return "statement";
   // The statement writes to an R*Tree that it is reading. No retry can help.
   if (code === "SQLITE_LOCKED_VTAB") return "statement";

@@ -96,7 +96,7 @@ export class InconsistencyError extends InvariantError {
   }
 }
 
-/** For a list of findings. */
+/** The error as a line for a list of problems. */
 export function findingOf(error: unknown): string {
   return error instanceof InconsistencyError ? error.what : (error as Error).message;
 }

@@ -10,13 +10,13 @@ export interface AnsweredRows {
 }
 
 /**
- * The limit for a whole transaction, roughly as JSON: other writers wait meanwhile, and the rows are kept with the
- * answer.
+ * The limit for a whole transaction, roughly as JSON: other writers wait meanwhile, and the rows stay in memory until
+ * the response is sent.
  */
 const mostBytes = 8 * 1024 * 1024;
 
 export class ResultCollector {
-  /** The bytes left of the limit. */
+  /** The bytes remaining under the limit. */
   room = mostBytes;
 
   /** @param found the statement's rows, with INTEGERs as bigints. @throws OpError if they exceed the limit */

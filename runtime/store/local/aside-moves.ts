@@ -26,7 +26,7 @@ export class AsideMoves {
     this.#readTo = mark;
   }
 
-  /** The row that change `at` is about. Later calls keep its key up to date. */
+  /** The row that change `at` affects. Later calls keep its key up to date. */
   of(at: number): MovingRow {
     for (; this.#readTo < this.#capture.length; this.#readTo++) this.#read(this.#readTo);
     return this.#rows.get(at) as MovingRow;

@@ -54,12 +54,12 @@ export class AsideWrites {
     this.left = new IgnoredRows(engine.db);
   }
 
-  /** After a change of the schema. */
+  /** Call after a schema change. */
   adopt(): void {
     this.#references.forget();
   }
 
-  /** Whether any row stood aside when the transaction began. If not, none can now. */
+  /** Whether any row stood aside when the transaction began. If not, none can during it. */
   get any(): boolean {
     return this.#engine.hasAsides;
   }
@@ -312,7 +312,7 @@ class Following {
     }
   }
 
-  /** A constraint that keeps the row out of its table and did not before the statement, or null. */
+  /** A constraint that now keeps the row out of its table but did not before the statement; null if there is none. */
   #obstacle({ plan, was, row }: ChangedRow): Obstacle | null {
     const { key } = row;
     const now = key === null ? null : this.#read(asideOf(plan), plan, key);

@@ -17,7 +17,7 @@ import { mark } from "../../process/marks.ts";
 
 /** For wider tables the statement costs more than the call, so batching gains nothing. */
 const mostColumns = 32;
-/** The same goes for rows with more text than this. */
+/** Batching also gains nothing for rows with more text than this. */
 const mostUnits = 1024;
 
 /** A preallocated parameter buffer, since a growing array is copied again and again. */
@@ -44,7 +44,7 @@ export class InsertBatch {
   #stored = Number.NaN;
   #rows: SqlValue[][] = none;
   readonly #transactions: Transactions;
-  /** The transaction in which these keys were last valid; −1 for none. */
+  /** The transaction in which these cached keys were last valid; −1 for none. */
   #known = -1;
 
   constructor(statements: StatementCache, capture: Capture, transactions: Transactions) {

@@ -391,7 +391,7 @@ class LocalCommit {
     let [lastId, last]: [number, LogOrigin | null] = [0, null];
     for (let i = 0; i < plan.slots.length; i++) {
       const id = ids[plan.slots[i] as number] ?? 0;
-      // Most columns were written by the version that wrote the one before.
+      // Most columns were written by the same version as the previous column.
       if (id !== lastId) [lastId, last] = [id, id === 0 ? null : origins.get(id)];
       held.push(last);
     }
@@ -412,7 +412,7 @@ class LocalCommit {
     const before = cell === null ? undefined : row;
     const net = netChange(plan.rules, before, pending, this.#author);
     if (net === null) {
-      // A replaced row begins a new life, so a row with a new rowid always gets a clock.
+      // A replaced row gets a new causal length, so a row with a new rowid always gets a clock.
       assert(!(pending.born && pending.alive), "an insert produces a change");
       return;
     }
@@ -449,7 +449,7 @@ class LocalCommit {
     return own.actor === this.#author ? own : actors.findOrAdd(this.#author);
   }
 
-  /** Only a stamp from the far future can be above the clock. */
+  /** Only a far-future stamp can be ahead of the clock. */
   #latestOverwritten(): Hlc | null {
     const engine = this.#engine;
     let latest: Hlc | null = null;

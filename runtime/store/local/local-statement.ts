@@ -38,7 +38,7 @@ export interface ClassifiedStatement {
   readonly sql: string;
   /** The tokens of `sql`, without directives. */
   readonly tokens: readonly Token[];
-  /** Set if the statement inserts one row that its parameters give. */
+  /** Set if the statement inserts one row, given entirely by its parameters. */
   readonly insert: InsertForm | null;
 }
 

@@ -19,7 +19,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
 import { InsertBatch } from "./insert-batch.ts";
 
-/** Positional, or by name with the prefix left out. */
+/** Positional, or named without the prefix character. */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
 
 /** Receives the result of a statement that returns rows. */
@@ -31,7 +31,7 @@ export interface LocalTransaction {
    * @throws if it fails; the transaction may continue, unless it was OR ROLLBACK.
    */
   run(sql: string, parameters?: Parameters, take?: TakeRows): number;
-  /** All rows, values exact. */
+  /** Returns all rows, with exact values. */
   all(sql: string, parameters?: Parameters): readonly (readonly Value[])[];
 }
 
@@ -69,14 +69,14 @@ export class SqlSession {
     return new OpenTransaction(this.#engine, this.#capture, this, this.#batch);
   }
 
-  /** Before the store itself writes rows, which may fire triggers. */
+  /** Call before the store itself writes rows, which may fire triggers. */
   expectTriggers(changes: string | null = null): void {
     this.#capture.frames.begin(changes);
     this.#capture.keysAside.begin(changes);
     for (const plan of this.#statements.asked) this.#engine.keys.look(plan);
   }
 
-  /** Before operations are carried out, on any tables. */
+  /** Call before running operations, which may affect any table. */
   expectOperations(): void {
     this.expectTriggers();
     this.#capture.keysAside.begin(anyTable);
@@ -153,7 +153,7 @@ export class OpenTransaction implements LocalTransaction {
       this.#answering.read(from, iterateBound(from.raw().safeIntegers(), parameters));
     const beside = aside === null ? null : read(aside);
     const answer = joined(read(statement), beside);
-    // RETURNING gives back one row for each that was changed.
+    // RETURNING returns one row for each changed row.
     const writes = !statement.readonly && firstWord(statement.source) !== "EXPLAIN";
     return { changes: writes ? answer.rows.length : 0, answer };
   }

@@ -40,7 +40,7 @@ export class References {
     this.#engine = engine;
   }
 
-  /** After a change of the schema. */
+  /** Call after a schema change. */
   forget(): void {
     this.#rows = null;
     this.#found.clear();

@@ -10,7 +10,7 @@ export interface SqlStatement {
   readonly parameters: Parameters;
 }
 
-/** Null when `given` is no statement. */
+/** Null if `given` is not a valid statement. */
 export function parseStatement(given: unknown): SqlStatement | null {
   if (typeof given === "string") return { sql: given, parameters: [] };
   if (Array.isArray(given)) {
@@ -31,7 +31,7 @@ function withParameters(sql: string, given: unknown): SqlStatement | null {
   return { sql, parameters: Object.fromEntries(named) };
 }
 
-/** Booleans are 0 and 1, lists of bytes are BLOBs, anything else with a structure is its JSON. */
+/** Booleans become 0 and 1, byte arrays become BLOBs, and other arrays and objects become JSON text. */
 function parameterOf(given: unknown): Value {
   switch (typeof given) {
     case "boolean":

@@ -1,11 +1,11 @@
-/** Reads a table's live rows: whole, in primary-key order, with exact values. */
+/** Reads a table's live rows: all columns, in primary-key order, with exact values. */
 import { quoteName } from "../sql/quoting.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import { fromSqlExact } from "../file/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** The living rows that a merge has set aside. */
+/** The live rows that a merge has moved aside. */
 export function rowsAside(engine: Engine, table: string): readonly (readonly Value[])[] {
   const plan = engine.plans.get(table);
   const aside = plan === undefined ? null : engine.rows(plan).aside;

@@ -137,7 +137,7 @@ export class ValuesAside {
     } else if (kind === "delete") this.#noteFreed(plan, keyAt(0));
   }
 
-  /** Aside rows that lost to this row may now be able to return. */
+  /** Aside rows that lost a conflict to this row may now be able to return. */
   #noteFreed(plan: TablePlan, rival: Key): void {
     if (!plan.worksOut) return;
     const text = encodeKeyText(rival);

@@ -48,7 +48,7 @@ export class ActorLog {
     return head;
   }
 
-  /** All up to this version are held whole. */
+  /** All versions up to this one are held in full. */
   get complete(): number {
     if (this.held.size === 0) return 0;
     const [from, to] = this.held.rangeAt(0);
@@ -145,7 +145,7 @@ export class ActorTable {
   }
 }
 
-/** Ranges as differences: each a gap and a length. */
+/** Encodes each range as the gap before it and its length. */
 function encodeRanges(ranges: IntervalSet): Uint8Array {
   const writer = new Writer();
   let next = 0;

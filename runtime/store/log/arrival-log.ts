@@ -1,7 +1,7 @@
 /**
- * Records with which received version each row arrived (`Arrival` in `core/node/store.ts`), as `insert-log.ts` does for
- * this node's own. Entries go once all members hold their versions, or when the log is full. The oldest go first, since a
- * later entry may cast doubt on an earlier one.
+ * Records which received version brought each row (`Arrival` in `core/node/store.ts`), as `insert-log.ts` does for this
+ * node's own. Entries are deleted once all members hold their versions, or when the log is full. The oldest are deleted
+ * first, since a later entry may invalidate an earlier one.
  */
 import { Reader } from "../../../core/wire/reader.ts";
 import { Writer } from "../../../core/wire/writer.ts";
@@ -34,7 +34,7 @@ export function writeArrivals(w: Writer, entries: readonly LoggedArrival[]): voi
   }
 }
 
-/** Reads to the end. */
+/** Reads arrivals up to the end of the input. */
 export function readArrivals(r: Reader): LoggedArrival[] {
   const entries: LoggedArrival[] = [];
   for (let before = 0; r.remaining > 0; ) {
@@ -52,9 +52,9 @@ export class ArrivalLog {
   readonly #statements: StatementCache;
   /** Off while versions are copied from another store. */
   isOn = true;
-  /** Not folded yet. */
+  /** Entries that are not folded yet. */
   #waiting: LoggedArrival[] = [];
-  /** How many of them are in redo records. */
+  /** How many of those entries are in redo records. */
   #logged = 0;
 
   constructor(statements: StatementCache) {
@@ -79,7 +79,7 @@ export class ArrivalLog {
     return first === this.#logged ? none : this.#waiting.slice(first);
   }
 
-  /** Adds entries that need no redo record: those of one, after a crash, or those of another store. */
+  /** Adds entries that need no redo record: those replayed after a crash, or copied from another store. */
   replay(entries: readonly LoggedArrival[]): void {
     for (const entry of entries) this.#waiting.push(entry);
     this.#logged = this.#waiting.length;

@@ -10,7 +10,7 @@ import { Reader } from "../../../core/wire/reader.ts";
 import { Writer } from "../../../core/wire/writer.ts";
 import type { StatementCache } from "../file/db.ts";
 
-/** A row holds the versions `first` to `last`. In the row with `last` 0, `first` is the first one that was recorded. */
+/** A row holds the versions `first` to `last`. In the row with `last` 0, `first` is the first recorded version. */
 export const insertLogTable = `CREATE TABLE IF NOT EXISTS patina_inserted (
   actor INTEGER NOT NULL,
   last INTEGER NOT NULL,
@@ -141,7 +141,10 @@ export class InsertLog {
       .run(actor, version);
   }
 
-  /** Call when the file becomes another node's. The fingerprints stay: they are as true of a neighbour's versions. */
+  /**
+   * Call when the file becomes another node's. The fingerprints stay: they remain valid for the former author's
+   * versions.
+   */
   disown(): void {
     this.#statements.get("DELETE FROM patina_inserted WHERE last = 0").run();
   }

@@ -1,6 +1,6 @@
 /**
  * The SQLite store's origins: each has an id in `patina_log`, by which clocks refer to it. Reference counts (the pieces
- * of state that stem from a version) are in `ref-counts.ts`; this file tracks only the current transaction's changes to
+ * of state that refer to a version) are in `ref-counts.ts`; this file tracks only the current transaction's changes to
  * them.
  */
 import { assert } from "../../../core/base/assert.ts";
@@ -151,7 +151,7 @@ export class Origins {
     return changes;
   }
 
-  /** After a failed transaction. */
+  /** Call after a failed transaction. */
   clear(): void {
     this.#cache.fill(undefined);
     this.#known.clear();

@@ -69,7 +69,7 @@ export class PackBuffer {
     return head.finish();
   }
 
-  /** Keeps those that `keep` picks, by position. */
+  /** Keeps only the versions whose positions `keep` accepts. */
   filter(keep: (i: number) => boolean): void {
     let kept = 0;
     for (let i = 0; i < this.length; i++) {

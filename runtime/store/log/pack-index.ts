@@ -7,14 +7,14 @@ import { assert } from "../../../core/base/assert.ts";
 import { HeadReader, markSize, type PackedVersion } from "./version-pack.ts";
 import { mark } from "../../process/marks.ts";
 
-/** Versions from one mark to the next. */
+/** The number of versions between two saved reader positions. */
 const markEvery = 16;
 
 /** A scratch mark, to step back to a version once the reader has passed the one wanted. */
 const here = new Float64Array(markSize);
 
 export class PackEntry {
-  /** Log rows of its first and last version. */
+  /** The log ids of the pack's first and last version. */
   readonly first: number;
   readonly last: number;
   readonly bytes: number;
@@ -94,7 +94,7 @@ export class PackEntry {
 
 /** An LRU cache of pack heads. */
 export class PackIndex {
-  /** By their first log row. */
+  /** Sorted by their first log id. */
   #heads: PackEntry[] = [];
   #bytes = 0;
   #now = 0;

@@ -22,9 +22,9 @@ type PackRow = readonly [first: number, last: number, head: Uint8Array];
 export class PackedLog {
   readonly #statements: StatementCache;
   readonly #thresholds: Thresholds;
-  /** Rows of `patina_log` that wait for their pack, by id. */
+  /** Rows of `patina_log` that are waiting to be packed, by id. */
   readonly #waiting = new PackBuffer();
-  /** Their payloads and seals, end to end. */
+  /** Their payloads and seals, concatenated. */
   readonly #content: Writer;
   /** Log rows up to this id are already packed, or will never be. */
   #packed = 0;
@@ -248,7 +248,7 @@ export class PackedLog {
     if (this.#rowAt(first)?.[0] === first) this.#contentOf(first);
   }
 
-  /** Takes versions out. @param ids ascending. @returns those that were in packs. */
+  /** Removes versions from their packs. @param ids ascending. @returns those that were in packs. */
   remove(ids: readonly number[]): PackedVersion[] {
     const removed: PackedVersion[] = [];
     for (let from = 0; from < ids.length; ) {

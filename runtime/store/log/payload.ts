@@ -54,7 +54,7 @@ export function storePayload(
 
 function stored(bytes: Uint8Array, how: number, head: ChunkHead | null): StoredPayload {
   const sum = -1 - (4 * crcOf(head, bytes, how) + how);
-  // For bytes on V8's own heap the SQLite binding must first have a buffer allocated, so use the copy made by `crcOf`.
+  // The SQLite binding must allocate a buffer for bytes on the V8 heap, so use the copy made by `crcOf`.
   const isInHeap = head !== null && bytes.length <= inHeapBytes;
   return { sum, bytes: isInHeap ? (beginnings[bytes.length] as Uint8Array) : bytes };
 }
@@ -95,9 +95,9 @@ function isIntact(sum: number, bytes: Uint8Array, head: ChunkHead | null): boole
   }
 }
 
-/** Seven numbers. */
+/** The size of a head: seven numbers. */
 const headSize = 7 * 8;
-/** Payloads up to this size are copied in front of their heads: one call of `crc32` for both. */
+/** Payloads up to this size are copied in front of their heads, so that one `crc32` call covers both. */
 const mostCopied = 200;
 const copied = new Uint8Array(mostCopied + headSize);
 const copiedView = new DataView(copied.buffer);

@@ -1,5 +1,5 @@
 /**
- * Reference counts: how many pieces of state stem from each version. At zero, nobody needs its content any more. One
+ * Reference counts: how many pieces of state refer to each version. At zero, its content is no longer needed. One
  * transaction overwrites pieces of many versions that are far apart in the log, so the counts are stored densely, in
  * blocks of `patina_live`, and few pages change.
  */
@@ -16,7 +16,7 @@ const mostKept = 16_384;
 /** A scratch buffer for the codes of the current block. */
 const atHand = new Float64Array(idsPerBlock);
 
-/** Bytes a count may take; the first byte of a block says which. */
+/** The possible widths of a count in bytes; the first byte of a block selects one. */
 const widths = [1, 2, 4] as const;
 
 export class RefCounts {

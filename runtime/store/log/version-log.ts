@@ -54,8 +54,8 @@ export class VersionLog {
   }
 
   /**
-   * Writes a version's row. `live`: pieces of state that stem from it, null while quarantined;
-   * `effects` as in `redo-record.ts`, or null.
+   * Writes a version's row. `live`: pieces of state that refer to it, null while quarantined; `effects` as in
+   * `redo-record.ts`, or null.
    */
   append(
     origin: LogOrigin,
@@ -139,7 +139,7 @@ export class VersionLog {
     }
   }
 
-  /** Writes a row with only a stamp, from which `live` pieces of state stem that came by repair. */
+  /** Writes a stamp-only row for state received by repair. `live`: how many pieces of state refer to it. */
   appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
     assert(
       origin.version === 0 && live > 0,
@@ -253,7 +253,7 @@ export class VersionLog {
     return count;
   }
 
-  /** A chunk as its author made it. @throws CorruptionError, InconsistencyError */
+  /** Returns a chunk in its original form. @throws CorruptionError, InconsistencyError */
   chunk(
     { n: author, actor }: Pick<ActorLog, "n" | "actor">,
     logged: LoggedVersion,
@@ -285,7 +285,7 @@ export class VersionLog {
     return withSeal({ actor, version, index, count, hlc, payload }, seal);
   }
 
-  /** Drops the content of versions from which no piece of state stems any more. @returns how many. */
+  /** Drops the content of versions that no state refers to any more. @returns how many. */
   shrink(): number {
     assert(this.#tailSize === 0, "the log is folded before it shrinks");
     const dead = this.#live.dead();
@@ -300,7 +300,7 @@ export class VersionLog {
   }
 
   /**
-   * Drops the content of versions that nobody can request any more, though state still stems from them. Only each one's
+   * Drops the content of versions that no peer can request any more, though state still refers to them. Only each one's
    * stamp is kept. Covers unpacked rows after `after`, up to `last`.
    * @param but authors whose versions are kept
    * @returns the last log row stripped, or null if there are no more.
@@ -321,7 +321,7 @@ export class VersionLog {
       if (count > 1) mark("collection: chunks stripped");
       keep.run(id);
     }
-    // A row that still waits for its pack would be written into it with its content.
+    // A row still waiting to be packed would otherwise be packed with its content.
     this.#packs.forget(new Set(rows.map(([id]) => id)));
     this.#forgetRuns(rows.map(([, actor, version]) => ({ actor, version })));
     return rows.at(-1)?.[0] ?? null;
@@ -333,7 +333,7 @@ export class VersionLog {
       .run(id * chunkStride, id * chunkStride + count - 1);
   }
 
-  /** @returns null if the row is gone already: an earlier release could count such a row again, as unused. */
+  /** @returns null if the row was already deleted: an earlier release could count such a row again, as unused. */
   #removeRow(id: number): { readonly actor: number; readonly version: number } | null {
     const row = this.#statements
       .get("DELETE FROM patina_log WHERE id = ? RETURNING actor, version, count")

@@ -112,7 +112,7 @@ export class HeadReader implements PackedVersion {
   readonly #bytes: Uint8Array;
   readonly #reader: Reader;
   #left: number;
-  /** Of the whole pack. */
+  /** The content size of the whole pack. */
   readonly contentSize: number;
   id = 0;
   actor = 0;
@@ -144,7 +144,7 @@ export class HeadReader implements PackedVersion {
     return this.#left;
   }
 
-  /** Goes on to the next version. @returns false when there is none. */
+  /** Advances to the next version. @returns false when there is none. */
   next(): boolean {
     if (this.#left === 0) return false;
     this.#left--;

@@ -27,9 +27,9 @@ export class DeadRows {
   readonly #engine: Engine;
   /** The era whose tombstones are being dropped; 0 if none. */
   #era = 0;
-  /** Log rows up to this one are of stable versions, as far as they write the table that is being scanned. */
+  /** All log rows up to this id that write the table being scanned belong to stable versions. */
   #lastId = 0;
-  /** That for the cluster's versions, and for the region's. A round may cover the first alone. */
+  /** `#lastId` for shared tables and for regional tables. A round may cover only the shared ones. */
   #lastIds = { shared: 0, regional: 0 };
   /** Log ids of stamps that came by repair. Their versions are unknown, so they may not be stable. */
   #unknown = new Set<number>();
@@ -152,17 +152,17 @@ export class DeadRows {
   }
 
   /**
-   * Drops the contents of stable versions. Nobody will ask for them: every member holds them, and new nodes start from
-   * a snapshot. None of their tombstones may be left: without its version's number, a tombstone no longer counts as
-   * stable, and would hide a row that another node inserts again.
+   * Drops the contents of stable versions. No peer will request them: every member holds them, and new nodes start from
+   * a snapshot. All their tombstones must be dropped first: without its version's number, a tombstone no longer counts
+   * as stable, and would hide a row that another node inserts again.
    */
   #compactLog(maxRows: number): void {
     const { log, packs, actors, region } = this.#engine;
     if (this.#stripped !== null) {
       // First removes the versions that only the dropped tombstones still referred to.
       if (this.#stripped === 0) log.shrink();
-      // Signed contents are kept: they prove to a node that starts from a snapshot who wrote the rows.
-      // So are regional ones: a node that is rebuilt from another region's snapshot makes its own rows from them.
+      // Signed contents are kept: they prove to a node that starts from a snapshot who wrote the rows. So are regional
+      // ones: a node that is rebuilt from another region's snapshot recreates its own region's rows from them.
       const kept = [...actors.logs].filter(({ actor }) => region.has(actor)).map(({ n }) => n);
       const most = Math.min(maxRows, this.#engine.thresholds.strippedVersions);
       this.#stripped =
@@ -210,7 +210,7 @@ export class DeadRows {
   }
 
   /**
-   * Drops the tombstones that are in spans. A span of many versions may be stable in part only. A row's own clock
+   * Drops the tombstones that are in spans. A span of many versions may be only partly stable. A row's own clock
    * overrides the span, so such rows are not counted.
    */
   #dropSpans(plan: TablePlan): void {

@@ -1,5 +1,5 @@
 /**
- * Normalises values that the released program stored but that a write now refuses or changes: counters that are not
+ * Normalises values that an earlier release stored but that a write now refuses or changes: counters that are not
  * integers, and keys stored as a REAL here but as the equal INTEGER on peers. When such a file is opened, they get the
  * form they have on peers.
  */
@@ -56,7 +56,7 @@ function normaliseCounters(engine: Engine, plan: TablePlan): void {
   set.flush();
 }
 
-/** Keys of rows with a non-integer counter, or a counter that had a non-integer base before it was added to. */
+/** Keys of rows with a non-integer counter, or a counter that had a non-integer base before an increment. */
 function keysWithBadCounters(
   engine: Engine,
   plan: TablePlan,

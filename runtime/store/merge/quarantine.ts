@@ -1,4 +1,4 @@
-/** Versions that wait: for a schema that knows their tables and columns, or for the release of a canary table. */
+/** Quarantined versions. They wait for a schema with their tables and columns, or for the release of a canary table. */
 import { type ActorId, compareIds } from "../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../core/crdt/canary.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";

@@ -120,9 +120,7 @@ class Receiving {
     this.#outcomes.push({ type: "rejected", actor, version, why });
   }
 
-  /**
-   * Null if the chunk contradicts those already buffered. There is no way to know which is right, so all are dropped.
-   */
+  /** Null if the chunk contradicts those already buffered. It is unknown which is correct, so all are dropped. */
   #buffer(log: ActorLog, chunk: Chunk): PartialVersion | null {
     const { version, index, count, hlc } = chunk;
     const held = log.partials.get(version);
@@ -182,7 +180,7 @@ class Receiving {
     }
     const origin = engine.origins.add(engine.nextId(), actor, hlc, version);
     log.hold(version, version);
-    // It was written again or copied. Its new rows are among the arrivals.
+    // The version was rewritten or copied, so its new rows are recorded as arrivals.
     if (engine.isOwn(log)) engine.inserts.add(log.n, version, []);
     if (engine.observe(this.#wallMs, hlc, engine.isOwn(log))) this.#farFuture++;
     this.#accepted.push({ log, origin, chunks, type: prepared.type });

@@ -50,7 +50,7 @@ export function mergeRowStates(
   }
 }
 
-/** Whether this node still remembers the row, so that a dropped tombstone is not brought back. */
+/** Whether this node still has the row or its tombstone. Keeps a dropped tombstone from being restored. */
 function knows(rows: RowBatch, plan: TablePlan, { key }: RowState): boolean {
   const values = decodeKey(key, plan.keyAffinities);
   return values !== null && rows.knows(values, encodeKeyText(values));
@@ -89,7 +89,7 @@ function loadRows(engine: Engine, states: readonly RowState[]): Map<string, RowB
   return sets;
 }
 
-/** Finds the versions of the log that have given stamps. */
+/** Finds versions in the log by their stamps. */
 class Stamps {
   readonly #engine: Engine;
   readonly #wallMs: number;

@@ -185,7 +185,7 @@ export class RowBatch {
     const before = held.row?.causalLength ?? causalLengthOf(held.clock);
     const won = this.#merge(held, change, origin);
     const noted = notedLength(before, causalLength, won < piecesOf(change));
-    // A copy gets only the changes that rows still come from, so an update would look like the first.
+    // A rebuilt store receives only the changes that rows still refer to, so an update would look like an insert.
     if (noted > 0 && this.#engine.roots === null) {
       const { actors, arrivals } = this.#engine;
       const fingerprint = fingerprintOf(this.plan.idHash, key, noted, keyText);
@@ -221,7 +221,7 @@ export class RowBatch {
       held.values = change.values;
       return true;
     }
-    // One version wrote the row whole.
+    // One version wrote all columns of the row.
     if (typeof clock !== "number" || clock < 0 || !coversAll(plan, clock)) return false;
     const { causalLength, columns } = change;
     if (causalLength === 2 && columns.length === 0) {
@@ -305,7 +305,7 @@ export class RowBatch {
     for (const held of this.#list) {
       if (!held.dirty) continue;
       const { rowKey, key, rowid, clockBefore, bornAs } = held;
-      // A clock that is under the key stays there: it would hide one stored under the rowid.
+      // A clock stored by key stays there, since it would override one stored by rowid.
       const at = !held.alive ? 0 : clockBefore === null ? bornAs : rowid;
       const forgets = rowid === at ? 0 : rowid;
       this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, forgets, bornAs !== 0);

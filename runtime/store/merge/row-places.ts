@@ -302,7 +302,7 @@ export class RowPlaces {
     this.seek(row);
   }
 
-  /** A living row, with its values. */
+  /** Loads a live row, with its values. */
   #load(key: readonly Value[]): Row {
     const plan = this.#plan;
     const keyText = encodeKeyText(key);

@@ -1,6 +1,6 @@
 /**
- * Picks the chunks that a peer asks for, newest version first, within a bound of bytes. Chunks are
- * read one by one, so memory is bounded by the answer, whatever the size of a version.
+ * Picks the chunks that a peer asks for, newest version first, up to a size limit. Chunks are read one by one, so
+ * memory is bounded by the answer, whatever the size of a version.
  */
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
@@ -72,7 +72,7 @@ class Answer {
     return [];
   }
 
-  /** The version at which the answer was full; null when all markers fitted. */
+  /** Returns the version at which the answer became full; null if all markers fit. */
   #addMarkers(log: ActorLog, from: number, to: number): number | null {
     if (to < from) return null;
     const held = log.held.within(from, to);
@@ -85,7 +85,7 @@ class Answer {
     return null;
   }
 
-  /** The chunk ranges that did not fit; null when all did. */
+  /** Returns the chunk ranges that did not fit; null if all did. */
   #addLogged(log: ActorLog, logged: LoggedVersion, ranges: ChunkRanges): ChunkRanges | null {
     for (const [low, high] of mergedRanges(ranges, logged.count)) {
       for (let index = low; index <= high; index++) {

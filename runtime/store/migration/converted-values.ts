@@ -1,6 +1,7 @@
 /**
- * Another type can lose part of a value, as `'007'` becomes 7. When the type is changed back, nodes read the original from
- * the log. But the log forgets what all members hold, so an undo writes such values again from a saved copy.
+ * Changing a column's type can lose information, as when `'007'` becomes 7. When the type is changed back, nodes read
+ * the original from the log. But the log drops versions that all members hold, so an undo writes such values again from
+ * a saved copy.
  */
 import { normalise } from "../../../core/crdt/affinity.ts";
 import { isCopyStamp } from "../../../core/crdt/copy-stamp.ts";
@@ -18,8 +19,10 @@ import { type CopyWriter, readRows } from "./copy-writer.ts";
 import { savedRows } from "./undo-row-identity.ts";
 
 /**
- * Saves the values that would not survive the way there and back, under the names that an undo restores. Call in the
- * transaction that converts them. @param was the table before the change @param next its new definition
+ * Saves the values that would not survive conversion to the new type and back, under the names that an undo restores.
+ * Call in the transaction that converts them.
+ * @param was the table before the change
+ * @param next its new definition
  */
 export function keepConverted(
   { db }: Engine,
@@ -87,7 +90,7 @@ export function restoreConverted(
   }
 }
 
-/** A copy has the converted value, and some node may have dropped the content of a version that all hold. */
+/** A copy has the converted value, and some node may have dropped the content of a version that all members hold. */
 function mayLackOriginal({ clock, collected }: Engine, origin: Origin | null): boolean {
   if (origin === null || origin.version === 0) return true;
   const isStable = collected.stableOf(origin.actor)?.has(origin.version) === true;

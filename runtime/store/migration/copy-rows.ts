@@ -1,6 +1,4 @@
-/**
- * Selects the rows that a schema change must copy so that each keeps its values. Runs before the change is in force.
- */
+/** Selects the rows that a schema change must copy so that each keeps its values. Runs before the change takes effect. */
 import { normalise } from "../../../core/crdt/affinity.ts";
 import type { Row } from "../../../core/crdt/row.ts";
 import type { Successor } from "../../../core/crdt/schema-history.ts";
@@ -37,7 +35,7 @@ export function copyToSuccessor(
 
 /**
  * Rows older than a column have no value of their own and show its default. If the default changes, they get the old
- * one as their value. The exception is a NULL that is no longer allowed: there people want the new default.
+ * one as their value. The exception is a NULL that is no longer allowed: in that case users expect the new default.
  * @param isUndo such rows get their NULL back
  */
 export function keepDefaults(
@@ -110,7 +108,8 @@ function evaluator({ db }: Engine, expression: string): () => Value {
 
 /**
  * Evaluates the defaults of restored columns for the rows that have no saved values.
- * @param table its definition after the undo @param restored the keys of the rows that have, as text
+ * @param table its definition after the undo
+ * @param restored the keys of the rows that do have saved values, as text
  */
 export function fillRestored(
   engine: Engine,

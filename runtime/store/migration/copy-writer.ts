@@ -45,13 +45,16 @@ export class CopyWriter {
     this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), changes);
   }
 
-  /** Adds one version with the present stamp. Unlike a copy it replaces what clients have written. */
+  /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
   overwrite(table: TableSchema, changes: readonly RowChange[]): void {
     if (changes.length > 0)
       this.#add(this.#engine.authorOf({ schema: table }), this.#tick(null), changes);
   }
 
-  /** Adds one version of rows of the cluster's schema that only record what was there. Like copies, they lose to any change. */
+  /**
+   * Adds one version of rows of the cluster's schema that only record the existing schema. Like copies, they lose to
+   * any change.
+   */
   recordSchema(ops: readonly Op[]): void {
     const { schema } = this.#engine.plans.get(schemaTable) as TablePlan;
     this.copy(schema, ops.map(changeOfOp));
@@ -122,7 +125,7 @@ export function storedIn({ policy, affinity }: ColumnSchema, value: Value): Valu
   return policy === "counter" ? countOf(value) : normalise(value, affinity);
 }
 
-/** The rows of these keys, including rows that stand aside, are deleted or never existed. */
+/** Reads the rows with these keys, including those that stand aside, are deleted or never existed. */
 export function readRows(
   engine: Engine,
   plan: TablePlan,

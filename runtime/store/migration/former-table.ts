@@ -74,7 +74,10 @@ export class FormerTable {
     return new FormerTable(engine, n, change, sql);
   }
 
-  /** Stands in for a former table that this node never had. It has no rows, so only `targetIn` and `strandedIn` work. */
+  /**
+   * A placeholder for a former table that this node never had. It has no rows, so only `targetIn` and `strandedIn`
+   * work.
+   */
   static standIn(engine: Engine, change: string, sql: string): FormerTable {
     return new FormerTable(engine, 0, change, sql);
   }
@@ -153,7 +156,7 @@ export class FormerTable {
     });
   }
 
-  /** What late rows change, judged without the saved ones. @param sender the author who wrote them */
+  /** The changes that late rows make, computed without the saved rows. @param sender the author who wrote them */
   strandedIn(states: readonly RowState[], target: Target, sender: string): MergedRow[] {
     const rows = states.map((state) => {
       const row = this.#blank(state.key);
@@ -165,8 +168,8 @@ export class FormerTable {
   }
 
   /**
-   * Another node may have rebuilt the same table concurrently. For its change, this node is just another with late
-   * rows. They are queued in `patina_late`, once. Call inside a transaction.
+   * Another node may have rebuilt the same table concurrently. For that change, this node's rows are late rows like any
+   * other node's. They are queued in `patina_late`, once. Call inside a transaction.
    */
   queueForRivals(steps: readonly SchemaStep[]): void {
     const { db } = this.#engine;
@@ -268,7 +271,7 @@ export class FormerTable {
     return mergeRowState(rules, state, () => row, originOf, new StateSum());
   }
 
-  /** @param rivals changes whose makers also get the row; otherwise they could later copy an older state */
+  /** @param rivals concurrent changes whose authors also get the row; otherwise they could later copy an older state */
   #write(row: Row, rivals: readonly SchemaStep[]): void {
     const { key, causalLength, cells } = exportRow(this.#rules, row);
     this.#engine.db
@@ -278,7 +281,7 @@ export class FormerTable {
   }
 }
 
-/** Queues the row to be sent to the maker of that change. */
+/** Queues the row to be sent to the node that made that change. */
 export function queueLate(
   { statements }: Engine,
   change: string,
@@ -318,7 +321,7 @@ function adoptedId(predecessor: string, column: string): string {
   return `${column}~${predecessor}`;
 }
 
-/** The latest version of each author that the row stems from. @param columns only these; null: all */
+/** The latest version of each author that contributed to the row. @param columns only these; null: all */
 export function versionsOf(
   rules: TableRules,
   row: Row,

@@ -1,7 +1,7 @@
 /**
  * Carries late writes over to a rebuilt table. A table that gets a new key, or a column that gets a new merge policy,
  * is rebuilt and filled by the node that made the change: the maker. That copy lacks what other nodes wrote before they
- * heard of the change. So the maker keeps the old rows with their merge state. When another node applies the change, it
+ * received the change. So the maker keeps the old rows with their merge state. When another node applies the change, it
  * puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows
  * it kept, and copies the result to the new table, or to that table's successor.
  */
@@ -48,7 +48,7 @@ export function heldWhole(engine: Engine): Record<string, number> {
 export class LateRows {
   readonly #engine: Engine;
   readonly #store: LateStore;
-  /** Whether there may be something to carry over. */
+  /** Whether there may be late rows to carry over. */
   #mayCarry = true;
   /** Log messages about what was carried over since the last `takeTold`. */
   #messages: string[] = [];
@@ -184,7 +184,7 @@ export class LateRows {
     for (const batch of waitingRows(engine)) {
       const { owner, id, name } = batch;
       const sql = formerDefinition(rows, name);
-      // The change has not arrived yet, or this node is its maker and merges them by itself.
+      // The change has not arrived yet, or this node is its maker and merges them itself.
       if (sql === null || !steps.some((step) => step.id === owner)) continue;
       if (FormerTable.find(engine, owner, name) !== null) continue;
       const former = FormerTable.standIn(engine, owner, sql);

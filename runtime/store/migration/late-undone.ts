@@ -1,6 +1,6 @@
 /**
- * A node may have written to a table or column that another dropped without having those writes. It saves them with its undo
- * data. If the node that undoes the change lacks them too, their writer copies them back.
+ * One node may drop a table or column before it has received another node's writes to it. The writing node saves those
+ * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
  */
 import type { Row } from "../../../core/crdt/row.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
@@ -85,7 +85,7 @@ export function* lateCopies(
     const versions = JSON.parse(late.cells) as number[];
     if (!isNews(late.life) && !versions.some(isNews)) return null;
     const [there] = readRows(engine, plan, [key]) as [Row];
-    // Restored rows begin their first life. In a later one, a client has deleted the row since.
+    // Restored rows start at causal length 1. A higher one means that a client has deleted the row since.
     if (isWhole ? there.causalLength > 1 : there.causalLength !== causalLength) return null;
     if (causalLength % 2 === 0)
       return there.alive ? { table: plan.id, key, causalLength: 2, cells: [] } : null;

@@ -78,13 +78,13 @@ export class LateWriter {
       if (from !== null) this.#delete(from);
       return true;
     }
-    // The row was deleted since. A key never used is different: whoever rebuilt the table again may not have had the
-    // row.
+    // The row was deleted since. This does not apply to a key that was never used: the node that rebuilt the table
+    // again may not have had the row.
     if (had !== null && from === null && !isReborn && had.causalLength > 0) return true;
     if (to === null || (to.values !== null && !this.#holds(to, after))) return false;
     const values = new Map(after);
     if (from !== null && (from !== to || (isReborn && !isShared))) {
-      // What was written since moves with the row.
+      // Values written since then move with the row.
       for (const [id, value] of isReborn ? [] : (from.values ?? [])) {
         if (valuesEqual(before?.get(id) ?? null, after.get(id) ?? null)) values.set(id, value);
       }

@@ -1,6 +1,6 @@
 /**
- * Drops local tables and their columns when the cluster's schema has dropped them. Every node has rows of its own, so each
- * saves them, and puts them back by itself after an undo.
+ * Drops local tables and their columns when the cluster's schema has dropped them. Every node has rows of its own, so
+ * each saves them, and restores them itself after an undo.
  */
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { type Declared, localKey } from "../../../core/crdt/schema-rows.ts";
@@ -24,7 +24,7 @@ export interface MadeUp {
   readonly table: string;
   readonly column: string;
   readonly count: number;
-  /** What they get; undefined if the default is evaluated for each. */
+  /** The value they get; undefined if the default is evaluated for each row. */
   readonly value: Value | undefined;
 }
 
@@ -46,7 +46,7 @@ export function droppedColumns(from: Declared, to: Declared): string[] {
   return [...columnsOf(from).keys()].filter((id) => !kept.has(id));
 }
 
-/** By `localKey`. */
+/** The local tables, by `localKey`. */
 export function localTablesIn<T extends Declared>(objects: readonly T[]): Map<string, T> {
   return new Map(objects.filter(({ local }) => local).map((one) => [keyOfLocal(one), one]));
 }
@@ -59,7 +59,7 @@ export function idOfTable({ name, sql }: Declared): string {
   return takeApart(sql).was ?? name;
 }
 
-/** By id. */
+/** The table's columns, by id. */
 export function columnsOf({ kind, sql }: Declared): Map<string, { name: string; sql: string }> {
   const parts = kind === "table" ? takeApart(sql).parts : [];
   return new Map(
@@ -104,7 +104,7 @@ export function changeLocalTables(
     const old = stored.get(key);
     const saved = undo?.savedFor(object, old) ?? [];
     const isNarrower = old !== undefined && droppedColumns(old, object).length > 0;
-    // SQLite cannot add every column in place, whether or not this node has values for it.
+    // Recreate the table even if this node has no saved values, since SQLite cannot add every column in place.
     const added = old === undefined ? [] : droppedColumns(object, old);
     const isRestored = added.some((id) => isUndo || undo?.restores?.(object, id) === true);
     if (saved.length === 0 && !isNarrower && !isRestored) continue;
@@ -209,7 +209,7 @@ function fill(db: Db, object: SchemaObject, sources: readonly SavedLocal[]): Mad
 /** Two SQL expressions. */
 export type Pair = [saved: string, present: string];
 
-/** The SQL condition that a saved row belongs to a present one. The key of a table with rowids may hold NULL. */
+/** The SQL condition that a saved row belongs to a current row. The key of a table with rowids may hold NULL. */
 export function sameRow(keys: readonly Pair[], rowids: Pair): string {
   const byRowid = rowids.join(" = ");
   if (keys.length === 0) return byRowid;

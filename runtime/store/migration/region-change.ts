@@ -47,7 +47,7 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
   tables.apply(storedSources(engine), { mayDrop: () => false, emptied });
 }
 
-/** Call in a transaction. No round has covered the new region's rows here. */
+/** Call in a transaction. No collection round has covered the new region's rows on this node. */
 function begin({ region, collected }: Engine, name: string): void {
   region.keep(name);
   const collection = withRegion(collected.collection);
@@ -59,7 +59,7 @@ function storedSources({ db }: Engine): readonly SchemaSource[] {
     .prepare("SELECT kind, name, local, sql FROM patina_object WHERE sql <> '' ORDER BY n")
     .all() as { kind: string; name: string; local: number; sql: string }[];
   return objects.map(({ kind, name, local, sql }) => {
-    // The marker of a local table may have stood before the statement.
+    // The marker of a local table may have preceded the statement.
     const before = local === 1 ? "/* patina: local */ " : "";
     return { name: `${kind} ${name}`, text: before + sql };
   });

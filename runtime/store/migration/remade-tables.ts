@@ -193,7 +193,7 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
   return isOther;
 }
 
-/** Columns that have another merge policy, by what versions call them. */
+/** Columns whose merge policy changed, by their ids in versions. */
 function columnsWithNewPolicy(from: TableRules, to: TableRules): ReadonlySet<string> {
   const columns = to.dataColumns.filter((column, i) => {
     const at = from.position(idOf(column));
@@ -224,7 +224,7 @@ function setAside(db: Db, table: string, next: string | null, i: number): SetAsi
   return { name, next, sql: putTogether({ ...text, name, was: text.was ?? text.name }) };
 }
 
-/** Surviving columns keep their births, so that the clocks of most rows remain plain numbers. */
+/** Surviving columns keep their `ColumnBirth`, so that the clocks of most rows remain plain numbers. */
 function keepBirths({ db, lastId }: Engine, from: string, to: string): void {
   const read = db.prepare("SELECT since, sql FROM patina_object WHERE name = ?");
   const before = read.get(from) as { readonly since: string };

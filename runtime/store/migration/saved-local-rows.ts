@@ -73,7 +73,7 @@ export function followLocalRows(
   }
 }
 
-/** Drops what belongs to a copy, but not the copy itself. */
+/** Drops the objects that belong to a saved copy, but not the copy itself. */
 export function forgetLocalRows(db: Db, copy: string): void {
   dropTriggers(db, copy);
   db.exec(`DROP INDEX IF EXISTS ${copy}_pin; DROP TABLE IF EXISTS ${counterOf(copy)}`);

@@ -94,7 +94,7 @@ export class SchemaChanges {
   readonly late: LateRows;
   /** Counts changes that came from the cluster. */
   followed = 0;
-  /** Whether an undo may have arrived that lacks rows which this node wrote. */
+  /** Whether an undo may have arrived that lacks rows written by this node. */
   #mayRestore = true;
   /** Changes that are waiting for their copied rows; null if not looked up yet. */
   #lacking: readonly HeldVersion[] | null = null;
@@ -123,7 +123,7 @@ export class SchemaChanges {
     });
   }
 
-  /** Since when the node has been up, by the wall clock. */
+  /** The wall-clock time at which the node started. */
   get upSinceMs(): number {
     return this.#sources.upSinceMs;
   }
@@ -474,7 +474,7 @@ export class SchemaChanges {
     this.#keepUnlessDiskFull(() => {
       if (last !== undefined && split.ok) {
         // Changes that arrive together cannot be undone one by one here. Their rows are still saved: an undo elsewhere
-        // lacks those of local tables, of other regions, and what this node wrote last.
+        // lacks those of local tables, of other regions, and this node's latest writes.
         const isAlone = news.every(({ id, undoes }) => (undoes ?? id) === last.id);
         const isShared = !isAlone || !this.#wasThereFor(last);
         const atMs = (changes[0] as SchemaStep).atMs;
@@ -485,12 +485,12 @@ export class SchemaChanges {
     }, ids);
   }
 
-  /** A node that joined later lacks the schema or the rows of before, so its undo would drop what it should restore. */
+  /** A node that joined later lacks the previous schema or rows, so its undo would drop what it should restore. */
   #wasThereFor({ atMs, from }: SchemaStep): boolean {
     return !this.#undo.isNew || (this.#sources.upSinceMs <= atMs && from === this.#tablesDigest());
   }
 
-  /** Skips the undo copy on a full disk: otherwise nobody could drop a table to free space. */
+  /** Skips the undo copy on a full disk: otherwise no table could be dropped to free space. */
   #keepUnlessDiskFull(keep: () => void, ids: readonly string[]): void {
     const engine = this.#engine;
     try {
@@ -568,7 +568,7 @@ export class SchemaChanges {
     );
   }
 
-  /** Call inside the transaction that lets tombstones be forgotten. */
+  /** Call inside the transaction that allows tombstones to be collected. */
   beforeCollecting(): void {
     this.#undo.forgetDeleted();
   }
@@ -585,7 +585,7 @@ export class SchemaChanges {
     if (this.#mayRestore) yield* this.#restoreLateRows(wallMs);
   }
 
-  /** Copies back what this node wrote to dropped tables and columns, if the node that undid that lacked it. */
+  /** Copies back this node's writes to dropped tables and columns, if the node that undid the drop lacked them. */
   *#restoreLateRows(wallMs: number): Generator<CommitOutcome> {
     const engine = this.#engine;
     for (const record of this.#undo.all()) {

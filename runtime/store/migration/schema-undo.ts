@@ -51,10 +51,7 @@ export interface Lost {
   readonly whole: boolean;
   /** Whether the copy holds the rows of one region only. */
   readonly regional: boolean;
-  /**
-   * Where only columns are dropped: the id of the table that has their rows, and the copy has `lifeColumn`. Older records
-   * lack both.
-   */
+  /** Set if only columns are dropped: the id of their table. The copy then has `lifeColumn`. Older records lack both. */
   readonly rowsIn?: string;
   /** The node has moved to another region since, and the copy is empty. */
   readonly isEmptied?: true;
@@ -67,14 +64,14 @@ export interface UndoRecord {
   /** The schema once the change was applied; null until then. */
   readonly after: readonly Declared[] | null;
   readonly lost: readonly Lost[];
-  /** The names of the local tables that are saved. Older records lack this and what follows. */
+  /** The names of the local tables that are saved. Older records lack this field and the following ones. */
   readonly local?: readonly string[];
   readonly had?: Had;
-  /** Other changes arrived with this one. The record has what all of them dropped, but can undo none. */
+  /** Other changes arrived with this one. The record holds what all of them dropped, but cannot undo any. */
   readonly isShared?: boolean;
 }
 
-/** A part of a record by ids. */
+/** Describes a part of a record by table and column ids. */
 export function droppedIn({ before }: UndoRecord, lost: Lost): Omit<Dropped, "digest"> {
   const [table] = replicatedIn(before.filter(({ name }) => name === lost.table)) as [TableSchema];
   const columns = table.columns.filter(({ name }) => lost.columns.includes(name)).map(idOf);
@@ -86,7 +83,7 @@ export function regionalTables({ lost }: UndoRecord): readonly string[] {
   return lost.filter(({ regional }) => regional).map(({ table }) => table);
 }
 
-/** The local tables of which a database has saved rows, oldest first. @param schema the database, if it is attached */
+/** The local tables that have saved rows in a database, oldest first. @param schema the database, if it is attached */
 export function savedLocalTables(db: Db, schema = "main") {
   const has = `SELECT 1 FROM ${schema}.sqlite_schema WHERE name = 'patina_undo'`;
   if (db.prepare(has).get() === undefined) return [];
@@ -250,7 +247,10 @@ export class UndoRecords {
       followLocalRows(this.#db, steps, was, copy);
   }
 
-  /** Markers of the region have arrived. If they follow what this node had when it saved regional rows, it lacked those. */
+  /**
+   * Call when markers for the region arrive. If they cover versions after those that this node held when it saved
+   * regional rows, the saved rows are incomplete.
+   */
   noteMarkers(ranges: readonly VersionRange[]): void {
     for (const record of this.all()) {
       const { had } = record;
@@ -306,7 +306,7 @@ export class UndoRecords {
     }
   }
 
-  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be forgotten. */
+  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be collected. */
   forgetDeleted(): void {
     for (const saved of this.#savedColumns()) forgetDeleted(this.#engine, saved);
   }
@@ -320,8 +320,9 @@ export class UndoRecords {
   }
 
   /**
-   * A table that an undo brought back has a new id, which the saved columns of the change before must follow. Opens its own
-   * transaction. @param id the change that would be undone next
+   * A table restored by an undo has a new id; updates the previous change's saved columns to use it. Opens its own
+   * transaction.
+   * @param id the change that would be undone next
    */
   followRestored(id: string | undefined): void {
     const { byId, plans } = this.#engine;
@@ -412,7 +413,10 @@ export class UndoRecords {
   }
 }
 
-/** Dropped columns are restored only in rows that still exist. @param hasLives and that were not inserted again */
+/**
+ * Dropped columns are restored only in rows that still exist.
+ * @param hasLives also skip rows that were deleted and reinserted
+ */
 function forLiveRows(
   engine: Engine,
   table: TableSchema,

@@ -1,7 +1,8 @@
 /**
- * Late rows (`late-rows.ts`) whose maker is gone, and the former table with it. Any node can take them over when an
- * operator asks. It cannot merge them with what the maker had, so it compares them with the new table instead: a row that is
- * missing there is copied whole, and one that is there gets the cells that the sender wrote.
+ * Late rows (`late-rows.ts`) for a node that rebuilt a table and is gone, along with its copy of the former table. Any
+ * node can take them over when an operator asks. It cannot merge them with that node's rows, so it compares them with
+ * the new table instead: a row that is missing there is copied in full, and an existing one gets the cells that the
+ * sender wrote.
  */
 import type { Row } from "../../../core/crdt/row.ts";
 import { schemaFromRows, type SchemaRow } from "../../../core/crdt/schema-rows.ts";
@@ -71,7 +72,7 @@ function onlyIn(values: Values, others: Values): Values {
   return new Map([...values].filter(([id]) => others.has(id)));
 }
 
-/** The present key of each of these rows; null where the table lacks it. One scan, as no index has the former key. */
+/** The current key of each of these rows; null where the table lacks it. One scan, as no index has the former key. */
 function keysByFormerKey(
   { db }: Engine,
   { plan, formerKey }: Target,

@@ -17,7 +17,7 @@ import type { SchemaSource } from "../sql/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {
-  /** @param plain tables that no trigger watches. @param fails whether some conflict clause is FAIL */
+  /** @param plain tables without triggers. @param fails whether some conflict clause is FAIL */
   adopted(plain: readonly TablePlan[], fails: boolean): void;
   /** These tables have new CHECKs. Moves aside the rows for which SQLite cannot evaluate them. */
   putFailingAside(tables: readonly string[]): void;
@@ -85,7 +85,7 @@ export class TableChanges {
   /** @param change alters tables, all or nothing, and returns whether it did. @param fill see `ApplyOptions` */
   reshape(change: () => boolean, fill?: () => void): boolean {
     const engine = this.#engine;
-    // Rows that break a constraint are no reason to refuse the change.
+    // Rows that violate a constraint must not make the change fail.
     engine.hold("merge");
     try {
       return this.#reshapeInTransaction(change, fill);
@@ -130,7 +130,7 @@ export class TableChanges {
   /** Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed. */
   change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
     const gone = goneIn(this.#cluster.rows()).columns;
-    // The first dropped column changes how rows are hashed, also where this node never had that column.
+    // The first dropped column changes how rows are hashed, even if this node never had that column.
     const rehashed = [...this.#engine.plans.values()].filter(
       ({ id, rules }) => rules.hashesSentinels && gone.has(id),
     );

@@ -33,7 +33,7 @@ export interface Undoable {
 
 /** Why this node has nothing to undo. */
 export type NotUndoable =
-  /** There is no such change, or it was too long ago. */
+  /** There is no such change, or it is too old to undo. */
   | { readonly why: "none" }
   /** The change reached this node together with others, or before the node joined. */
   | { readonly why: "elsewhere"; readonly ask: OtherNode | null }
@@ -131,7 +131,7 @@ export class UndoChoice {
     return steps.find(({ undoes, region }) => undoes === change && region === name);
   }
 
-  /** Whether everything in the record is back. */
+  /** Whether everything in the record has been restored. */
   isUsedUp(steps: readonly SchemaStep[], record: UndoRecord): boolean {
     if (record.isShared === true || !isUndone(steps, record.id)) return false;
     const waiting = [...this.#missingInRegion(steps, record), ...this.#undo.lateRows(record)];

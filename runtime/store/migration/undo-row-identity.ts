@@ -1,6 +1,6 @@
 /**
- * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. A key alone does not: its row
- * may be deleted and another inserted. So each saved row has the causal length that its row had.
+ * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since
+ * the row may be deleted and another inserted with it. So each saved row also stores the causal length.
  */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
@@ -49,20 +49,20 @@ export function* savedRows(
   }
 }
 
-/** Records the present causal lengths. Call inside a transaction, like all functions below. */
+/** Records the current causal lengths. Call inside a transaction, like all functions below. */
 export function noteLives(engine: Engine, saved: Saved): void {
   const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
   for (const { rowid, life } of otherLives(engine, saved)) set.run(life, rowid);
 }
 
-/** Call before the table is dropped. If an undo brings its rows back, each begins its first life again. */
+/** Call before the table is dropped. If an undo brings its rows back, each starts at causal length 1 again. */
 export function restartLives(engine: Engine, saved: Saved): void {
   const remove = engine.db.prepare(`DELETE FROM ${saved.copy} WHERE _rowid_ = ?`);
   for (const { rowid } of otherLives(engine, saved)) remove.run(rowid);
   engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
 }
 
-/** Call before tombstones may be forgotten: afterwards a new row can have the causal length of the deleted one. */
+/** Call before tombstones may be collected: afterwards a new row can have the causal length of the deleted one. */
 export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
   if (plan.dead === 0) return;
   const isSameKey = plan.rules.keyColumns
@@ -74,7 +74,7 @@ export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void
   db.exec(`DELETE FROM ${copy} WHERE ${isMissing.join(" AND ")}`);
 }
 
-/** The saved rows whose row has another causal length now. */
+/** The saved rows whose causal length no longer matches the table's. */
 function* otherLives(
   engine: Engine,
   { copy, keys, plan }: Saved,

@@ -1,4 +1,7 @@
-/** Gathers what this node has when it saves undo data, and finds out from that whether it can undo a change whole. */
+/**
+ * Records which versions this node holds when it saves undo data, and uses that to decide whether it can undo a change
+ * completely.
+ */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Dropped, SchemaStep } from "../../../core/crdt/schema-history.ts";
 import {
@@ -14,7 +17,7 @@ import type { Engine } from "../engine/engine.ts";
 import { heldWhole } from "./late-rows.ts";
 import { droppedIn, type UndoRecord } from "./schema-undo.ts";
 
-/** Markers that arrived this long before a change was made are not due to it, even if the clocks differ. */
+/** Markers that arrived this long before a change was made were not caused by it, even if the clocks differ. */
 const marginMs = 60_000;
 
 /** A node to ask instead. */
@@ -36,9 +39,9 @@ export class UndoSources {
   readonly #engine: Engine;
   /** When markers last arrived in place of an author's versions. */
   readonly #marked = new Map<string, number>();
-  /** Since when the node has been up, by the wall clock. */
+  /** The wall-clock time at which the node started. */
   upSinceMs = Number.POSITIVE_INFINITY;
-  /** Whether it held no versions then. */
+  /** Whether the node held no versions at that time. */
   beganEmpty = false;
 
   constructor(engine: Engine) {
@@ -67,7 +70,7 @@ export class UndoSources {
     };
   }
 
-  /** The last version of each author. */
+  /** The last version held of each author. */
   heads(counts: (author: ActorId) => boolean = () => true): Versions {
     const logs = [...this.#engine.actors.logs].filter(
       ({ actor, head }) => head > 0 && counts(actor),
@@ -87,12 +90,12 @@ export class UndoSources {
   /** @param lost the parts of the record that would be restored */
   lack(record: UndoRecord, lost: UndoRecord["lost"], steps: readonly SchemaStep[]): Lack | null {
     const { had } = record;
-    // An earlier release saved it.
+    // The record was saved by an earlier release.
     if (had === undefined) return null;
     for (const one of lost) {
       const { table, regional } = one;
       const dropped = droppedIn(record, one);
-      // Several nodes may have dropped the same.
+      // Several nodes may have dropped the same table or column.
       const makers = steps.flatMap((step) =>
         step.drops.filter((drop) => overlap(drop, dropped)).map((drop) => ({ step, drop })),
       );
@@ -124,7 +127,7 @@ export class UndoSources {
     );
   }
 
-  /** Null if that is this node. */
+  /** Null if the author is this node. */
   authorOf({ id, by }: SchemaStep): OtherNode | null {
     const [author = ""] = id.split("/");
     return author === this.#engine.identity.actor ? null : { author, name: by };

@@ -1,4 +1,4 @@
-/** Tries an undo before it is committed, to count what it makes up and to refuse what it cannot finish. */
+/** Tries an undo before it is committed, to count the values it must fill in and to refuse what it cannot finish. */
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { idOf, type TableSchema } from "../../../core/crdt/schema.ts";
@@ -21,7 +21,7 @@ export interface UndoTrial {
   readonly madeUp: readonly MadeUp[];
 }
 
-/** Stands in for a `CopyWriter`, and remembers the values. */
+/** Replaces a `CopyWriter` in the trial, and records the values. */
 export class UndoCopies {
   /** By table id, then by key. */
   readonly #cells = new Map<string, Map<string, RowChange["cells"]>>();

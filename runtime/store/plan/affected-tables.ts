@@ -22,7 +22,7 @@ import { isPunctuation, isWord, quoteName } from "../sql/quoting.ts";
 import { type SchemaObject, type SchemaSource, splitSchema } from "../sql/schema-source.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** A replicated table that has rows, and what a change makes of it. */
+/** A replicated table that has rows, with its definition after a change. */
 export interface NextTable {
   readonly plan: TablePlan;
   readonly schema: TableSchema;
@@ -76,7 +76,7 @@ export function affectedTables(
   }
 }
 
-/** An index of plain columns takes any row, unless it is UNIQUE. */
+/** An index on plain columns accepts any row, unless it is UNIQUE. */
 function rejectingIndexes(objects: readonly SchemaObject[], table: string): SchemaObject[] {
   return objects.filter(({ kind, table: on, unique, tokens }) => {
     if (kind !== "index" || foldCase(on) !== foldCase(table)) return false;

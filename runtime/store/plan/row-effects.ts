@@ -1,4 +1,4 @@
-/** What a schema change does to this node's rows, in figures and in words. */
+/** What a schema change does to this node's rows, as counts and as text. */
 import { takeApart } from "../../../core/crdt/schema-text.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -16,8 +16,9 @@ import { tryRows } from "./row-trial.ts";
 
 export interface RowEffect {
   /**
-   * `dropped`: rows of a table, or values of a column other than NULL. `replaced`: values that become others. `filled`: rows
-   * that get a value in a new column without a constant default. `aside`: rows that leave the table and stand aside.
+   * `dropped`: rows of a table, or values of a column other than NULL. `replaced`: values that are changed. `filled`:
+   * rows that get a value in a new column without a constant default. `aside`: rows that leave the table and stand
+   * aside.
    */
   readonly kind: "dropped" | "replaced" | "filled" | "aside";
   /** The names before the change for what is dropped, otherwise those after it. */
@@ -30,7 +31,10 @@ export interface DescribedEffect extends RowEffect {
   readonly text: string;
 }
 
-/** The tables and columns that `after` lacks. A table that becomes local or replicated is one: it starts empty. */
+/**
+ * The tables and columns that `after` lacks. A table that becomes local or replicated counts as dropped, since it
+ * starts empty.
+ */
 export function droppedData(
   db: Db,
   before: readonly SchemaObject[],

@@ -56,7 +56,10 @@ interface Cell {
 const unwritten: Rank = [0, 0, ""];
 const everything = new Uint8Array(0);
 
-/** @param isRewritten otherwise an index that is not UNIQUE is left out rather than hide a row. @throws SchemaRefusedError */
+/**
+ * @param isRewritten if false, a non-UNIQUE index that fails for a row is skipped and the row stays.
+ * @throws SchemaRefusedError
+ */
 export function tryRows(engine: Engine, table: NextTable, isRewritten: boolean): TrialResult {
   // An empty name gives a file that SQLite deletes by itself.
   const db: Db = new Database("");
@@ -165,7 +168,7 @@ class RowTrial {
       for (const row of rows) yield row.values;
   }
 
-  /** `values`: whether the row is in the table now, its new stored values, and its present generated ones. */
+  /** `values`: whether the row is in the table now, its new stored values, and its current generated ones. */
   *#converted(): Generator<{ readonly order: readonly unknown[]; readonly values: Value[] }> {
     const engine = this.#engine;
     const { plan, schema } = this.#table;
@@ -234,7 +237,7 @@ class RowTrial {
   }
 }
 
-/** Whether the converted value gives the present one again, as 12 does for '12' but 1067 does not for '01067'. */
+/** Whether converting back gives the current value: true for '12' and 12, false for '01067' and 1067. */
 function isLossless(present: Value, { affinity }: ColumnSchema, converted: Value): boolean {
   const own = typeof present === "string" ? "text" : "numeric";
   return valuesEqual(present, normalise(converted, affinity === "blob" ? own : affinity));

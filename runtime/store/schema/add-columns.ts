@@ -1,4 +1,4 @@
-/** Adds columns to a table that exists. */
+/** Adds columns to an existing table. */
 import { quoteName } from "../sql/quoting.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { tokenize } from "../../../core/crdt/sql-tokens.ts";

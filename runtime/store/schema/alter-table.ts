@@ -49,7 +49,7 @@ export class TableAlterer {
     const definitions = diff.redefined.map((one) => this.#definitionInPlace(object, one, schema));
     if (definitions.length > 0)
       attempt(object, () => redefine(this.#engine.db, object.name, definitions));
-    // A CHECK that comes along may be about a new column.
+    // A CHECK added in the same change may refer to a new column.
     if (diff.added.length > 0) this.#addColumns(object, stored, diff.added, schema);
     if (added.length + dropped.length > 0)
       attempt(object, () => changeChecks(this.#engine.db, object.name, diff.checks));

@@ -71,14 +71,20 @@ export interface SavedLocal {
 export interface LocalUndo {
   /** The name under which to keep a virtual table that is dropped, if any. */
   shelfFor(object: SchemaObject): string | undefined;
-  /** What an undo brings back into this table, the rows before more columns for them. @param stored as it is now */
+  /**
+   * The saved data that an undo restores to this table: first the rows, then further columns for them.
+   * @param stored as it is now
+   */
   savedFor(object: SchemaObject, stored: SchemaObject | undefined): readonly SavedLocal[];
   /** Whether an undo gave this column its id. */
   restores?(object: SchemaObject, column: string): boolean;
 }
 
 export interface ApplyOptions {
-  /** Refuses a new column whose merge policy is misspelt. Only for a user's files: stored schemas may have such. */
+  /**
+   * Refuses a new column whose merge policy is misspelt. Only for a user's files: stored schemas may contain
+   * misspellings.
+   */
   readonly checksPolicies?: boolean;
   /** Also creates the table that holds the cluster's schema. */
   readonly own?: boolean;
@@ -179,7 +185,7 @@ class Applying {
       if (object.kind !== "table") continue;
       const schema = schemas.get(object.name) ?? null;
       const stored = this.#stored.get(foldCase(object.name));
-      // A view may become a table; it is gone by now.
+      // A view may be replaced by a table; it has been dropped by now.
       if (stored?.kind !== "table") this.#createTable(object, schema);
       else if (stored.sql !== object.sql) this.#alterTable(object, stored, schema);
     }
@@ -290,7 +296,7 @@ class Applying {
     this.#changed = true;
   }
 
-  /** Creates the aside tables for rows that lose a UNIQUE conflict, and the view that lists what merges broke. */
+  /** Creates the aside tables for rows that lose a UNIQUE conflict, and the view that lists conflicts. */
   #createOwn(schemas: readonly TableSchema[]): void {
     const { db } = this.#engine;
     // All rows that stand aside will be retried.
@@ -328,7 +334,7 @@ class Applying {
     return schemas;
   }
 
-  /** Refuses a new column whose default no row could have. */
+  /** Refuses a new column whose default would be rejected for every row. */
   #refuseDefaults(object: SchemaObject, schema: TableSchema): void {
     const known = this.#engine.plans.get(schema.name)?.schema.columns ?? [];
     for (const column of schema.columns) {

@@ -168,7 +168,7 @@ function references(db: Db, schema: TableSchema, written: string): Referring[] {
 }
 
 export function literal(db: Db, value: Value): string {
-  // `quote` ends at a NUL.
+  // `quote()` truncates text at a NUL.
   if (typeof value === "string" && value.includes("\0")) {
     return `CAST(x'${Buffer.from(value).toString("hex")}' AS TEXT)`;
   }

@@ -83,7 +83,7 @@ export class MovingRows {
 export function leaveRowids(engine: Engine, schema: TableSchema): void {
   if (!hasRowids(engine.db, schema)) return;
   const plan = engine.plans.get(schema.name);
-  // A table made just now has no rows.
+  // A newly created table has no rows.
   if (plan !== undefined) for (const sql of leaveRowidsSql(plan)) engine.db.exec(sql);
   engine.db.exec(`DROP TABLE ${quoteName(rowidClockNameOf(schema.name))}`);
 }

@@ -25,9 +25,9 @@ import {
 export type Apply = (sources: readonly SchemaSource[] | null, options: ApplyOptions) => boolean;
 
 export interface SchemaWrites {
-  /** Inserts the rows for what the node had from its own files. */
+  /** Inserts the rows for the objects that the node created from its own files. */
   readonly found: readonly Op[];
-  /** The change itself, on top of those. */
+  /** The change itself, applied after `found`. */
   readonly changed: readonly Op[];
 }
 
@@ -40,7 +40,7 @@ export class ClusterSchema {
   readonly name: string;
   /** The digest of the rows that were applied last. */
   #applied = "";
-  /** What the node's schema files say; null: there are none. */
+  /** The content of the node's schema files; null if there are none. */
   #files: readonly SchemaObject[] | null = null;
   #builtIn: readonly SchemaObject[] = [];
   /** The parts of the cluster's schema that this database lacks, and why; one line each. */
@@ -162,7 +162,7 @@ export class ClusterSchema {
     );
     return settled.map(({ sql }, i) => {
       const { source, line, local } = objects[i] as SchemaObject;
-      // Keeps line numbers for error messages. The marker of a local table may have stood before the statement.
+      // Keeps line numbers for error messages. The marker of a local table may have preceded the statement.
       const before = "\n".repeat(line - 1) + (local ? "/* patina: local */ " : "");
       return { name: source, text: before + sql };
     });

@@ -76,7 +76,7 @@ export interface ClusterSource extends SchemaSource {
 /** One difference between a node's schema files and the cluster's schema. */
 export interface SchemaDifference {
   readonly what: string;
-  /** Whether the files ask for something that is not in force. */
+  /** Whether the files declare something that is not in effect. */
   readonly asks: boolean;
 }
 
@@ -157,7 +157,7 @@ function withLocalParts(
   if (more.length === 0) return table;
   const isColumn = ({ column }: TablePart): boolean => column !== null;
   const all = [...text.parts, ...more];
-  // The cluster's primary key counts, wherever the files declare theirs.
+  // The cluster's primary key takes precedence, wherever the files declare theirs.
   const keyed = withOneKey(all);
   const parts = [...keyed.filter(isColumn), ...keyed.filter((part) => !isColumn(part))];
   return { ...table, sql: putTogether({ ...text, parts }) };

@@ -21,11 +21,11 @@ import type { UniqueIndex } from "../tables/unique-index.ts";
 export interface BrokenQuery {
   readonly kind: "check" | "foreign key";
   readonly table: string;
-  /** As it stands in the schema. */
+  /** The constraint as written in the schema. */
   readonly constraint: string;
-  /** SQL of the columns that name a row. */
+  /** SQL for the columns that identify a row. */
   readonly keys: readonly string[];
-  /** FROM and WHERE of the rows that break it. */
+  /** The FROM and WHERE clauses that select the violating rows. */
   readonly from: string;
 }
 
@@ -96,7 +96,7 @@ function standingAside(engine: Engine, plan: TablePlan): Conflict[] {
   });
 }
 
-/** FROM of the rows `a` that stand aside, with the reasons `r`. */
+/** The FROM clause for aside rows (`a`) joined with their reasons (`r`). */
 function asideFrom(table: string, keys: readonly string[]): string {
   return (
     `FROM ${quoteName(asideNameOf(table))} AS a LEFT JOIN patina_reason AS r ` +
@@ -269,7 +269,7 @@ function lostTo(schema: TableSchema, uniques: readonly UniqueIndex[]): readonly 
   ];
 }
 
-/** The key of the row in the table that has the values of the row `a` in an index. */
+/** SQL for the key of the table row that has the same values as aside row `a` in an index. */
 function rivalSql(schema: TableSchema, { columns, collations }: UniqueIndex): string {
   const same = columns.map((column, i) => {
     const name = quoteName(column);

@@ -16,7 +16,7 @@ export interface KeptTables {
 
 /**
  * @param stored all objects in the database.
- * @returns null if the files lack nothing, or also ask for other table changes.
+ * @returns null if the files lack nothing, or also change tables in other ways.
  */
 export function keptTables(
   objects: readonly SchemaObject[],
@@ -47,7 +47,7 @@ export function keptTables(
   }
   lacking.push(...[...before.values()].map(({ name }) => `table ${name}`));
   if (lacking.length === 0) return null;
-  // Without its UNIQUE indexes a kept table would accept other rows than on the other nodes.
+  // Without its UNIQUE indexes a kept table would accept rows that other nodes reject.
   const names = new Set(objects.map(({ name }) => foldCase(name)));
   const indexes = stored.filter(
     ({ unique, name, table }) =>

@@ -7,15 +7,15 @@ import { isGenerated, spellingOf } from "../../../core/crdt/schema-text.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { defaultClause } from "./expression-defaults.ts";
 
-/** Which of those parts must stay the same anyway. */
+/** Which of those parts must not change in this case. */
 export interface Kept {
   readonly type: boolean;
   readonly notNull: boolean;
 }
 
 /**
- * The part of a column's definition that must not change, in one spelling. The name and the merge policy are compared
- * elsewhere.
+ * The part of a column's definition that must not change, in a normalised form. The name and the merge policy are
+ * compared elsewhere.
  */
 export function essenceOf(sql: string, keeps: Kept = { type: false, notNull: false }): string {
   const { text, tokens } = withoutDefault(sql);

@@ -1,4 +1,4 @@
-/** Misspelt merge policies in the schema files of a user. What the database has already stays allowed. */
+/** Finds misspelt merge policies in a user's schema files. Those already in the database remain allowed. */
 import { misspeltPolicies } from "../../../core/crdt/misspelt-policy.ts";
 import type { SchemaObject, SchemaRefusal } from "../sql/schema-source.ts";
 import { SchemaRefusedError } from "./schema-refusal.ts";

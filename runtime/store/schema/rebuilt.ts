@@ -1,6 +1,6 @@
 /**
- * Schema changes that no merge can bridge: a new primary key, or a new merge policy for a column. Such a table or
- * column is rebuilt under a new identity, and the node that made the change fills it from its own rows.
+ * Schema changes that existing rows cannot be merged across: a new primary key, or a new merge policy for a column.
+ * Such a table or column is rebuilt under a new identity, and the node that made the change fills it from its own rows.
  */
 import { hashText } from "../../../core/base/hash.ts";
 import { parseSchema } from "../../../core/crdt/parse-schema.ts";
@@ -158,7 +158,7 @@ function refuseKeys(
   const columns = keys.map(({ name, declaredType }) => `${quoteName(name)} ${declaredType}`);
   const check = to.rowidKey ? `, CHECK (typeof(${names}) = 'integer')` : "";
   const table = nameInSql(from.name);
-  // A CHECK is ignored in the mode that a merge leaves behind.
+  // CHECKs are ignored in merge mode, which may still be set.
   engine.hold("local");
   db.exec("DROP TABLE IF EXISTS temp.patina_keys");
   db.exec(
@@ -188,7 +188,10 @@ function refuseKeys(
   }
 }
 
-/** SQL for the value that a column stores once it has another affinity. Unlike CAST, that converts only what it can. */
+/**
+ * SQL for the value that a column stores once it has another affinity. Unlike CAST, an affinity leaves values that it
+ * cannot convert unchanged.
+ */
 function convertedSql({ name, from, to }: { name: string; from: Affinity; to: Affinity }): string {
   if (from === to || to === "blob") return name;
   if (to === "text") return `iif(typeof(${name}) = 'blob', ${name}, CAST(${name} AS TEXT))`;

@@ -59,7 +59,7 @@ export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): 
   return true;
 }
 
-/** SQLite cannot rename every column. Errors of the disk are no refusal: the change is tried again after them. */
+/** SQLite cannot rename every column. Disk errors are not refusals: the change is retried after them. */
 function asRefusal(
   error: unknown,
   { name, options }: TableText,

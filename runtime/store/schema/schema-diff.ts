@@ -44,7 +44,7 @@ export interface Redefined {
 }
 
 interface Definition {
-  /** Tokens with single spaces: equal for definitions that differ in layout alone. */
+  /** Tokens with single spaces: equal for definitions that differ only in white space. */
   readonly text: string;
   /** The text as written in the statement, and its offset there. */
   readonly sql: string;

@@ -15,7 +15,7 @@ import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import { tableStatements } from "./aside-schema.ts";
 import { withConstants } from "./expression-defaults.ts";
 
-/** An object of an earlier schema, as `patina_object` has it. */
+/** An object of an earlier schema, as stored in `patina_object`. */
 export interface StoredObject {
   readonly n: number;
   readonly kind: ObjectKind;

@@ -32,7 +32,7 @@ export function corruptOneCell(engine: Engine): boolean {
   return false;
 }
 
-/** A value that the column can hold and that is not `held`. */
+/** A valid value for the column that differs from `held`. */
 function otherValue({ affinity }: ColumnSchema, held: Value): Value {
   const value = affinity === "text" || affinity === "blob" ? "rotten" : 666;
   if (!valuesEqual(value, held)) return value;

@@ -1,4 +1,4 @@
-/** The statements of simulated clients. Whatever is wrong with one is its outcome, as over HTTP, and never a crash. */
+/** Runs the statements of simulated clients. An invalid statement gives a failed outcome, as over HTTP, never a crash. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { CommitOutcome } from "../../../core/node/store.ts";
@@ -65,7 +65,7 @@ export function statementOf(given: unknown): SqlStatement {
   throw new OpError("SQLITE_MISUSE", 'a statement must be "SQL" or ["SQL", [parameters]]');
 }
 
-/** better-sqlite3 reports wrong parameters, and several statements in one text, without a code of SQLite's. */
+/** better-sqlite3 reports wrong parameters, and several statements in one text, without a SQLite error code. */
 export function withBindErrors<T>(work: () => T): T {
   try {
     return work();

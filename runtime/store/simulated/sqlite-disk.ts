@@ -245,7 +245,7 @@ function safeCopyPath(path: string): string {
   return `${path}.safe`;
 }
 
-/** The versions held whole, as ranges. */
+/** The versions held in full, as ranges. */
 function heldWhole({ actor, head, gaps, partial }: ActorHoldings): VersionRange[] {
   const missing = IntervalSet.of(gaps);
   for (const { version } of partial) missing.add(version);
@@ -321,7 +321,7 @@ export class SqliteDisk {
     return this.#openFile(wallMs, nobody as ActorId, nobody as NodeId, aside.schema, aside.path);
   }
 
-  /** Makes this disk, which is new, an image of another. */
+  /** Initialises this new disk as an image of another. */
   imageOf(other: SqliteDisk): void {
     assert(!this.#exists, "only a new disk is initialized from an image");
     if (!other.#exists) return;

@@ -46,7 +46,7 @@ function namesIn(tokens: readonly Token[], from: number): string[] {
   }
 }
 
-/** Tells ON CONFLICT from a join ON a column named `conflict`. */
+/** Distinguishes ON CONFLICT from a join ON a column named `conflict`. */
 function isUpsert(tokens: readonly Token[], i: number, token: Token): boolean {
   const next = tokens[i + 2];
   if (!isWord(token, "ON") || !isWord(tokens[i + 1], "CONFLICT")) return false;

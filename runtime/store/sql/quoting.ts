@@ -9,12 +9,12 @@ export function isPunctuation(token: Token | undefined, text: string): boolean {
   return token?.kind === "punctuation" && token.text === text;
 }
 
-/** A name in SQL text, whatever it contains. */
+/** Quotes any name as an SQL identifier. */
 export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
-/** A text literal in SQL. */
+/** Quotes text as an SQL string literal. */
 export function quoteText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }

@@ -9,7 +9,7 @@ export const maxVariables = 32_766;
 /** White space, semicolons, line comments, and the start of a block comment. An unclosed one runs to the end. */
 const blank = /[\s;\ufeff]+|--[^\n]*|\/\*/y;
 const word = /[A-Za-z]+/y;
-/** A byte-order mark is white space where a name could begin, and part of one later. */
+/** A byte-order mark counts as white space before a name, and as part of the name inside one. */
 const part =
   /--[^\n]*|\/\*|['"`[]|[A-Za-z_\u0080-\ufefe\uff00-\uffff][\w$\u0080-\uffff]*|\?\d*|[:@$#][\w$\u0080-\uffff]+|[(),]/g;
 

@@ -12,7 +12,7 @@ export interface TriggerStatement {
 }
 
 export interface TriggerText {
-  /** Folded. */
+  /** The trigger's table, case-folded. */
   readonly table: string;
   readonly onInsert: boolean;
   readonly onDelete: boolean;

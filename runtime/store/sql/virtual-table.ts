@@ -7,12 +7,12 @@ import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import type { SchemaObject } from "./schema-source.ts";
 import { moduleOf } from "./shadow-tables.ts";
 
-/** Modules that only show the contents of another virtual table. */
+/** Modules that only expose the contents of another virtual table. */
 const showing: ReadonlySet<string> = new Set(["fts5vocab", "fts4aux"]);
 
 export interface VirtualTable {
   readonly module: string;
-  /** Whether it has no rows of its own and only shows those of a search table. */
+  /** Whether it has no rows of its own and only exposes those of a search table. */
   readonly shows: boolean;
   /** The FTS5 external content table; null if there is none. */
   readonly content: string | null;

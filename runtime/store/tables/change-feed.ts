@@ -171,7 +171,7 @@ export class ChangeFeed {
     if (before === null) return;
     for (const table of reshapedTables(before, tableLooks(this.#db))) {
       this.addTable(table);
-      // Its rows cannot be looked up in the table as it was.
+      // Its rows cannot be looked up, since the table's previous form no longer exists.
       this.#exact.drop(table);
     }
   }

@@ -27,7 +27,7 @@ export class ExactRows {
   readonly #db: Db;
   #before: Db | null = null;
   readonly #rows = new Map<string, Map<string, Row>>();
-  /** By table: finds a row by its key. */
+  /** A lookup by key for each table. */
   #lookups = new Map<string, { readonly before: Statement; readonly now: Statement }>();
   #keys = new Map<string, readonly string[]>();
   readonly #mostAtOnce: number;

@@ -15,9 +15,7 @@ import { maxRangeKey } from "../clocks/clock-ranges.ts";
 import type { Db, StatementCache } from "../file/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
-/**
- * Generated keys are above those that people choose by hand, and small enough for JavaScript numbers and our clocks.
- */
+/** Generated keys are above those that users choose by hand, and small enough for JavaScript numbers and our clocks. */
 const leastKey = 2 ** 48;
 const mostKey = maxRangeKey;
 /** A table's first key falls in a range of this size. That leaves enough keys above it for 200,000 opens. */
@@ -37,7 +35,7 @@ export function nextKeySql(table: string): string {
 interface Run {
   readonly plan: TablePlan;
   next: number;
-  /** The first key from `next` on that a row already has. */
+  /** The first key at or above `next` that is already in use. */
   end: number;
   /** `patina_key` reserves all keys below this; 0 if it must be written again. */
   saved: number;

@@ -160,7 +160,7 @@ class Insert {
     return this.#tokens.length;
   }
 
-  /** Tells ON CONFLICT from a join ON a column named `conflict`. */
+  /** Distinguishes ON CONFLICT from a join ON a column named `conflict`. */
   #isUpsert(at: number): boolean {
     if (!this.#isWord(at, "CONFLICT")) return false;
     const behind = this.#is(at + 1, "(") ? closing(this.#tokens, at + 1) + 1 : at + 1;

@@ -11,7 +11,7 @@ import type { Db } from "../file/db.ts";
 /** For each table, the tables that a change to it may change in turn; by folded name. */
 type Effects = Map<string, Set<string>>;
 
-/** The folded names of the entangled tables. */
+/** The folded names of the reentrant tables. */
 export function entangledTables(db: Db): ReadonlySet<string> {
   const within: Effects = new Map();
   const all: Effects = new Map();

@@ -21,7 +21,7 @@ export interface NewRow {
 }
 
 export class RowTable {
-  /** Quoted. */
+  /** The quoted table name. */
   readonly name: string;
   readonly #plan: TablePlan;
   readonly #statements: StatementCache;
@@ -88,7 +88,7 @@ export class RowTable {
     }
   }
 
-  /** The first column tells whether the row is there. */
+  /** The first result column indicates whether the row exists. */
   #selectSql(count: number): string {
     return this.#plan.sql(`${this.name} select rows ${count}`, () => this.#makeSelect(count));
   }

@@ -17,7 +17,7 @@ import type { Db } from "../file/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";
 
-/** Names of the rowid; a column of such a name would hide it, and none can be added. */
+/** The aliases of the rowid. A column with such a name would hide it, so none can be added. */
 export const rowidNames = ["rowid", "_rowid_", "oid"];
 export const rowidName = "_rowid_";
 

@@ -35,7 +35,7 @@ export type ColumnBirths = ReadonlyMap<string, ColumnBirth>;
 const mostGap = 8;
 
 export class TablePlan implements ClockShape, ClockTable {
-  /** Number in `patina_object`. */
+  /** The table's number in `patina_object`. */
   readonly n: number;
   readonly rules: TableRules;
   readonly schema: TableSchema;
@@ -43,16 +43,16 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly slots: readonly number[];
   readonly since: readonly number[];
   readonly lastSince: number;
-  /** Quoted. */
+  /** The quoted table name. */
   readonly table: string;
   /** Quoted name of the clock table. */
   readonly clock: string;
-  /** Quoted, in the order of the PRIMARY KEY clause. */
+  /** The quoted key column names, in the order of the PRIMARY KEY clause. */
   readonly keyNames: readonly string[];
   readonly keyAffinities: readonly Affinity[];
   /** Key columns of the clock table, unquoted. */
   readonly clockKeys: readonly string[];
-  /** Quoted, in declared order. */
+  /** The quoted data column names, in declared order. */
   readonly dataNames: readonly string[];
   readonly dataAffinities: readonly Affinity[];
   /** The names that versions use for the table and its data columns. */
@@ -66,7 +66,7 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly uniques: readonly UniqueIndex[];
   /** Data columns that some UNIQUE constraint depends on. */
   readonly uniqueColumns: readonly number[];
-  /** Whether some index in `uniques` is one in which only SQLite can detect conflicts. */
+  /** Whether `uniques` has an index in which only SQLite can detect conflicts. */
   readonly worksOut: boolean;
   /** Whether the table has an aside table. */
   readonly hasAside: boolean;
@@ -90,7 +90,7 @@ export class TablePlan implements ClockShape, ClockTable {
   #rows = 0;
   #dead = 0;
 
-  /** Digest over living rows, kept up to date by each transaction. */
+  /** Digest over live rows, kept up to date by each transaction. */
   readonly sum = new StateSum();
   /** Number of tombstones in the clock table. If 0, an inserted key cannot have existed before. */
   dead = 0;
@@ -211,7 +211,7 @@ export function clockTableSql(schema: TableSchema): string {
   return `CREATE TABLE ${name} (${keys.join(", ")}, c INTEGER NOT NULL, PRIMARY KEY (${names})) WITHOUT ROWID`;
 }
 
-/** The column births once the table has the columns of `schema`. New columns are born at log id `now`. */
+/** The `ColumnBirths` for the columns of `schema`. New columns are recorded as added at log id `now`. */
 export function birthsAfter(before: ColumnBirths, schema: TableSchema, now: number): ColumnBirths {
   const births = new Map(before);
   let slot = before.size;

@@ -1,7 +1,7 @@
 /** Finds the tables whose rows a schema change may alter without writing them one by one. */
 import type { Db } from "../file/db.ts";
 
-/** By table name, one text per column. A table that is made anew gets another number, and so other texts. */
+/** By table name, one text per column. A recreated table gets a new number, and therefore different texts. */
 export type TableLooks = ReadonlyMap<string, ReadonlySet<string>>;
 
 const columns = `SELECT o.name, json_array(o.n, c.name, c.pk)
@@ -15,7 +15,10 @@ export function tableLooks(db: Db): TableLooks {
   return looks;
 }
 
-/** The tables that came, went, were made anew or lost a column's name. One that only gains columns is not among them. */
+/**
+ * The tables that were created, dropped or recreated, or lost a column name. Tables that only gained columns are
+ * excluded.
+ */
 export function reshapedTables(before: TableLooks, after: TableLooks): string[] {
   return [...new Set([...before.keys(), ...after.keys()])].filter((table) => {
     const [was, is] = [before.get(table), after.get(table)];
