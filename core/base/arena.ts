@@ -6,7 +6,7 @@
 import { assert } from "./assert.ts";
 
 const firstWords = 1024;
-/** 256 MB. What is left of a buffer when the next array does not fit is lost. */
+/** 256 MB. If the next array does not fit, the rest of the buffer is wasted. */
 const maxWords = 64 * 1024 * 1024;
 
 export class Arena {

@@ -3,7 +3,7 @@
  * and setting `length` calls out of compiled code. Most lists in the protocol have one or two items.
  */
 
-/** `count` times `filler`, for the caller to replace. The count is bounded by the caller. */
+/** An array of `count` copies of `filler`, for the caller to overwrite. The caller must bound the count. */
 export function filledArray<T>(count: number, filler: T): T[] {
   switch (count) {
     case 0:

@@ -6,7 +6,7 @@ export interface Lanes {
   lo: number;
 }
 
-/** MurmurHash3's 32-bit finaliser (Appleby, public domain): each input bit moves each output bit. */
+/** MurmurHash3's 32-bit finaliser (Appleby, public domain): each input bit affects each output bit. */
 export function mix32(n: number): number {
   let h = n;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);

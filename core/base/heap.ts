@@ -1,6 +1,6 @@
 /**
- * Binary heaps. `KeyedHeap` is for schedules: numeric keys in flat arrays, equal keys come out in
- * the order in which they went in, and neither push nor pop allocates. `Heap` takes a comparator.
+ * Binary heaps. `KeyedHeap` is for schedules: numeric keys in flat arrays, equal keys are popped in insertion order,
+ * and neither push nor pop allocates. `Heap` takes a comparator.
  */
 import { assert } from "./assert.ts";
 
@@ -11,7 +11,7 @@ export class KeyedHeap<T> {
   #size = 0;
   #nextSeq = 0;
 
-  /** @param capacity items to make room for at first; it doubles as needed. */
+  /** @param capacity the initial capacity; it doubles as needed. */
   constructor(capacity = 64) {
     assert(capacity > 0, "a heap has a positive capacity");
     this.#keys = new Float64Array(capacity);
@@ -27,7 +27,7 @@ export class KeyedHeap<T> {
     return this.#size === 0 ? Infinity : (this.#keys[0] as number);
   }
 
-  /** The value that `pop` would give. */
+  /** The value that `pop` would return. */
   peek(): T | undefined {
     return this.#values[0];
   }
@@ -41,7 +41,7 @@ export class KeyedHeap<T> {
     const values = this.#values;
     const seq = this.#nextSeq++;
     let at = this.#size++;
-    // A new item goes behind its equals, so only a strictly larger parent sinks.
+    // A new item is ordered after equal keys, so only a strictly larger parent moves down.
     while (at > 0) {
       const parent = (at - 1) >> 1;
       const parentKey = keys[parent] as number;
@@ -56,7 +56,7 @@ export class KeyedHeap<T> {
     values[at] = value;
   }
 
-  /** The value with the smallest key, the oldest of equals; undefined when empty. */
+  /** The value with the smallest key, the oldest if keys are equal; undefined when empty. */
   pop(): T | undefined {
     if (this.#size === 0) return undefined;
     const values = this.#values;
@@ -116,7 +116,7 @@ export class KeyedHeap<T> {
   }
 }
 
-/** Items leave in the order of `compare`; for a stable order the comparator breaks ties itself. */
+/** Items are popped in the order of `compare`. For a stable order, the comparator must break ties. */
 export class Heap<T> {
   readonly #items: T[] = [];
   readonly #compare: (a: T, b: T) => number;

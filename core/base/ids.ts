@@ -1,4 +1,4 @@
-/** Names of things on the network and in the data, branded so that one cannot stand for another. */
+/** Identifier types, branded so that one cannot be used in place of another. */
 
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
@@ -9,7 +9,7 @@ export type Address = Branded<string, "Address">;
 /** The author of versions: 16 bytes, as 32 lower-case hex digits. A node that may have lost commits takes a new one. */
 export type ActorId = Branded<string, "ActorId">;
 
-/** A node's identity: 16 bytes, as 32 lower-case hex digits, kept with its data; gone only with its disk. */
+/** A node's identity: 16 bytes, as 32 lower-case hex digits, stored with its data and lost only with its disk. */
 export type NodeId = Branded<string, "NodeId">;
 
 const hex32 = /^[0-9a-f]{32}$/;

@@ -32,7 +32,7 @@ export class IntervalSet {
     return this.#count;
   }
 
-  /** How many ranges they make up. */
+  /** The number of ranges. */
   get size(): number {
     return this.#ends.length / 2 + (this.isEmpty ? 0 : 1);
   }
@@ -105,7 +105,7 @@ export class IntervalSet {
     return added;
   }
 
-  /** Takes `from`..`to` out; returns how many of them were in. */
+  /** Removes `from`..`to`; returns how many of them were in the set. */
   remove(from: number, to: number = from): number {
     checkRange(from, to);
     if (from > this.#to) return 0;
@@ -140,7 +140,7 @@ export class IntervalSet {
     return removed;
   }
 
-  /** Takes all of `other` out; returns how many were in. */
+  /** Removes all of `other`; returns how many were in the set. */
   removeAll(other: IntervalSet): number {
     let removed = 0;
     for (const [from, to] of other.ranges()) removed += this.remove(from, to);
@@ -154,7 +154,7 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= n;
   }
 
-  /** True when each of `from`..`to` is in. */
+  /** Whether all of `from`..`to` are in the set. */
   hasAll(from: number, to: number): boolean {
     checkRange(from, to);
     if (to > this.#to) return false;
@@ -163,7 +163,7 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= from;
   }
 
-  /** True when at least one of `from`..`to` is in. */
+  /** Whether any of `from`..`to` is in the set. */
   hasAny(from: number, to: number): boolean {
     checkRange(from, to);
     if (from > this.#to || this.isEmpty) return false;
@@ -183,7 +183,7 @@ export class IntervalSet {
     return false;
   }
 
-  /** What is missing of `from`..`to`: ascending, disjoint; empty when `to` is below `from`. */
+  /** The ranges of `from`..`to` that are not in the set: ascending, disjoint; empty when `to` is below `from`. */
   gaps(from: number, to: number): Interval[] {
     const gaps: Interval[] = [];
     const ends = this.#ends;
@@ -203,12 +203,12 @@ export class IntervalSet {
     return gaps;
   }
 
-  /** What is missing of 1..`head`, for versions, which count from 1. */
+  /** The ranges of 1..`head` that are not in the set. For versions, which count from 1. */
   gapsBelow(head: number): Interval[] {
     return this.gaps(1, head);
   }
 
-  /** What is in, of `from`..`to`: ascending, disjoint. */
+  /** The ranges of `from`..`to` that are in the set: ascending, disjoint. */
   within(from: number, to: number): Interval[] {
     const parts: Interval[] = [];
     const ends = this.#ends;
@@ -224,7 +224,7 @@ export class IntervalSet {
     return parts;
   }
 
-  /** Range number `i` of `size`, ascending, without a list of all of them. */
+  /** The range at index `i`, in ascending order, without allocating a list. */
   rangeAt(i: number): Interval {
     const at = 2 * i;
     assert(at >= 0 && i < this.size, "the requested range exists in the set");

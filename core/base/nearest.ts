@@ -1,5 +1,8 @@
 /** The known word nearest to a mistyped one. */
-/** The candidate with the fewest edits (Damerau–Levenshtein, adjacent swaps counting one) from `word`, or null if none is near. */
+/**
+ * The candidate with the fewest edits (Damerau–Levenshtein, adjacent swaps counting one) from `word`, or null if none
+ * is close.
+ */
 export function nearest(word: string, candidates: readonly string[]): string | null {
   let best: string | null = null;
   let bestDistance = Math.max(2, Math.ceil(word.length / 3)) + 1;

@@ -1,6 +1,6 @@
 /**
- * Randomness is injected. Each purpose draws from a fork of its own, so that a draw added in one
- * place shifts nothing elsewhere: a seed keeps meaning the same run.
+ * Randomness is injected. Each purpose uses its own fork, so adding a draw in one place does not change the numbers
+ * elsewhere, and a seed still gives the same run.
  */
 export interface Rng {
   /** An independent stream named by `purpose`; the same parent and name give the same stream. */

@@ -16,7 +16,7 @@ export class Slab {
   #slab: Uint8Array;
   #used = 0;
 
-  /** @param slabBytes size of the shared buffers; what is longer than a quarter gets a buffer of its own. */
+  /** @param slabBytes size of the shared buffers; data longer than a quarter of it gets its own buffer. */
   constructor(slabBytes: number) {
     assert(slabBytes >= 4 * inHeapBytes, "a slab holds several pieces");
     this.#slabBytes = slabBytes;

@@ -79,7 +79,7 @@ function isPairAt(text: string, i: number, unit: number): boolean {
   return (text.charCodeAt(i + 1) & 0xfc00) === 0xdc00;
 }
 
-/** Code units handed to String.fromCharCode at once: more would crowd the stack. */
+/** Code units passed to String.fromCharCode at once; more could overflow the stack. */
 const unitsAtOnce = 4096;
 
 function decodeAscii(bytes: Uint8Array, from: number, to: number): string {

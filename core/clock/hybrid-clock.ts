@@ -18,7 +18,7 @@ export const farCounter = 0x8000;
 const maxCounter = 0xffff;
 const maxMs = 2 ** 48 - 1;
 
-/** What a store keeps of a clock. */
+/** The part of a clock that a store saves. */
 export interface ClockState {
   /** The latest normal stamp made or seen. */
   readonly ms: number;
@@ -62,8 +62,8 @@ export class HybridClock {
    * latest stamp of the cells and rows that it overwrites.
    *
    * @param wallMs the wall clock, milliseconds since 1970.
-   * @returns null if no stamp is left above `overwrittenMax`, which takes a forged stamp. The clock is then unchanged
-   *   and the transaction cannot commit.
+   * @returns null if no stamp is left above `overwrittenMax`, which only a forged stamp can cause. The clock is then
+   * unchanged and the transaction cannot commit.
    */
   tick(wallMs: number, overwrittenMax: Hlc | null): Hlc | null {
     const wall = wholeMs(wallMs);

@@ -1,8 +1,8 @@
 /**
- * From which members a node takes data. Once tombstones are forgotten, a member that missed the round could bring deleted
- * rows back. So a node that has agreed to a round takes data only from members that have agreed to it, too, or that have
- * since begun with a snapshot of such a member's database. It asks the others which round they have agreed to. Before the
- * first round it takes data from everybody, and asks nobody.
+ * Decides from which members a node accepts data. Once tombstones are collected, a member that missed the round could
+ * bring deleted rows back. So a node that has agreed to a round accepts data only from members that also agreed to it,
+ * or that have since started from a snapshot of such a member's database. It asks the others which round they have
+ * agreed to. Before the first round it accepts data from all members without asking.
  */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
@@ -13,12 +13,12 @@ const askEveryMs = 500;
 const maxKnown = 65_536;
 
 interface Known {
-  /** The member's current epoch: a restart voids this entry. */
+  /** The member's current epoch: a restart invalidates this entry. */
   readonly epoch: number;
-  /** The latest round that it has agreed to, or takes part in; −1: it has not said. */
+  /** The latest round that it has agreed to, or takes part in; −1 if it has not reported one. */
   upTo: number;
   askedMs: number;
-  /** Questions without an answer. */
+  /** The number of unanswered questions. */
   asked: number;
 }
 
@@ -53,7 +53,7 @@ export class Admission {
 
   /**
    * This node takes part in a round with these members, by their epochs. Being listed proves nothing about a member's
-   * data, so only those go on being admitted that were before. All others have to tell.
+   * data, so only members that were already admitted stay admitted. All others must report their round first.
    * @param before the round that a member had to have agreed to until now; 0: none
    */
   joined(round: number, members: ReadonlyMap<Address, number>, before: number): void {
@@ -64,7 +64,7 @@ export class Admission {
     }
   }
 
-  /** A member runs under this epoch: what was known of an earlier one is void. */
+  /** Records a member's current epoch, which invalidates what was known under an earlier one. */
   restarted(about: Address, epoch: number): void {
     const known = this.#known.get(about);
     if (known !== undefined && known.epoch !== epoch) this.#known.delete(about);

@@ -1,7 +1,7 @@
 /**
- * Lets the cluster forget tombstones. All members agree on them in rounds (`round.ts`). A member that missed a round may
- * still have rows that were deleted, so the others take no data from it. They tell it that it was left behind, and it
- * is rebuilt from a snapshot of another member's database.
+ * Lets the cluster collect tombstones. All members agree on them in rounds (`round.ts`). A member that missed a round
+ * may still have rows that were deleted, so the others accept no data from it. They notify it that it was left behind,
+ * and it is rebuilt from a snapshot of another member's database.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -33,7 +33,7 @@ const maxAskedEarly = 256;
 const maxAskedAtOnce = 8;
 /** After this many unanswered questions the operator is notified. */
 const unansweredToTell = 20;
-/** By this time a node that started with an empty database has heard of all rounds. */
+/** By this time a node that started with an empty database has learned of all rounds. */
 const freshMs = 60_000;
 
 export class Collector {
@@ -43,9 +43,9 @@ export class Collector {
   readonly #leader: Leader;
   readonly #follower: Follower;
   readonly #snapshot: SnapshotRequest;
-  /** The round that others have agreed to without this node, and since when it knows that. */
+  /** The round that others have agreed to without this node, and when this node learned of it. */
   #leftOut: { readonly round: number; readonly sinceMs: number } | null = null;
-  /** Counts the questions about a round whose end this node has not heard of. */
+  /** Counts the questions asked about a round whose outcome this node does not know. */
   #questions = 0;
   /** When a member first claimed, unconfirmed, that this node was left behind. */
   #doubtSinceMs = Infinity;
@@ -104,12 +104,15 @@ export class Collector {
     return this.#follower.closingRegion;
   }
 
-  /** Asks a member that is outside the round which this node has agreed to. It may know that the round has failed. */
+  /** Asks a member that is not part of the round this node has agreed to. It may know that the round has failed. */
   askAboutRound(now: Now, member: Address, out: Effect[]): void {
     if (this.#kept.agreed !== 0 && this.#ask(now, member, out)) this.#askWhetherOver(now, out);
   }
 
-  /** Somebody is refused because of a round that may have failed long ago. Only its members can tell, each in turn. */
+  /**
+   * A member is being refused because of a round that may have failed long ago. Only the round's members know, so each
+   * is asked in turn.
+   */
   #askWhetherOver(now: Now, out: Effect[]): void {
     const { self, members } = this.#options;
     const others = (this.#kept.value.agreed?.members ?? []).filter(
@@ -169,7 +172,7 @@ export class Collector {
     this.#leftBehind.forget(about);
   }
 
-  /** Whether data of this member may be taken. If not, it is asked which round it has agreed to. */
+  /** Whether this member's data is accepted. If not, it is asked which round it has agreed to. */
   admits(now: Now, from: Address, out: Effect[]): boolean {
     if (this.outdated) return false;
     if (this.#admission.admits(from) && !this.#leftBehind.isSaidBy(from)) return true;
@@ -199,7 +202,7 @@ export class Collector {
     if (!this.outdated && this.#follower.round === 0) this.#leader.collect(now, out);
   }
 
-  /** Called when the regional tables have enough. */
+  /** Called when the regional tables have enough tombstones for a round. */
   collectRegion(now: Now, out: Effect[]): void {
     const { self, members } = this.#options;
     const leader = leaderOf(members);
@@ -303,7 +306,7 @@ export class Collector {
       return;
     }
     if (this.#isOver(from, told)) kept.keep({ ...kept.value, agreed: null }, out);
-    // The round that this node has agreed to may still begin, so a later one lets in nobody who has missed it.
+    // The round that this node has agreed to may still begin, so a later round must not admit a member that missed it.
     const { round } = this.#follower;
     const isLevel = kept.agreed === 0 || kept.agreed === round || told.agreed === kept.agreed;
     const took = told.closing === round && isLevel ? round : 0;
@@ -347,7 +350,7 @@ export class Collector {
     else this.#isLeftBehind(now, from, era, out);
   }
 
-  /** A member says that the others have forgotten tombstones without this node. */
+  /** A member reports that the others have forgotten tombstones without this node. */
   #isLeftBehind(now: Now, from: Address, era: number, out: Effect[]): void {
     const wasSure = this.outdated;
     this.#leftBehind.says(from, era);
@@ -371,7 +374,7 @@ export class Collector {
       this.#snapshot.ask(now, out);
       return;
     }
-    // Only members of other regions have said so. A snapshot should not cross the world if a neighbour has one.
+    // Only members of other regions have reported it. Prefer a snapshot from this region, which is faster to transfer.
     for (const address of near.slice(0, maxAskedAtOnce)) this.#tellStanding(address, true, out);
     this.#snapshot.askAfter(now, neighboursHaveMs, out);
   }
@@ -392,7 +395,7 @@ export class Collector {
   /** Asks other members to confirm: if members may lie, one claim is not enough. */
   #askOthers(now: Now, from: Address, out: Effect[]): void {
     if (this.#doubtSinceMs === Infinity) this.#doubtSinceMs = now.monoMs;
-    // Usually another confirms it in a moment.
+    // Usually another member confirms it shortly.
     if (now.monoMs - this.#doubtSinceMs >= leftOutMs) {
       const why =
         "it reports that tombstones were collected without this node; waiting for another node to confirm this";
@@ -407,7 +410,7 @@ export class Collector {
     }
   }
 
-  /** Tells which rounds this node has agreed to. @param about if the receiver asked, the round that it has agreed to */
+  /** Reports which rounds this node has agreed to. @param about if the receiver asked, the round that it has agreed to */
   #tellStanding(to: Address, asks: boolean, out: Effect[], about = 0): void {
     const { era } = this.#kept.value;
     const { agreed } = this.#kept;

@@ -1,4 +1,4 @@
-/** What the parts of a collector share. */
+/** State and interfaces shared by the parts of a collector. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now, StoreResponse } from "../node/event.ts";
@@ -12,7 +12,7 @@ import type { Ledger } from "../sync/ledger.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { type CollectMessage, encodeCollect, kindOfCollect } from "../wire/collect-messages.ts";
 
-/** What a collector needs of membership. */
+/** What a collector needs from membership. */
 export interface Cluster {
   readonly joining: boolean;
   /** How many others are alive. */
@@ -21,7 +21,7 @@ export interface Cluster {
   identityOf(address: Address): Identity | undefined;
 }
 
-/** What a collector needs of the node's regional versions. It is another object after a move. */
+/** What a collector needs to know about the node's regional versions. It is replaced when the node changes region. */
 export interface OwnRegion {
   readonly mark: RegionMark;
   readonly ledger: Ledger;
@@ -39,7 +39,7 @@ export interface CollectorOptions extends CollectConfig {
   readonly ids: IdSource;
   readonly rng: Rng;
   readonly collection: Collection;
-  /** The database was empty when this node began. */
+  /** Whether the database was empty when this node started. */
   readonly beganEmpty: boolean;
   /** Called when a member's data is accepted from now on, so it is time to sync with it. */
   readonly admitted: (now: Now, peer: Address, out: Effect[]) => void;

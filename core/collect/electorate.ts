@@ -1,7 +1,7 @@
 /**
  * Decides whether a round of collection may begin, and who takes part: every member that is alive. A round needs a
- * majority, so if a cluster is split for long, at most one side forgets tombstones. A member that was shut down counts
- * like one that failed: it can be started again where the others cannot see it.
+ * majority, so during a long partition, at most one side forgets tombstones. A member that was shut down counts like
+ * one that failed: it can be started again where the others cannot see it.
  */
 import { type Address, compareIds } from "../base/ids.ts";
 import type { AbsentMember, MemberNotice, Now } from "../node/event.ts";
@@ -14,9 +14,9 @@ export type Participants =
   | { readonly ok: true; readonly members: readonly Participant[] }
   | { readonly ok: false; readonly why: string };
 
-/** An absent member counts for the majority for this many times `forgetAfterMs`. */
+/** An absent member counts towards the majority for this multiple of `forgetAfterMs`. */
 const votesForTimes = 7;
-/** The wait for a member that was shut down, where none is configured: enough for a restart or an upgrade. */
+/** The default wait for a member that was shut down: enough for a restart or an upgrade. */
 const restartMs = 15 * 60_000;
 
 interface Absence extends Omit<AbsentMember, "address" | "awayMs"> {
@@ -27,11 +27,11 @@ export class Electorate {
   readonly #forgetAfterMs: number;
   readonly #forgetStoppedAfterMs: number;
   readonly #witnesses: number;
-  /** In the order in which they went. Kept here, because membership forgets them after a while. */
+  /** Absent members, in order of departure. Kept here because membership forgets them after a while. */
   readonly #absent = new Map<Address, Absence>();
   /** The most other members that have been alive at once. */
   #mostOthers = 0;
-  /** Addresses that the node was started with: their nodes may be up where it cannot see them. */
+  /** The seed addresses. Their nodes may be up but unreachable from this node. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
   #startedMs = 0;
@@ -45,10 +45,10 @@ export class Electorate {
   }
 
   /**
-   * @param seeds may be other names of members
+   * @param seeds may be aliases of members
    * @param known members that it knew before it was stopped
    * @param absent what `absentMembers` returned then. The time in between does not count: a node that was off for weeks
-   *   must not conclude that everybody else is gone.
+   * must not conclude that all other members are gone.
    */
   started(
     now: Now,
@@ -80,7 +80,7 @@ export class Electorate {
     }
     const absence = this.#absent.get(address) ?? { sinceMs: now.monoMs, region, era };
     this.#absent.set(address, { ...absence, state, nodeId });
-    // Bounds the map where nodes come and go under ever new addresses.
+    // Bounds the map if nodes keep joining and leaving under new addresses.
     for (const oldest of this.#absent.keys()) {
       if (this.#mayVote(now, oldest)) break;
       this.#absent.delete(oldest);
@@ -104,7 +104,7 @@ export class Electorate {
       now.monoMs - this.#startedMs < this.#forgetAfterMs ? this.#unmet(members) : undefined;
     if (unmet !== undefined) return { ok: false, why: `${unmet} has not been contacted yet` };
     const beforeFirst = (): Address[] => this.#missedBeforeFirstRound(present);
-    // A first round that did not end still tells who belongs to the cluster.
+    // An unfinished first round still shows which members belong to the cluster.
     const tried = collection.agreed?.members ?? [];
     const mayBegin =
       this.#isMajority(now, present, collection.members, beforeFirst) &&
@@ -112,7 +112,7 @@ export class Electorate {
     return mayBegin ? { ok: true, members: present } : { ok: false, why: "most members are gone" };
   }
 
-  /** Names a member for which a round of those present has to wait; null if there is none. */
+  /** Names an absent member that a round must wait for; null if there is none. */
   whyWait(now: Now, present: readonly Participant[], { era, members }: Collection): string | null {
     for (const [address, absence] of this.#absent) {
       const isDown = absence.state === "down";
@@ -121,7 +121,7 @@ export class Electorate {
       // It may be back under another address.
       const isIt = (one: Participant): boolean =>
         one.address === address || one.nodeId === absence.nodeId;
-      // One that has missed a round will be rebuilt anyway.
+      // A member that has missed a round will be rebuilt anyway.
       if (present.some(isIt) || (absence.era !== era && !members.some(isIt))) continue;
       return isDown ? `${address} is down` : `${address} was stopped, and may come back`;
     }
@@ -134,7 +134,10 @@ export class Electorate {
     return `no member has answered since this node started: waiting for ${other} or any other member`;
   }
 
-  /** What to give to `started` next time, in the order in which they went. @param members all that membership lists */
+  /**
+   * The absent members in order of departure, to pass to `started` after a restart.
+   * @param members all members that membership lists
+   */
   absentMembers(now: Now, members: readonly Member[], era: number): AbsentMember[] {
     const unmet = {
       state: "down",
@@ -157,7 +160,7 @@ export class Electorate {
       .sort((a, b) => b.awayMs - a.awayMs);
   }
 
-  /** Whether these members may forget for their region. @param last its last round */
+  /** Whether these members may collect their region's tombstones. @param last the region's last round */
   speakFor(
     now: Now,
     mark: RegionMark,
@@ -180,7 +183,7 @@ export class Electorate {
     if (this.#met.size < this.#witnesses) this.#met.add(other);
   }
 
-  /** An address that this node was started with, and of which membership has not heard yet. */
+  /** A seed address that membership has not seen yet. */
   #unmet(members: readonly Member[]): Address | undefined {
     const listed = new Set(members.map(({ address }) => address));
     const [known] = this.#unmetKnown(members);
@@ -226,21 +229,24 @@ export class Electorate {
   }
 
   /**
-   * The absent voters while no round has listed any: all members that are down, and as many of the others as have not
-   * been replaced. Otherwise a fleet that replaces its machines daily would never have a majority.
+   * The absent voters before the first round: all members that are down, and as many of the others as have not been
+   * replaced. Otherwise a fleet that replaces its machines daily would never have a majority.
    */
   #missedBeforeFirstRound(members: readonly Participant[]): Address[] {
     const present = new Set(members.map(({ address }) => address));
     const latestFirst = new Set([...[...this.#absent.keys()].toReversed(), ...this.#known]);
     const missed = [...latestFirst].filter((address) => !present.has(address));
-    // One that was alive when this node stopped, and that it has not heard of since, may be up elsewhere.
+    // A member that was alive when this node stopped, and has not been seen since, may be up but unreachable.
     const isDown = (address: Address): boolean => this.#absent.get(address)?.state !== "left";
     const down = missed.filter(isDown);
     const places = Math.max(0, this.#mostOthers + 1 - present.size - down.length);
     return [...down, ...missed.filter((address) => !isDown(address)).slice(0, places)];
   }
 
-  /** Whether an absent member still counts. One that this node never saw may have gone just before this node started. */
+  /**
+   * Whether an absent member still counts. A member that this node never saw may have left just before this node
+   * started.
+   */
   #mayVote(now: Now, address: Address): boolean {
     const sinceMs = this.#absent.get(address)?.sinceMs ?? this.#startedMs;
     return now.monoMs - sinceMs < votesForTimes * this.#forgetAfterMs;

@@ -27,7 +27,7 @@ interface Part {
   readonly epochs: ReadonlyMap<Address, number | undefined>;
   /** The `agree` order, while this node waits for the versions that it names. Null if not received yet, or answered. */
   agree: Order<"agree"> | null;
-  /** The region whose versions this node has told, until it agrees or learns that the round leaves them out. */
+  /** The region whose versions this node has reported, until it agrees or learns that the round does not cover them. */
   region: OwnRegion | null;
 }
 
@@ -37,13 +37,13 @@ export interface FollowerOptions {
   readonly leads: () => number;
   /** Names an absent member that this node still waits for; null if there is none. */
   readonly whyWait: (now: Now, present: readonly Participant[]) => string | null;
-  /** From now on data is taken only from these members. */
+  /** From now on, data is accepted only from these members. */
   readonly joined: (members: readonly Participant[], round: number) => void;
   /** This node's part in the round is over. */
   readonly changed: () => void;
-  /** A leader is in another era than this node. */
+  /** Called when a leader is in a different era than this node. */
   readonly elsewhere: (now: Now, from: Address, era: number, out: Effect[]) => void;
-  /** A leader has asked for a round that is older than another that this node takes part in. */
+  /** Called when a leader asks for a round older than the one that this node takes part in. */
   readonly late: (from: Address, out: Effect[]) => void;
 }
 
@@ -77,7 +77,7 @@ export class Follower {
     return this.#part?.agree != null;
   }
 
-  /** Leaves the round. What it has agreed to stays. */
+  /** Leaves the round. Any stored agreement remains. */
   end(): void {
     this.#part = null;
     this.#timer.disarm();
@@ -144,7 +144,7 @@ export class Follower {
     const part = this.#part;
     const agree = part?.agree ?? null;
     if (part === null || agree === null || !holds(this.#options.ledger, agree.all)) return;
-    // A node that has moved since agrees for the cluster alone.
+    // A node that has changed region since then agrees only for the shared tables.
     const own = this.closingRegion === 0 ? null : part.region;
     if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;
     part.agree = null;
@@ -231,7 +231,10 @@ export class Follower {
     this.#told.answer(now, from, { type: "held", round, actors, region }, out);
   }
 
-  /** A node whose regional rows have missed a round has no say for its region, while a member of that round may return. */
+  /**
+   * A node whose regional rows have missed a round may not report for its region while a member of that round may
+   * return.
+   */
   #regionToTell(): OwnRegion | null {
     const own = this.#options.region();
     if (own === null) return null;

@@ -11,12 +11,12 @@ import { type CollectorOptions, type KeptCollection, leaderOf } from "./context.
 import { Electorate } from "./electorate.ts";
 import { type RegionTally, Round } from "./round.ts";
 
-/** A round that takes longer than this is given up. */
+/** A round that takes longer than this is abandoned. */
 const roundMs = 20_000;
-/** A region's wish starts no round this soon after another. The time doubles while rounds fail, up to the second. */
+/** The minimum and maximum delay before a region's request starts another round. It doubles while rounds fail. */
 const [leastPauseMs, mostPauseMs] = [10_000, 120_000];
 
-/** Sends an order to these members; the leader itself follows it, too. */
+/** Sends an order to these members; the leader also carries it out itself. */
 type Give = (now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]) => void;
 
 export class Leader {
@@ -26,7 +26,7 @@ export class Leader {
   readonly #electorate: Electorate;
   readonly #timer: TimerSlot;
   #round: Round | null = null;
-  /** The highest number of a round that this node has heard of. */
+  /** The highest round number that this node has seen. */
   #latest: number;
   #triedMs = -Infinity;
   #pauseMs = leastPauseMs;
@@ -61,7 +61,7 @@ export class Leader {
     );
   }
 
-  /** Every member keeps track of who is absent: the leader may be new, and know nothing of them. */
+  /** Every member tracks absent members, since a new leader may not know of them. */
   whyWait(now: Now, present: readonly Participant[]): string | null {
     return this.#electorate.whyWait(now, present, this.#kept.value);
   }
@@ -96,7 +96,7 @@ export class Leader {
     }
   }
 
-  /** Begins a round if this node is the one to lead, and a round may begin. */
+  /** Begins a round if this node is the leader and a round may begin. */
   collect(now: Now, out: Effect[]): void {
     const { members, state, self, forgetAfterMs } = this.#options;
     if (this.#round !== null || forgetAfterMs === 0) return;
@@ -192,7 +192,7 @@ export class Leader {
     }));
     for (const last of this.#kept.value.regions ?? []) {
       if (lastRoundOf({ regions }, last.mark) !== undefined) continue;
-      // Once its members are long gone, others may go on for the region.
+      // Once the members of its last round are long gone, other members may collect for the region.
       const isRemembered = round.regions.has(last.mark) || this.#electorate.isRemembered(now, last);
       regions.push(isRemembered ? last : { ...last, members: [] });
     }
@@ -209,7 +209,7 @@ export class Leader {
     }
   }
 
-  /** Whether the round covers a region's versions. If not, the region holds up nobody else. */
+  /** Whether the round covers a region's versions. If not, the region does not delay the other members. */
   #covers(now: Now, mark: string, { members, eras, tally }: RegionTally): boolean {
     if (eras.size > 1 || tally.isTorn || tally.stable.length === 0) return false;
     return this.#electorate.speakFor(now, mark, members, lastRoundOf(this.#kept.value, mark));

@@ -1,16 +1,17 @@
 /**
  * Decides whether the others have forgotten tombstones without this node. If so, the node discards its data, except for
- * what only it has. That is too drastic to do on one member's word if members may lie: then several have to confirm it.
+ * what no other node has. If members are not trusted, one member's claim is not enough for that: several must confirm
+ * it.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Cluster } from "./context.ts";
 
-/** A node that others leave out of a round for this long was left behind by it. */
+/** A node that is excluded from a round for this long counts as left behind. */
 export const leftOutMs = 10_000;
 /** How many claims are remembered. Overflow policy: the oldest is forgotten. */
 const maxAhead = 16;
-/** Members remembered that cannot know. Overflow policy: further ones count as if they could. */
+/** The limit on remembered members that cannot know. Overflow policy: further ones count as if they could. */
 const maxUnknowing = 1024;
 
 export interface LeftBehindOptions {
@@ -59,7 +60,7 @@ export class LeftBehind {
     this.#unknowing.delete(member);
   }
 
-  /** The members that have a snapshot for this node, starting with a random one. */
+  /** The members that can send this node a snapshot, starting with a random one. */
   givers(): Address[] {
     const all = [...this.#ahead.keys()];
     return [...all.splice(this.#options.rng.below(all.length)), ...all];

@@ -1,7 +1,8 @@
 /**
- * From which members of its region a node takes regional data. The cluster's admission (`admission.ts`) is not enough: a
- * node that was rebuilt from another region's snapshot, or has moved, is in the cluster's era while its regional rows
- * are not. So every regional message tells the sender's regional era, and the round that it takes part in.
+ * Decides from which members of its region a node accepts regional data. The cluster's admission (`admission.ts`) is
+ * not enough: a node that was rebuilt from another region's snapshot, or has moved, is in the cluster's era while its
+ * regional rows are not. So every regional message carries the sender's regional era, and the round that it takes part
+ * in.
  */
 import type { Address } from "../base/ids.ts";
 import {
@@ -19,10 +20,10 @@ import { leftOutMs } from "./left-behind.ts";
 /** How many members that are ahead are remembered. */
 const maxAhead = 16;
 
-/** What the admission needs of the collector. */
+/** What the admission needs from the collector. */
 export interface Rounds {
   readonly collection: Collection;
-  /** The round that this node has told its regional versions to, and not yet agreed to; else 0. */
+  /** The round for which this node has reported its regional versions but not yet agreed; else 0. */
   readonly closingRegion: number;
 }
 
@@ -30,7 +31,7 @@ export class RegionAdmission {
   readonly #mark: RegionMark;
   readonly #rounds: Rounds;
   readonly #ahead = new Set<Address>();
-  /** The round that others of the region have agreed to without this node, and since when that is known. */
+  /** The round that others of the region have agreed to without this node, and when this node learned of it. */
   #leftOut = { round: 0, sinceMs: 0 };
 
   constructor(mark: RegionMark, rounds: Rounds) {
@@ -52,7 +53,7 @@ export class RegionAdmission {
   admits({ era, round }: RegionStanding): boolean {
     const own = this.standing;
     if (era === own.era) return own.round === 0 || round === own.round;
-    // Both have agreed to one round, and only one of them knows that its era has begun.
+    // Both nodes agreed to the same round, but only one knows that its era has begun.
     if (era > own.era) return era === own.round;
     return round === own.era && own.round === 0;
   }
@@ -67,7 +68,7 @@ export class RegionAdmission {
     if ((isBehind || isLeftOut) && this.#ahead.size < maxAhead) this.#ahead.add(from);
   }
 
-  /** Whether the region has agreed to this round for long, so that its leader may never begin or cancel it. */
+  /** Whether the region agreed to this round so long ago that its leader may never begin or cancel it. */
   #staysLeftOut({ monoMs }: Now, round: number): boolean {
     const { agreed } = this.#rounds.collection;
     if (agreed === null || lastRoundOf(agreed, this.#mark)?.era !== round) return false;

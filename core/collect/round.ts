@@ -2,11 +2,12 @@
  * A round of collection, as its leader sees it. Each step begins when all members have answered the one before. The
  * leader may fail at any moment: the round then ends without effect, or the next one continues from there.
  *
- * 1. `close`: each member tells which versions it holds. From then on it takes data only from members of the round.
- * 2. `agree`: each member waits until it holds every version that any of them held. Then it stores which versions all of
- *    them held at first: the *stable* ones.
- * 3. `begin`: all have agreed. A row that a stable version deleted is now deleted for everybody. All changes from before
- *    the deletion are held already, so a change that arrives later belongs to a row that was inserted again.
+ * 1. `close`: each member reports which versions it holds. From then on it accepts data only from members of the
+ *   round.
+ * 2. `agree`: each member waits until it holds every version that any of them held. Then it stores which versions all
+ *   of them held at first: the *stable* ones.
+ * 3. `begin`: all have agreed. A row that a stable version deleted is now deleted on all members. All changes from
+ *   before the deletion are held already, so a change that arrives later belongs to a row that was inserted again.
  * 4. `free`: all members know that. They may drop the tombstones.
  *
  * The same steps cover each region's versions, among the members of that region.
@@ -17,7 +18,7 @@ import type { RegionMark } from "../node/region.ts";
 import type { CollectAnswer } from "../wire/collect-messages.ts";
 import { Tally } from "./tally.ts";
 
-/** The members of one region that have told their regional versions. */
+/** The members of one region that have reported their regional versions. */
 export interface RegionTally {
   readonly members: Participant[];
   /** The eras of their regional rows. */
@@ -29,7 +30,7 @@ export class Round {
   readonly id: number;
   readonly members: readonly Participant[];
   step: "close" | "agree" | "begin" = "close";
-  /** Members that have not answered the present step. */
+  /** Members that have not answered the current step. */
   readonly waiting = new Map<Address, Participant>();
   readonly tally = new Tally();
   readonly regions = new Map<RegionMark, RegionTally>();

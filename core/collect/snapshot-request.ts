@@ -1,4 +1,4 @@
-/** Asks the host for a snapshot, again and again, once a node was left behind. */
+/** Repeatedly asks the host for a snapshot once the node has been left behind. */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -6,8 +6,8 @@ import type { CollectorOptions } from "./context.ts";
 
 const everyMs = 1000;
 /**
- * Those that are ahead may have gone, or wait for a snapshot themselves. After this long any member that is not behind
- * will do: its snapshot lets the node start again, and find out anew.
+ * The members that are ahead may be gone, or may need a snapshot themselves. After this long, any member that is not
+ * behind is accepted: its snapshot lets the node restart and check again.
  */
 const anyGiverMs = 15_000;
 const maxGivers = 16;
@@ -47,7 +47,7 @@ export class SnapshotRequest {
     this.askAfter(now, everyMs, out);
   }
 
-  /** Starts with a random one. */
+  /** The candidate senders, starting with a random one. */
   #withOthers(now: Now, ahead: readonly Address[], out: Effect[]): Address[] {
     const { self, members, rng } = this.#options;
     const others = members

@@ -1,14 +1,14 @@
-/** Sums up which versions the members of a round hold: those of the cluster, or those of one region. */
+/** Aggregates which versions the members of a round hold: those of the cluster, or those of one region. */
 import type { VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { HeldOfActor } from "../wire/collect-messages.ts";
 
 export class Tally {
-  /** Held by all members that have answered; null before the first. */
+  /** Versions held by all members that have answered; null before the first answer. */
   #stable: VersionSet | null = null;
-  /** Held by any of them. */
+  /** Versions held by any of them. */
   readonly #all = new VersionSet();
-  /** Held in part by any of them. */
+  /** Versions held in part by any of them. */
   readonly #coming = new VersionSet();
 
   /** Records which versions one member holds. */
@@ -32,7 +32,7 @@ export class Tally {
     return this.#all.ranges();
   }
 
-  /** Whether some member has part of a version that nobody holds whole. The rest may arrive at any time. */
+  /** Whether some member has part of a version that no member holds in full. The rest may arrive at any time. */
   get isTorn(): boolean {
     return this.#coming.ranges().some((range) => !this.#all.hasAll(range));
   }

@@ -17,7 +17,7 @@ import {
 
 /** The affinity of a declared type (section 3.1); the first rule that fits decides. */
 export function affinityOf(declaredType: string): Affinity {
-  // SQLite folds ASCII letters alone.
+  // SQLite folds the case of ASCII letters only.
   const type = upperCase(declaredType);
   if (type.includes("INT")) return "integer";
   if (type.includes("CHAR") || type.includes("CLOB") || type.includes("TEXT")) return "text";
@@ -94,7 +94,7 @@ function toNumeric(value: Value): Value {
   return realToNumeric(typeof plain === "number" ? plain : (plain as Real).real);
 }
 
-/** A REAL without a fraction becomes an INTEGER, but for the two ends of the 64-bit range. */
+/** A REAL without a fraction becomes an INTEGER, except for the two ends of the 64-bit range. */
 function realToNumeric(real: number): Value {
   if (!Number.isInteger(real)) return realValue(real);
   const integer = BigInt(real);

@@ -1,7 +1,7 @@
 /**
  * Canary tables: some nodes apply versions that write them at once, and all others only after an operator has released
- * them. Each canary table has a row in the table of the cluster's schema (`schema-rows.ts`), so it is enough to tell one
- * node.
+ * them. Each canary table has a row in the table of the cluster's schema (`schema-rows.ts`), so a command to one node
+ * is enough.
  */
 import { formatHlc, type Hlc } from "../clock/hlc.ts";
 import type { Op } from "../node/store.ts";
@@ -92,5 +92,5 @@ export function heldFor(why: string): string | null {
   return why.startsWith(prefix) ? why.slice(prefix.length) : null;
 }
 
-/** Matches all such reasons with SQL's GLOB. */
+/** A GLOB pattern that matches all such reasons. */
 export const heldPattern = `${prefix}*`;

@@ -1,8 +1,8 @@
 /**
- * A change of the schema may copy rows: into a table with another key, or back into one that was dropped. A copy must lose
- * against every write of a client, also one that was made earlier on the other side of a cut, and win against an earlier
- * copy. So its stamp is the present one, moved far into the past. Rows of the cluster's schema that only record what a node
- * had from its files get such a stamp too.
+ * A schema change may copy rows: into a table with a new key, or back into a dropped table. A copy must lose to every
+ * client write, even an earlier one from the other side of a partition, and must win against an earlier copy. So its
+ * stamp is the current one, moved far into the past. Rows of the cluster's schema that only record what a node had from
+ * its files get such a stamp too.
  */
 import type { Hlc } from "../clock/hlc.ts";
 

@@ -7,7 +7,7 @@ import type { Value } from "./value.ts";
 const neighbours = 2 ** 16;
 
 /**
- * A 48-bit fingerprint of one life of a row.
+ * A 48-bit fingerprint of a row and its causal length.
  * @param table a hash of the table's id.
  * @param keyText the encoded key, if already known
  */
@@ -28,7 +28,7 @@ export function fingerprintOf(
   return (hash >>> 0) * neighbours + (only - range * neighbours);
 }
 
-/** The causal length of the life that a change begins, changes or ends. */
+/** The causal length that the row has while alive, for a change that inserts, updates or deletes it. */
 export function lifeOf(causalLength: number): number {
   return causalLength % 2 === 1 ? causalLength : causalLength - 1;
 }

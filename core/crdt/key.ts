@@ -1,13 +1,11 @@
 /**
- * Canonical bytes of a primary key: keys that SQL calls equal have equal bytes, and the order of
- * the bytes is SQLite's BINARY order of the key columns. Each value is a tag (numbers, text, blobs,
- * in SQL's order of classes) and then
- * - a number: the greatest double that is not above it, 8 bytes made to sort as unsigned, and what
- *   the number has above that double, 2 bytes (0 but for integers beyond 2^53): 1 and 1.0 agree,
- *   and each 64-bit integer has bytes of its own;
- * - text (UTF-8) and blobs: the bytes, each 00 followed by FF, and a final 00.
- * A byte string is held as text of which each code unit is one byte: such text compares as the
- * bytes do and is a key of a Map.
+ * Canonical bytes of a primary key: keys that SQL calls equal have equal bytes, and the order of the bytes is SQLite's
+ * BINARY order of the key columns. Each value is a tag (numbers, text, blobs, in SQL's order of classes) and then
+ * - a number: the greatest double that is not above it, 8 bytes made to sort as unsigned, and what the number has
+ *   above that double, 2 bytes (0 except for integers beyond 2^53): 1 and 1.0 agree, and each 64-bit integer has bytes
+ *   of its own;
+ * - text (UTF-8) and blobs: the bytes, each 00 followed by FF, and a final 00. The bytes are held as a string with
+ *   one byte per code unit, which sorts like the bytes and can be a Map key.
  */
 import { assert } from "../base/assert.ts";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.ts";
@@ -138,7 +136,7 @@ function encodeNumber(floor: number, above: number): string {
   scratch.setFloat64(0, floor === 0 ? 0 : floor);
   let high = scratch.getInt32(0);
   let low = scratch.getInt32(4);
-  // Sign set: flip all bits; clear: flip the sign alone. Then the bits sort as the numbers do.
+  // Negative: flip all bits. Otherwise flip only the sign bit. The bits then sort like the numbers.
   if (high < 0) {
     high = ~high;
     low = ~low;
@@ -168,7 +166,7 @@ function encodeBigint(value: bigint): string {
   return encodeNumber(floor, above);
 }
 
-/** The next double down. @param n finite and not 0. */
+/** The next smaller double. @param n finite and not 0. */
 function below(n: number): number {
   scratch.setFloat64(0, n);
   const bits = scratch.getBigInt64(0);

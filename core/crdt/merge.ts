@@ -17,7 +17,7 @@ export type LifeDecision =
   | "stale"
   /** Equal to the row's: the change is merged cell by cell. */
   | "same"
-  /** A later life: the columns take their defaults, then the incoming cells are set. */
+  /** A later insert: the columns take their defaults, then the incoming cells are set. */
   | "begins"
   /** A later delete. */
   | "ends";
@@ -34,7 +34,7 @@ export interface PreparedChange {
   readonly keyText: string;
   readonly key: readonly Value[];
   readonly causalLength: number;
-  /** Data columns written, by position, ascending or not; empty for deletes and tables of key columns alone. */
+  /** The positions of the written data columns, in any order; empty for deletes and for tables with only key columns. */
   readonly columns: readonly number[];
   readonly values: readonly Value[];
   /** By cell, whether the value is an actor's running total of a counter. Null if none is. */
@@ -94,7 +94,7 @@ function mergeIntoLife(row: Row, change: PreparedChange, origin: Origin, sum: St
   return won;
 }
 
-/** Whether any cell was written in the row's current life. */
+/** Whether any cell was written since the row was last inserted. */
 export function isWritten({ origins, counters }: Row): boolean {
   return (
     origins.some((origin) => origin !== null) ||
@@ -111,7 +111,7 @@ export function forgetSentinel(row: Row): void {
   row.sentinel = null;
 }
 
-/** Merges a change without cells. Within one life, the larger (stamp, actor) wins. */
+/** Merges a change without cells. At equal causal length, the larger (stamp, actor) wins. */
 export function mergeSentinel(row: Row, origin: Origin, sum: StateSum): boolean {
   if (row.sentinel !== null && compareOrigins(origin, row.sentinel) <= 0) return false;
   setSentinel(row, origin, sum);

@@ -1,6 +1,6 @@
 /**
- * Finds what was meant as a merge policy and is none. SQLite takes any words as a type, so `INTEGER COUNTR` would be an
- * ordinary column that loses increments. `parseSchema` must go on accepting these, since databases have them.
+ * Finds misspelt merge policies. SQLite accepts any words as a type, so `INTEGER COUNTR` would be an ordinary column
+ * that loses increments. `parseSchema` must keep accepting these, since existing databases have them.
  */
 import { nearest } from "../base/nearest.ts";
 import { type ColumnSyntax, TableParser } from "./parse-table.ts";
@@ -27,11 +27,11 @@ const typeWords = new Set(
   ].flatMap((line) => line.split(" ")),
 );
 
-/** Names of replicated data types from the literature, and of counters with one slip of the finger. */
+/** Names of replicated data types from the literature, and common typos of COUNTER. */
 const loneWords =
   /^((OR|AW|RW|G|2P|LWW)_?(SET|MAP)|(PN|G)_?COUNTER|COUNTR|COUTER|CONTER|COUNTERS|COUTNER)$/;
 
-/** @param sql CREATE TABLE statements; nothing is found in what does not parse */
+/** @param sql CREATE TABLE statements; text that does not parse gives no results */
 export function misspeltPolicies(sql: string): MisspeltPolicy[] {
   const found: MisspeltPolicy[] = [];
   try {

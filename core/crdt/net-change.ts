@@ -1,6 +1,7 @@
 /**
  * The net effect of a local transaction on one row: what goes into its version. Writing an unchanged value has no
- * effect, nor has inserting a row and deleting it again. Deleting a live row and inserting it again begins a new life.
+ * effect, nor has inserting a row and deleting it again. Deleting a live row and inserting it again raises its causal
+ * length by two.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -31,7 +32,7 @@ export interface NetChange {
   readonly change: PreparedChange;
   /** The same change in its wire form. */
   readonly sent: RowChange;
-  /** The latest stamp of what it overwrites; the transaction's own must be later. */
+  /** The latest stamp that the change overwrites; the transaction's stamp must be later. */
   readonly overwrites: Hlc | null;
 }
 

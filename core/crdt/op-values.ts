@@ -1,6 +1,6 @@
 /**
- * The operations of local transactions (`Op`), resolved against a table: names checked, values
- * normalised. Both stores resolve them here, so that they refuse the same ones in the same words.
+ * The operations of local transactions (`Op`), resolved against a table: names checked, values normalised. Both stores
+ * resolve them here, so that they refuse the same operations with the same messages.
  */
 import { ownValue } from "../base/own-value.ts";
 import { assert } from "../base/assert.ts";
@@ -35,7 +35,7 @@ export interface OpKey {
   readonly keyText: string;
 }
 
-/** The key in a row that is inserted: every key column must be there. @throws OpError */
+/** The key of an inserted row, which must include every key column. @throws OpError */
 export function keyInRow(rules: TableRules, row: Columns): OpKey {
   const { keyColumns } = rules;
   const key = filledArray<Value>(keyColumns.length, null);
@@ -49,7 +49,7 @@ export function keyInRow(rules: TableRules, row: Columns): OpKey {
 }
 
 /**
- * The key object of an update or delete: the key columns, all of them and nothing else.
+ * The key object of an update or delete: exactly the key columns.
  * @returns null for a key that no row can have (NULL, or of a class that the column never holds).
  * @throws OpError
  */
@@ -82,7 +82,7 @@ function keyValue(rules: TableRules, column: ColumnSchema, given: Value): Value 
   return value;
 }
 
-/** Checks that each name is one of the table's. @throws OpError */
+/** Checks that each name is a column of the table. @throws OpError */
 export function checkNames(rules: TableRules, columns: Columns): void {
   for (const name of Object.keys(columns)) {
     if (rules.schema.columns.some((column) => column.name === name)) continue;

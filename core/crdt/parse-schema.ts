@@ -241,7 +241,7 @@ function toColumn(
   return defaultValue === undefined ? schema : withDefault(schema, defaultValue);
 }
 
-/** The column with a default that is the same for all rows. */
+/** The column with a constant default. */
 export function withDefault(column: ColumnSchema, declared: Value): ColumnSchema {
   const { defaultExpression: _, ...schema } = column;
   const value = normalise(declared, column.affinity);

@@ -12,7 +12,7 @@ export interface ColumnSyntax {
   readonly was: string | null;
   readonly at: number;
   type: string;
-  /** What a `patina:` comment says. */
+  /** The text of a `patina:` comment. */
   directive: string | null;
   primaryKey: "ascending" | "descending" | null;
   autoincrement: boolean;
@@ -136,7 +136,7 @@ export class TableParser {
       if (this.#isTableConstraint()) break;
       table.columns.push(this.#column());
     } while (this.#takePunctuation(","));
-    // Between table constraints SQLite lets the comma be left out.
+    // SQLite allows the comma between table constraints to be omitted.
     while (!this.#takePunctuation(")")) {
       this.#tableConstraint(table);
       this.#takePunctuation(",");

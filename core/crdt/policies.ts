@@ -1,4 +1,4 @@
-/** How two writes of one cell in one life are resolved, by the column's merge policy. */
+/** Resolves two writes of one cell at the same causal length, by the column's merge policy. */
 import { unreachable } from "../base/assert.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import type { MergePolicy } from "./schema.ts";
@@ -40,7 +40,7 @@ export function extremeOrder(policy: "max" | "min", value: Value, held: Value): 
   return policy === "max" ? order : -order;
 }
 
-/** What one actor has added to a counter cell in this life of its row. */
+/** What one actor has added to a counter cell since its row was inserted. */
 export interface Tally {
   /** The version of the latest addition; it replaces older ones of the same actor. */
   origin: Origin;
@@ -57,7 +57,7 @@ export interface Counter {
 const minInt64 = -(2n ** 63n);
 const maxInt64 = 2n ** 63n - 1n;
 
-/** A counter holds INTEGERs alone. */
+/** A counter holds only INTEGERs. */
 export function isCount(value: Value): value is number | bigint {
   return typeof value === "bigint" || (typeof value === "number" && Number.isInteger(value));
 }
@@ -71,7 +71,7 @@ export function countOf(value: Value): number | bigint {
   if (value === null) return 0;
   if (value instanceof Uint8Array) return countOf(String.fromCharCode(...value.subarray(0, 1024)));
   if (typeof value === "string") {
-    // Twenty digits are past 64 bits already.
+    // Twenty digits already exceed 64 bits.
     const [, sign = "", digits = ""] = /^[ \t\n\v\f\r]*([+-]?)0*(\d{0,20})/.exec(value) ?? [];
     return inside(BigInt(digits) * (sign === "-" ? -1n : 1n));
   }
@@ -84,7 +84,7 @@ function inside(n: bigint): number | bigint {
   return integerValue(clamp(n)) as number | bigint;
 }
 
-/** The value that a counter cell shows: the exact sum, kept inside 64 bits. */
+/** The value that a counter cell shows: the exact sum, clamped to 64 bits. */
 export function counterValue(counter: {
   readonly base: Value;
   readonly tallies: readonly Pick<Tally, "total">[];

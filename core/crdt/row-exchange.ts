@@ -26,7 +26,7 @@ import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 import { compareValues } from "./value-order.ts";
 
-/** The origin that stands for a stamp in this store. */
+/** Returns this store's origin for a stamp. */
 export type OriginOf = (stamp: Stamp) => Origin;
 
 export function exportRow(rules: TableRules, row: Row): RowState {
@@ -142,8 +142,8 @@ function settleTotals(
 }
 
 /**
- * Two values with the same origin mean that a store is damaged, and nobody can tell which one. The larger value wins,
- * so that all nodes agree again. Max and min columns settle this by their policy.
+ * Two values with the same origin mean that a store is damaged, but not which one. The larger value wins, so that all
+ * nodes agree again. Max and min columns settle this by their policy.
  */
 function settleContradiction(
   rules: TableRules,

@@ -26,7 +26,7 @@ export class Row {
   readonly hashesSentinel: boolean;
   /** By data column; empty unless the row is alive. */
   values: Value[] = noValues;
-  /** By data column; null: the column has its default, written by nobody. */
+  /** By data column; null: the column has its default, and was never written. */
   origins: (Origin | null)[] = noOrigins;
   /** By data column, in tables with counter columns. */
   counters: (Counter | null)[] | null = null;
@@ -235,7 +235,7 @@ export function setTally(
   row.values[i] = counterValue(counter);
 }
 
-/** Adds what the living row `row` contributes to a state hash, for sums over a range. */
+/** Adds what the live row `row` contributes to a state hash, for sums over a range. */
 export function addRow(rules: TableRules, row: Row, sum: StateSum): void {
   sum.add(hashRow(row));
   sum.rows++;

@@ -10,7 +10,7 @@ export interface SchemaDifference {
   readonly table: string;
   /** Null: it concerns the table as a whole. */
   readonly column: string | null;
-  /** What it is about: "type", "default", "NOT NULL", "merge policy", "primary key", "constraint", … */
+  /** What differs: "type", "default", "NOT NULL", "merge policy", "primary key", "constraint", … */
   readonly what: string;
   /** The setting on each side; null if that side lacks it. */
   readonly here: string | null;
@@ -133,7 +133,7 @@ function literal(value: Value): string {
   return String(isReal(value) ? value.real : value);
 }
 
-/** For people: "t.zip: type TEXT here, INTEGER there". */
+/** For display: "t.zip: type TEXT here, INTEGER there". */
 export function describeDifference(difference: SchemaDifference): string {
   const { table, column, what, here, there } = difference;
   const place = column === null ? table : `${table}.${column}`;

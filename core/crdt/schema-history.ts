@@ -33,20 +33,23 @@ export interface SchemaStep {
   readonly anew: readonly Successor[];
   /** The replicated tables and columns that this change dropped or recreated. */
   readonly drops: readonly Dropped[];
-  /** For those: by author, the version up to which the change's author had all writes. */
+  /** For the tables in `drops`: by author, the version up to which the node that made the change had all writes. */
   readonly held: Readonly<Record<string, number>>;
-  /** The last version that it had, where that is a later one. */
+  /** By author, the last version that the node had, if that is later than in `held`. */
   readonly ahead: Readonly<Record<string, number>>;
   /** The name and the region of its node; empty if an earlier release made the change. */
   readonly by: string;
   readonly home: string;
-  /** Of an undo: the tables and columns that it brought back under new ids. */
+  /** For an undo: the tables and columns that it brought back under new ids. */
   readonly back: readonly Successor[];
-  /** For those: by author, the version up to which the restored rows include all writes. */
+  /** For the tables in `back`: by author, the version up to which the restored rows include all writes. */
   readonly upTo: Readonly<Record<string, number>>;
-  /** Its author has copied rows for it, or recorded what its files said, in the versions before. Nobody applies it without them. */
+  /**
+   * Whether earlier versions of its author hold copied rows or recorded schema files for it. No node applies it without
+   * them.
+   */
   readonly copies: boolean;
-  /** Of a cluster's first change: `tablesDigest` of what its author had before. Else null. */
+  /** For a cluster's first change: the `tablesDigest` of its author's previous schema. Otherwise null. */
   readonly from: string | null;
 }
 
@@ -157,7 +160,7 @@ function restIn({ table, key, cells }: RowChange): Rest {
   return typeof text === "string" ? restOf(text) : plainStep;
 }
 
-/** In the order in which they were made. */
+/** The changes, in the order in which they were made. */
 export function stepsIn(rows: readonly SchemaRow[]): readonly SchemaStep[] {
   const steps = rows.filter(({ kind }) => kind === stepKind);
   return steps
@@ -183,7 +186,7 @@ export function nextStep(
   return { ...step, held: byAuthor(step.held), ahead: byAuthor(step.ahead) };
 }
 
-/** In one order, so that every store writes the same bytes. */
+/** Sorted, so that every store writes the same bytes. */
 function byAuthor(versions: SchemaStep["held"]): SchemaStep["held"] {
   return Object.fromEntries(Object.entries(versions).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -203,7 +206,7 @@ export function tablesDigest(tables: readonly TableSchema[]): string {
   return `${(hi >>> 0).toString(16)}-${(lo >>> 0).toString(16)}`;
 }
 
-/** The short name of a change, for people. */
+/** The short name of a change, for display. */
 export function nameOfStep(id: string): string {
   const [author = "", version = ""] = id.split("/");
   return `${author.slice(0, 8)}/${version}`;
@@ -256,7 +259,7 @@ function byKey(objects: readonly Declared[]): ReadonlyMap<string, SchemaRow> {
   return new Map(rowsOf(objects, new Map()).map((row) => [keyOfRow(row), row]));
 }
 
-/** Whether they differ in nothing but layout and the order of statements. */
+/** Whether two schemas differ only in formatting and statement order. */
 export function isSameSchema(one: readonly Declared[], two: readonly Declared[]): boolean {
   const [a, b] = [one, two].map((objects) => {
     const rows = [...byKey(objects)].map(([key, { name, sql }]) => {

@@ -18,7 +18,7 @@ interface Known {
   /** By folded name. */
   readonly ids: Map<string, string>;
   readonly used: Set<string>;
-  /** Retired ids, which nothing may take again. */
+  /** Retired ids, which must not be reused. */
   readonly gone: Set<string>;
   /** For a table or column that is recreated: the tag that its new id adds to the name. */
   readonly tagOf: (id: string) => string | undefined;
@@ -43,7 +43,7 @@ export function withIdentities(
   const after = next.map((object) => (isTable(object) ? takeApart(object.sql) : null));
   const ids = new Map<Named, string>();
   const tableRows = rows.filter(({ kind }) => kind === "table" || kind === "local");
-  // A table that becomes local or replicated is another table.
+  // A table that becomes local or replicated counts as a different table.
   for (const local of [false, true]) {
     const here = before.filter((table) => table.local === local);
     const own = tableRows.filter(({ kind }) => (kind === "local") === local);
@@ -82,8 +82,8 @@ export function withIdentities(
 }
 
 /**
- * `schema` under the identities of `now`, for the tables and columns of `then` that were dropped and brought back since:
- * they have their name again, but not their identity.
+ * `schema` with the ids of `now` for those tables and columns of `then` that have since been dropped and restored. They
+ * have their old names again, but new ids.
  */
 export function asRestored(
   schema: readonly Declared[],
@@ -134,7 +134,8 @@ function namedColumn({ column, was, sql }: TablePart): (Named & { isGenerated: b
 
 /**
  * The tables and columns of `settled` that an undo brings back.
- * @param asked the schema to restore, with the ids of then @param settled the same from `withIdentities`
+ * @param asked the schema to restore, with its original ids
+ * @param settled the same schema as returned by `withIdentities`
  */
 export function restoredIds(
   now: readonly Declared[],

@@ -1,10 +1,10 @@
 /**
- * The cluster's schema as replicated data: one row for each table, column, constraint, index, view and trigger that
- * an operator applied for the whole cluster. These rows merge like all others. So any two nodes that hold the same
- * rows read the same schema from them, whoever changed what at the same time. `schema-to-rows.ts` writes them.
+ * The cluster's schema as replicated data: one row for each table, column, constraint, index, view and trigger that an
+ * operator applied for the whole cluster. These rows merge like all others. So any two nodes that hold the same rows
+ * read the same schema from them, even after concurrent changes. `schema-to-rows.ts` writes them.
  *
- * The same table has rows of other kinds, which are no part of the schema: its history (`schema-history.ts`) and canary
- * tables (`canary.ts`).
+ * The same table has rows of other kinds, which are not part of the schema: its history (`schema-history.ts`) and
+ * canary tables (`canary.ts`).
  */
 import { foldCase, parseSchema } from "./parse-schema.ts";
 import { putTogether, regionalMark, renameInIndex, tableNames, withOneKey } from "./schema-text.ts";
@@ -30,14 +30,14 @@ export interface SchemaRow {
   readonly owner: string;
   /** The id that versions use. It survives renames. */
   readonly id: string;
-  /** What SQL calls it. */
+  /** Its name in SQL. */
   readonly name: string;
   /**
    * For a table, the options after its columns, preceded by `regionalMark` if it is regional. For a column, what
    * follows its name. For all else, the whole statement or constraint.
    */
   readonly sql: string;
-  /** Sorts it among those of its kind. */
+  /** Its sort position among objects of its kind. */
   readonly place: number;
   readonly gone: boolean;
 }
@@ -53,7 +53,7 @@ export interface Declared {
 export interface ClusterSchema {
   /** Tables first. */
   readonly objects: readonly Declared[];
-  /** `knownKey` of everything that has a row, also of what is gone. */
+  /** `knownKey` of everything that has a row, including dropped objects. */
   readonly known: ReadonlySet<string>;
   /** One line for each object that was left out or renamed because it clashes with another. */
   readonly left: readonly string[];
@@ -77,7 +77,7 @@ export function knownKey(kind: string, id: string): string {
   return `${kind === "local" ? "table" : kind} ${id}`;
 }
 
-/** Tells a local table from a replicated one of the same id. @param id as for `knownKey` */
+/** Distinguishes a local table from a replicated one of the same id. @param id as for `knownKey` */
 export function localKey(kind: string, id: string): string {
   return `local ${knownKey(kind, id)}`;
 }
@@ -156,7 +156,7 @@ export function goneIn(rows: readonly SchemaRow[]): GoneNames {
   };
 }
 
-/** All nodes sort alike: no two rows have the same key. */
+/** A total order, so all nodes sort alike: no two rows have the same key. */
 function byPlace(a: SchemaRow, b: SchemaRow): number {
   return a.place - b.place || compare(a.kind, b.kind) || compare(a.id, b.id);
 }

@@ -5,7 +5,7 @@ import type { Declared } from "./schema-rows.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "./sql-tokens.ts";
 
 export interface TablePart {
-  /** Null: a constraint of the table. */
+  /** Null for a table constraint. */
   readonly column: string | null;
   /** The column's id in versions, if it was renamed. */
   readonly was: string | null;
@@ -147,7 +147,7 @@ function formerComment(id: string): string {
 }
 
 /**
- * Two people may have created the same table concurrently with different primary keys. Keeps the first one declared.
+ * Two operators may have created the same table concurrently with different primary keys. Keeps the first one declared.
  */
 export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
   let hasKey = false;
@@ -177,7 +177,7 @@ export function isGenerated(definition: string): boolean {
   });
 }
 
-/** Equal for constraints that differ in layout alone. */
+/** Equal for constraints that differ only in formatting. */
 export function constraintKey(sql: string): string {
   return tokenize(sql)
     .filter(({ kind }) => kind !== "directive")
@@ -201,7 +201,7 @@ function isSign(token: Token | undefined, text: string): boolean {
 /** The names to translate a table and its columns to. */
 export interface TableNames {
   readonly name: string;
-  /** By their present names. */
+  /** By their current names. */
   readonly columns: ReadonlyMap<string, string>;
 }
 
@@ -231,7 +231,7 @@ export function tableNames(
   return (table) => tables.get(table) ?? tables.get(foldCase(table)) ?? null;
 }
 
-/** Enters a name as it is written, and also in lower case unless that is taken. */
+/** Adds a name as written, and also in lower case unless that is taken. */
 function add<T>(map: Map<string, T>, name: string, value: T): void {
   map.set(name, value);
   if (!map.has(foldCase(name))) map.set(foldCase(name), value);
@@ -277,7 +277,7 @@ function mark(name: string, was: string | null): string {
   return was === null || was === name ? "" : ` ${formerComment(was)}`;
 }
 
-/** Words that SQLite may take for something else than a name (sqlite.org/lang_keywords.html). */
+/** Words that SQLite may read as keywords (sqlite.org/lang_keywords.html). */
 const keywords = new Set(
   `ABORT ACTION ADD AFTER ALL ALTER ALWAYS ANALYZE AND AS ASC ATTACH AUTOINCREMENT BEFORE BEGIN BETWEEN BY CASCADE
 CASE CAST CHECK COLLATE COLUMN COMMIT CONFLICT CONSTRAINT CREATE CROSS CURRENT CURRENT_DATE CURRENT_TIME

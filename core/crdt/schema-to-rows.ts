@@ -1,4 +1,4 @@
-/** Writes a schema as the rows that replicate it (`schema-rows.ts`): which rows there are, and which have to change. */
+/** Converts a schema to the rows that replicate it (`schema-rows.ts`), and finds which rows must change. */
 import type { Op } from "../node/store.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { foldCase } from "./parse-schema.ts";
@@ -24,7 +24,7 @@ import { realValue, type Value } from "./value.ts";
 
 type RowsByKey = ReadonlyMap<string, SchemaRow>;
 
-/** A row without what depends on the other rows. */
+/** A row without the fields that depend on other rows. */
 type Part = Pick<SchemaRow, "id" | "name" | "sql">;
 
 const schemaKinds: ReadonlySet<string> = new Set<RowKind>([...objectKinds, "column", "constraint"]);
@@ -48,7 +48,7 @@ export function rowsToWrite(
   const tables = new Set(wanted.map(({ owner }) => owner));
   const all = [...wanted];
   for (const row of [...rows, ...present]) {
-    // Rows of other kinds, which a newer program may have added, are none of this function's business.
+    // Rows of other kinds, which a newer release may have added, are left alone.
     if (!schemaKinds.has(row.kind) || found.has(keyOfRow(row))) continue;
     // The columns of a dropped table stay as they were, in case it is brought back.
     if (row.owner !== "" && !tables.has(row.owner)) continue;
@@ -62,8 +62,8 @@ export function rowsToWrite(
 }
 
 /**
- * The rows that are lacking for what this node has from its own files. They say what was there, not what somebody wants, so
- * they are written with a copy stamp: a change that another node makes at the same time wins against them.
+ * The missing rows for objects that this node created from its own files. They record existing state, not a requested
+ * change, so they get a copy stamp: a concurrent change on another node wins against them.
  */
 export function rowsToRecord(
   rows: readonly SchemaRow[],
@@ -74,7 +74,7 @@ export function rowsToRecord(
   const wanted = byKey(rowsOf(next, before));
   return rowsOf(now, before).flatMap((row) => {
     if (before.has(keyOfRow(row))) return [];
-    // Another layout of the same definition is no change either.
+    // A definition that differs only in formatting is unchanged too.
     const { sql } = wanted.get(keyOfRow(row)) ?? row;
     return oneLine(sql) === oneLine(row.sql) ? { ...row, sql } : row;
   });
@@ -143,7 +143,7 @@ function isSame(a: SchemaRow, b: SchemaRow): boolean {
   return a.name === b.name && a.sql === b.sql && a.place === b.place && a.gone === b.gone;
 }
 
-/** Writes only the fields that differ, so that concurrent changes of different things both count. */
+/** Writes only the fields that differ, so that concurrent changes of different things both take effect. */
 export function opOf(row: SchemaRow, old: SchemaRow | undefined): Op {
   const { kind, owner, id, name, sql, place, gone } = row;
   const key = { kind, owner, id };
@@ -164,7 +164,10 @@ export function opOf(row: SchemaRow, old: SchemaRow | undefined): Op {
   return ["update", schemaTable, key, set];
 }
 
-/** An insert or update of `opOf` or `opOfStep` as a version has it. These rows are never deleted, so all are in their first life. */
+/**
+ * An insert or update from `opOf` or `opOfStep`, as a row change. These rows are never deleted, so their causal length
+ * is 1.
+ */
 export function changeOfOp([, , row, set]: Op): RowChange {
   const values: Readonly<Record<string, Value | undefined>> = { ...row, ...set };
   const cells = ["name", "sql", "place", "gone", "dropped"].flatMap((column) => {
@@ -192,15 +195,15 @@ function placesOf(
 }
 
 /**
- * New columns come last, as SQLite adds a column behind the others. Nodes that make the table later put them there too,
- * so that `SELECT *` gives the same everywhere.
+ * New columns come last, as SQLite adds a column after the others. Nodes that create the table later put them there
+ * too, so that `SELECT *` has the same column order everywhere.
  */
 function placesBehind(held: readonly (number | undefined)[]): number[] {
   let last = Math.max(...held.filter((place) => place !== undefined));
   return held.map((place) => place ?? ++last);
 }
 
-/** The place of the column that this one replaces: it has the same name, and another identity. */
+/** The position of the column that this one replaces, which has the same name but another id. */
 function placeOfFormer(
   before: RowsByKey,
   owner: string,
@@ -216,7 +219,7 @@ function placeOfFormer(
   return places.length === 0 ? undefined : Math.max(...places);
 }
 
-/** Rising numbers; new ones are spread evenly between their neighbours. */
+/** Ascending positions; new ones are spread evenly between their neighbours. */
 function placesBetween(held: readonly (number | undefined)[]): number[] {
   const places: number[] = [];
   let last = 0;

@@ -5,7 +5,7 @@
 import type { Dropped, SchemaStep } from "./schema-history.ts";
 import { idOf, type TableSchema } from "./schema.ts";
 
-/** By author, a version. */
+/** A version for each author. */
 export type Versions = Readonly<Record<string, number>>;
 
 /** What a node had when it saved the dropped rows. */
@@ -13,13 +13,13 @@ export interface Had {
   /** The state hashes of the tables concerned, by id. */
   readonly digests: Readonly<Record<string, string>>;
   /**
-   * Up to where it had applied every version. Authors of whom it got markers shortly before are left out: a peer that has
-   * dropped the table sends markers in place of the rows.
+   * By author, the version up to which it had applied everything. Authors for which it had recently received markers
+   * are omitted: a peer that has dropped the table sends markers in place of the rows.
    */
   readonly held: Versions;
-  /** False if it started shortly before, and so cannot know of such markers. */
+  /** False if the node had only just started, and so cannot know of such markers. */
   readonly isSteady: boolean;
-  /** It was down when the change was made, or got markers of its region. */
+  /** Whether it was down when the change was made, or received markers for its region. */
   readonly wasAway: boolean;
 }
 
@@ -74,11 +74,11 @@ export interface Restored {
   /** The first undo that brought it back. */
   readonly step: SchemaStep;
   readonly table: string;
-  /** The present id of a column. */
+  /** The current id of a column. */
   readonly columnOf: (id: string) => string;
 }
 
-/** Follows the ids through all undos, since each gives new ones. Null if none has brought this back. */
+/** Follows the ids through all undos, since each assigns new ones. Null if none has brought this back. */
 export function restoredBy(
   steps: readonly SchemaStep[],
   dropped: Omit<Dropped, "digest">,

@@ -32,7 +32,7 @@ export function idOf({ name, id = name }: Pick<ColumnSchema, "name" | "id">): st
 /** A constraint that a merge may violate. Only the SQLite store enforces it. */
 export interface ConstraintSchema {
   readonly kind: "unique" | "check" | "foreignKey" | "generated";
-  /** As it stands in the statement, for messages. */
+  /** As written in the statement, for messages. */
   readonly text: string;
 }
 
@@ -46,7 +46,7 @@ export interface TableSchema {
   readonly columns: readonly ColumnSchema[];
   /** Indexes into `columns`, in the order of the PRIMARY KEY clause. */
   readonly keyColumns: readonly number[];
-  /** Indexes into `columns` of the others, in declared order. */
+  /** Indexes into `columns` of the non-key columns, in declared order. */
   readonly dataColumns: readonly number[];
   readonly strict: boolean;
   readonly withoutRowid: boolean;

@@ -1,7 +1,7 @@
 /** The tokens of SQL (sqlite.org/lang_expr.html, tokenize.c) as far as CREATE TABLE needs them. */
 
 export type Token =
-  /** `name`: what it spells; `quote`: the character it was quoted in, "" for none. */
+  /** `name`: the unquoted text; `quote`: the quote character, "" for none. */
   | {
       readonly kind: "name";
       readonly name: string;
@@ -26,7 +26,7 @@ export type Token =
       readonly end: number;
     };
 
-/** What is wrong with a schema, said in one line, and where in the statement. */
+/** A schema error as a one-line message, with its position in the statement. */
 export class SchemaError extends Error {
   override name = "SchemaError";
   readonly at: number;
@@ -75,7 +75,7 @@ export function tokenize(sql: string): Token[] {
   return tokens;
 }
 
-/** Its tokens with single spaces: equal for texts that differ in layout alone. */
+/** The tokens joined by single spaces: equal for texts that differ only in formatting. */
 export function oneLine(sql: string): string {
   return tokenize(sql)
     .map(({ at, end }) => sql.slice(at, end))
@@ -120,7 +120,7 @@ function quoted(sql: string, at: number, open: '"' | "`" | "[" | "'"): Token {
     const to = sql.indexOf(close, from);
     if (to < 0) throw new SchemaError(`${open} is opened but never closed`, at);
     name += sql.slice(from, to);
-    // A doubled quote stands for itself, but brackets know no escape.
+    // A doubled quote stands for itself, but brackets have no escape.
     if (open === "[" || sql.charAt(to + 1) !== close) {
       const end = to + 1;
       return open === "'"

@@ -1,9 +1,8 @@
 /**
- * Text from floating-point numbers and numbers from text, digit for digit as SQLite 3.54 does it
- * (`sqlite3FpDecode`, `sqlite3AtoF`, `sqlite3Atoi64` in util.c): what a TEXT column makes of 0.1,
- * and what a REAL column makes of '1e-7'. SQLite rounds on a 96-bit approximation of powers of
- * ten, so the last digit may differ from JavaScript's; the same approximation is used here, in
- * BigInt. Only values that change their storage class come this way.
+ * Converts between floating-point numbers and text, digit for digit as SQLite 3.54 does it (`sqlite3FpDecode`,
+ * `sqlite3AtoF`, `sqlite3Atoi64` in util.c): how a TEXT column stores 0.1, and a REAL column '1e-7'. SQLite rounds on a
+ * 96-bit approximation of powers of ten, so the last digit may differ from JavaScript's; the same approximation is used
+ * here, in BigInt. Only values that change their storage class are converted here.
  */
 
 const mask64 = (1n << 64n) - 1n;
@@ -35,7 +34,7 @@ function scaled(p: number): bigint {
   }
   const divisor = 10n ** BigInt(-p);
   const dividend = 1n << BigInt(shift);
-  // 10^-1 alone is cut off in SQLite's table, not rounded.
+  // Only 10^-1 is truncated in SQLite's table, not rounded.
   return p === -1 ? dividend / divisor : (2n * dividend + divisor) / (2n * divisor);
 }
 
@@ -106,7 +105,7 @@ function decimalToDouble(mantissa: bigint, power: number): number {
   return scratch.getFloat64(0);
 }
 
-/** Significant decimal digits of a positive finite number and where the decimal point stands. */
+/** Significant decimal digits of a positive finite number and the position of the decimal point. */
 interface Digits {
   text: string;
   /** Digits before the point; may be negative or beyond the end. */
@@ -153,7 +152,7 @@ function toDigits(r: number): Digits {
   return digits;
 }
 
-/** How many digits of `z` to keep: SQLite tries to lose a tail of nines or zeros. */
+/** How many digits of `z` to keep: SQLite tries to drop trailing nines or zeros. */
 function shorterRounding(z: string, r: number, power: number, point: number): number {
   const n = z.length;
   if (z[15] === "9" && z[14] === "9") {
@@ -192,8 +191,8 @@ const numberPattern = /^[ \t-\r]*([+-]?)(?:(\d+)(\.\d*)?|(\.\d+))(?:[eE]([+-]?\d
 const integerPattern = /^[ \t-\r]*([+-]?)(\d+)[ \t-\r]*$/;
 
 /**
- * The number that `text` looks like to a column of numeric affinity: a bigint for an INTEGER, a
- * number for a REAL; null when it does not look like one and stays text.
+ * The number that a column of numeric affinity converts `text` to: a bigint for an INTEGER, a number for a REAL; null
+ * if it stays text.
  */
 export function textToNumber(text: string): bigint | number | null {
   // SQLite reads a C string: what follows a NUL is not seen, except by the integer parser below.
@@ -246,7 +245,7 @@ function parseInteger(text: string): bigint | null {
   const match = integerPattern.exec(text);
   if (match === null) return null;
   const digits = withoutZeros(match[2] as string);
-  // A million digits take a second to read.
+  // Parsing a million digits would take a second.
   if (digits.length > 19) return null;
   const size = BigInt(digits);
   const value = match[1] === "-" ? -size : size;

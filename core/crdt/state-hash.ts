@@ -95,7 +95,7 @@ export class Hasher {
   }
 }
 
-/** A running sum of hashes and the number of living rows that it covers. */
+/** A running sum of hashes and the number of live rows that it covers. */
 export class StateSum {
   a = 0;
   b = 0;

@@ -38,5 +38,5 @@ export function hashOfSummary(summary: StoreSummary): WireHash {
   return summary instanceof StateSummary ? summary : hashOfHex(summary.hash);
 }
 
-/** Of a store without rows. */
+/** The summary of a store without rows. */
 export const emptySummary = new StateSummary(0, 0, 0);

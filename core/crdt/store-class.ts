@@ -2,7 +2,7 @@
 import type { ColumnSchema, TableSchema } from "./schema.ts";
 import { storageClassOf, type Value } from "./value.ts";
 
-/** Why `value`, normalised, cannot stand in `column`; null when it can. */
+/** Why `value`, normalised, cannot be stored in `column`; null when it can. */
 export function whyNotStored(
   table: TableSchema,
   column: ColumnSchema,

@@ -1,4 +1,4 @@
-/** What merging needs to know of a table, worked out once from its schema. */
+/** What merging needs to know about a table, computed once from its schema. */
 import type { Origin } from "./origin.ts";
 import {
   type Affinity,
@@ -19,13 +19,13 @@ export class TableRules {
   readonly id: string;
   readonly keyColumns: readonly ColumnSchema[];
   readonly keyAffinities: readonly Affinity[];
-  /** The columns that are not of the key, in declared order; "column i" below is an index into this. */
+  /** The columns that are not part of the key, in declared order; "column i" below is an index into this. */
   readonly dataColumns: readonly ColumnSchema[];
   readonly policies: readonly MergePolicy[];
   /** The values of a row before any write. */
   readonly defaults: Value[];
   readonly noOrigins: (Origin | null)[];
-  /** 0 up to the last data column. */
+  /** The indexes of all data columns, from 0. */
   readonly allColumns: readonly number[];
   readonly hasCounters: boolean;
   readonly seedA: number;

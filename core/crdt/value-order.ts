@@ -1,8 +1,7 @@
 /**
- * The order of values as SQLite compares them without a collation (sqlite.org/datatype3.html,
- * section 4.1): NULL, then numbers by size whatever their class, then text by its UTF-8 bytes,
- * then blobs. Where numbers are equal an INTEGER comes before a REAL, so that equal by this order
- * is equal in everything.
+ * The order of values as SQLite compares them without a collation (sqlite.org/datatype3.html, section 4.1): NULL, then
+ * numbers by size whatever their class, then text by its UTF-8 bytes, then blobs. Where numbers are equal an INTEGER
+ * comes before a REAL, so that only identical values compare equal.
  */
 import { compareBytes, type Value } from "./value.ts";
 

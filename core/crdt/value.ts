@@ -1,8 +1,8 @@
 /**
- * The values of SQLite, exactly. The storage class is told by the JavaScript type:
+ * The values of SQLite, exactly. The storage class is given by the JavaScript type:
  * - INTEGER: a `number` that is a safe integer, or a `bigint` outside ±(2^53−1) and inside 64 bits;
- * - REAL: a `number` with a fraction, or `{ real }` for one without a fraction or infinite
- *   (so that 1 and 1.0 stay apart); NaN does not exist in SQLite (it is NULL), −0.0 is stored as 0.0;
+ * - REAL: a `number` with a fraction, or `{ real }` for one without a fraction or infinite (so that 1 and 1.0 stay
+ *   apart); NaN does not exist in SQLite (it is NULL), −0.0 is stored as 0.0;
  * - TEXT: a `string` without lone surrogates; BLOB: a `Uint8Array`; NULL: `null`.
  */
 export type Value = null | number | bigint | string | Real | Uint8Array;
@@ -35,7 +35,7 @@ export function storageClassOf(value: Value): StorageClass {
   }
 }
 
-/** An INTEGER in its one representation. @param n inside 64 bits. */
+/** An INTEGER in its canonical form. @param n inside 64 bits. */
 export function integerValue(n: bigint): Value {
   const small = Number(n);
   return Number.isSafeInteger(small) ? small : n;
@@ -45,7 +45,7 @@ export function isInt64(n: bigint): boolean {
   return n >= minInt64 && n <= maxInt64;
 }
 
-/** A REAL in its one representation; NaN is NULL and −0.0 is 0.0, as SQLite stores them. */
+/** A REAL in its canonical form; NaN is NULL and −0.0 is 0.0, as SQLite stores them. */
 export function realValue(n: number): Value {
   if (n !== n) return null;
   if (!Number.isInteger(n) && n !== Infinity && n !== -Infinity) return n;

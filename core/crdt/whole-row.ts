@@ -1,7 +1,7 @@
 /**
- * Fast paths of the merge for the most common rows: in their first life, with every column written by one version, and
- * merged by last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would,
- * without building a `Row`.
+ * Fast paths of the merge for the most common rows: never deleted, with every column written by one version, and merged
+ * by last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would, without
+ * building a `Row`.
  */
 import type { Origin } from "./origin.ts";
 import { hashCellOf, hashRowOf, rowSeed } from "./row.ts";

@@ -31,7 +31,7 @@ export class Arrivals<T extends ChunkKey> {
     return (this.#came - this.#gone) | 0;
   }
 
-  /** When the oldest came. */
+  /** When the oldest message arrived. */
   get oldestMs(): number {
     return this.#atMs[this.#gone & this.#mask] as number;
   }
@@ -143,7 +143,7 @@ function emptyPlaces(count: number): null[] {
   return places.fill(null);
 }
 
-/** Never 0. Ids are random: a few of their digits tell authors apart. */
+/** Never 0. Ids are random: a few of their digits distinguish authors. */
 function hashOf(actor: ActorId, version: number, index: number): number {
   const author =
     (actor.charCodeAt(0) << 20) ^

@@ -2,7 +2,7 @@
 import type { Spreading, SpreadingParts } from "./spreading.ts";
 
 export interface GossipConfig {
-  /** For simulations: makes what takes the place of flood or tree. */
+  /** For simulations: creates a custom replacement for flood or tree. */
   readonly spreading?: (parts: SpreadingParts) => Spreading;
   /** `flood`: two rounds of pushes to a few members. `tree`: Plumtree. Nodes in different modes work together. */
   readonly mode: "flood" | "tree";
@@ -28,7 +28,7 @@ export interface GossipConfig {
   readonly graftRetryMs: number;
   /** Tree: a lazy link that would bring messages this much earlier takes the place of the eager one. */
   readonly shortcutMs: number;
-  /** Tree: at least this long between two such changes. */
+  /** Tree: the minimum time between two such changes. */
   readonly shortcutIntervalMs: number;
   /** Tree: maximum members of each other region to which an author sends a copy ahead of the tree. */
   readonly expressPerRegion: number;
@@ -53,7 +53,7 @@ export const lanGossip: GossipConfig = {
   graftRetryMs: 100,
   shortcutMs: 5,
   shortcutIntervalMs: 500,
-  // A single copy is lost now and then, and a commit goes to many regions.
+  // A single copy is occasionally lost, and each commit goes to many regions.
   expressPerRegion: 2,
   // The tree reaches nearer regions soon enough.
   expressRttMs: 20,
@@ -70,8 +70,8 @@ const wanGossip: GossipConfig = {
   // The regional rings give enough short links, and those do not change as round trips are measured.
   nearLinks: 0,
   ihaveDelayMs: 200,
-  // At 1 % loss most links look slow for a moment now and then. A tree that chases the fastest links is always broken
-  // somewhere, which costs more than its detours.
+  // At 1 % loss most links look slow for a moment now and then. A tree that keeps switching to the fastest links is
+  // always being repaired somewhere, which costs more than its detours.
   shortcutMs: 1000,
   expressRttMs: 0,
   // A retransmission over the longest paths takes about 300 ms, and delays the messages behind it as long.

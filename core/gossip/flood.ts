@@ -1,6 +1,6 @@
 /**
  * Bounded epidemic push (Demers and others, PODC 1987). On first receipt a message goes to the neighbours in two rings,
- * which guarantees that it reaches everybody, and to some random members, which makes it fast. A little later it goes
+ * which guarantees that it reaches all members, and to some random members, which makes it fast. A little later it goes
  * to a few more. It is never sent to a member known to have it.
  */
 import type { Address } from "../base/ids.ts";
@@ -44,7 +44,7 @@ export class Flood implements Spreading {
     const { overlay, peers, config } = this.#parts;
     const holders: Address[] = message.parent === null ? [] : [message.parent];
     const alive = peers.aliveAddresses();
-    // ⌈log2 n⌉ copies in all reach everybody with the rings' help; some are kept for the second round.
+    // ⌈log2 n⌉ copies in all reach all members, together with the rings; some are kept for the second round.
     const fanout = Math.max(2, 32 - Math.clz32(alive.length) - config.repeatFanout);
     let sent = 0;
     for (const { address } of overlay.neighbours()) {
@@ -124,7 +124,7 @@ export class Flood implements Spreading {
     const alive = peers.aliveAddresses();
     if (alive.length === 0) return;
     let left = count;
-    // In a small cluster most draws hit holders; then there is nobody left to push to.
+    // In a small cluster most draws hit holders, and there may be no member left to push to.
     for (let tries = 0; tries < 4 * count && left > 0; tries++) {
       const peer = alive[this.#rng.below(alive.length)] as Address;
       if (peer === self || holders.includes(peer)) continue;

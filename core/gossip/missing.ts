@@ -62,7 +62,7 @@ export class MissingMessages {
     assert(had, "a dropped message is listed as missing");
   }
 
-  /** Those that are due. */
+  /** The entries that are due. */
   due(monoMs: number): Missing[] {
     const due: Missing[] = [];
     this.#byChunk.forEach((missing) => {

@@ -21,7 +21,7 @@ export interface Peers {
 
 export interface Neighbour {
   readonly address: Address;
-  /** A bit of its own in `Recent.told`. */
+  /** This neighbour's bit in `Recent.told`. */
   readonly bit: number;
   /** Whether it gets pushes. Otherwise it gets only announcements. */
   eager: boolean;
@@ -39,7 +39,7 @@ export const maxNeighbours = 30;
 const maxSuspended = 1024;
 /** Suspended peers are left out of the rings for this long, or until they are heard from. */
 const suspendedMs = 10_000;
-/** Peers whose round trips are remembered. Overflow policy: the longest goes. */
+/** Peers whose round trips are remembered. Overflow policy: the longest is evicted. */
 const maxRtts = 256;
 
 export class Overlay {
@@ -79,7 +79,7 @@ export class Overlay {
     return count;
   }
 
-  /** All neighbours, brought up to date with the members. Not to be changed. */
+  /** All neighbours, brought up to date with the members. Must not be modified. */
   neighbours(): readonly Neighbour[] {
     if (this.#dirty) this.#choose();
     return this.#list;
@@ -299,7 +299,7 @@ export class Overlay {
 interface Span {
   readonly over: "all" | "region" | "gateways";
   readonly salt: number;
-  /** This node's own place. */
+  /** This node's position on the ring. */
   readonly place: number;
   readonly afterBy: number;
   readonly beforeBy: number;
@@ -319,7 +319,7 @@ function addRing(
   const own = placeOf(self, salt);
   let after: Address | null = null;
   let before: Address | null = null;
-  // Distances around the ring, as 32-bit numbers without sign: those ahead and those behind.
+  // Distances around the ring, as unsigned 32-bit numbers, forwards and backwards.
   let afterBy = Infinity;
   let beforeBy = Infinity;
   for (const address of members) {

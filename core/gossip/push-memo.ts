@@ -7,11 +7,11 @@
 import type { Chunk } from "../node/store.ts";
 import { copyPush, hopsAt } from "../wire/gossip-messages.ts";
 
-/** Direct-mapped; the newer push takes the place. */
+/** Direct-mapped; the newer push evicts the older. */
 const slots = 512;
 /** Longer pushes are rare, and decoding them again is a small part of their cost. */
 const maxBytes = 1024;
-/** Copies are kept for so many hop counts; a tree is seldom deeper. */
+/** Copies are kept for this many hop counts; a tree is seldom deeper. */
 const maxKeptHops = 24;
 
 export class KnownPush {

@@ -20,7 +20,7 @@ export interface Recent {
   readonly parent: Address | null;
   /** Whether copies of it were sent ahead of the tree. */
   readonly ahead: boolean;
-  /** Neighbours (one bit each) that have it or were told of it. */
+  /** Neighbours (one bit each) that have it or were sent an announcement. */
   told: number;
   readonly atMs: number;
   /** If it was announced before it arrived: the monotonic time of that. `grafted` is the peer that was asked for it. */
@@ -49,7 +49,7 @@ export class RecentMessages {
     return this.#arrivals.get(actor, version, index);
   }
 
-  /** Keeps a message that is not there yet. */
+  /** Adds a message that is not stored yet. */
   add(message: Recent): void {
     const bytes = message.bytes.length;
     if (!this.#arrivals.add(message, message.atMs, bytes)) return;

@@ -43,7 +43,7 @@ export function takesOver({ gateway, gatewayHash }: Region, address: Address): b
   return hash < gatewayHash || (hash === gatewayHash && address < gateway);
 }
 
-/** The `count` members with the smallest hashes in the order that `salt` stands for. */
+/** The `count` members with the smallest hashes under `salt`. */
 export function leastBy(
   members: readonly Address[],
   salt: string | number,
@@ -65,7 +65,7 @@ export function leastBy(
   return least.map(({ address }) => address);
 }
 
-/** A member's place in the order that `salt` stands for, as 32 bits without sign. */
+/** A member's hash under `salt`, as an unsigned 32-bit number. */
 export function placeOf(address: Address, salt: string | number): number {
   let hash = 0x9e3779b1;
   if (typeof salt === "number") hash = Math.imul(salt + 1, hash);

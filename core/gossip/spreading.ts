@@ -11,11 +11,11 @@ import type { Overlay, Peers } from "./overlay.ts";
 import type { Recent, RecentMessages } from "./recent.ts";
 
 export interface Spreading {
-  /** @returns another spreading that takes its place, or null */
+  /** @returns another strategy that replaces this one, or null */
   start?(now: Now, out: Effect[]): Spreading | null;
-  /** A message of a kind that Patina does not have. @returns whether it is one of this spreading's own */
+  /** Handles a message of a kind unknown to Patina. @returns whether this strategy recognises it */
   unknown?(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): boolean;
-  /** A message is new here: pass it on. */
+  /** Forwards a message that is new to this node. */
   spread(now: Now, message: Recent, out: Effect[]): void;
   /** Whether to send this node's own push of size `bytes` ahead to other regions. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
@@ -27,7 +27,7 @@ export interface Spreading {
   timer(now: Now, token: number, out: Effect[]): void;
   /** `peer` left or is down. */
   gone(now: Now, peer: Address, out: Effect[]): void;
-  /** A message to `peer` was lost on its way. */
+  /** A message to `peer` was lost in transit. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
   /** The number of announced messages still awaited. */
   readonly missing: number;

@@ -85,7 +85,7 @@ export class Tree implements Spreading {
   duplicate(now: Now, known: Recent | undefined, from: Address, out: Effect[]): void {
     const neighbour = this.#parts.overlay.find(from);
     if (known !== undefined && neighbour !== undefined) known.told |= neighbour.bit;
-    // What came by sync first says nothing about the tree.
+    // A message that arrived by sync first says nothing about the tree.
     if (known === undefined) return;
     const hasty = known.grafted;
     if (hasty !== null && from !== known.parent) {
@@ -189,7 +189,7 @@ export class Tree implements Spreading {
     this.#parts.overlay.dropIfIdle(neighbour);
   }
 
-  /** Announces to each lazy neighbour the messages it has not been pushed or told of. */
+  /** Announces to each lazy neighbour the messages that were not pushed or announced to it yet. */
   #flush(now: Now, out: Effect[]): void {
     const { overlay, outbox } = this.#parts;
     const messages = this.#announce;

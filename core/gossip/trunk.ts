@@ -21,7 +21,7 @@ export class Trunk {
   #parent: Address | null = null;
   #misses = 0;
 
-  /** A message of `source` came for the first time, from `from` (null: this node's own). */
+  /** Records the first arrival of a message of `source`, from `from` (null: this node's own). */
   fresh(monoMs: number, source: ActorId, from: Address | null): void {
     if (source !== this.#source && !this.#adopt(monoMs, source)) return;
     this.#heardMs = monoMs;
@@ -42,7 +42,7 @@ export class Trunk {
   }
 
   /**
-   * A message of `source` that came first from `first` came again from `from`: a cycle. Returns
+   * Handles a duplicate: a message of `source` arrived from `first` and then from `from`, which proves a cycle. Returns
    * the neighbour whose link is to be cut; null if none.
    */
   duplicate(source: ActorId, first: Address | null, from: Address): Address | null {

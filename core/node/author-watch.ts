@@ -1,13 +1,13 @@
 /**
- * Makes sure that no two nodes write as the same author. The image of a machine includes its author. If a node is started
- * from such an image while the original runs, both give the same version number to different transactions.
+ * Makes sure that no two nodes write as the same author. The image of a machine includes its author. If a node is
+ * started from such an image while the original runs, both give the same version number to different transactions.
  *
- * Usually the host can tell that its database may be an image. The node then acknowledges nothing until it has asked the
- * others. If a second node with its author turns up later, the node takes a fresh author at once.
+ * Usually the host can tell that its database may be an image. The node then acknowledges nothing until it has asked
+ * the others. If a second node with its author turns up later, the node takes a fresh author at once.
  *
- * Each start has a higher epoch than all earlier starts from the same disk. So of two nodes with one author, exactly one
- * hears of an epoch above its own, and takes a fresh author first. The other sees that, and does the same. Both then write
- * their versions again (`write-again.ts`), so that no number that both have used hides a write.
+ * Each start has a higher epoch than all earlier starts from the same disk. So of two nodes with one author, exactly
+ * one sees an epoch above its own, and takes a fresh author first. The other sees that, and does the same. Both then
+ * write their versions again (`write-again.ts`), so that no number that both have used hides a write.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Identity } from "../swim/identity.ts";
@@ -19,21 +19,21 @@ import { IdSource, machines } from "./ids.ts";
 import { TimerSlot } from "./timer-slot.ts";
 
 /**
- * Whether the database may be an image, as far as the host can tell. `none`: it is not. `restarted`: the machine was
+ * Whether the database may be an image, as far as the host knows. `none`: it is not. `restarted`: the machine was
  * started since the database was last open, or the database is on another device, as after any reboot or with an image.
  * `moved`: the node's address has changed, too.
  */
 export type AuthorDoubt = "none" | "restarted" | "moved";
 
-/** A node that has no answer by then decides without one. */
+/** A node that has no answer after this long decides without one. */
 export const askForMs = 2000;
 const lookEveryMs = 100;
-/** How long a copy may have been partitioned from the others before they heard of it. */
+/** How long a copy may have been partitioned from the others before they saw it. */
 const cutBeforeMs = 600_000;
 /** How long this node keeps announcing its old author, so that another node with that author can notice the clash. */
 export const knownForMs = 5000;
 
-/** What the watch needs of membership. */
+/** What the watch needs from membership. */
 export interface Others {
   readonly identity: Identity;
   members(): readonly Member[];
@@ -57,7 +57,7 @@ export class AuthorWatch {
   #compared = false;
   /** Why another author is needed; null: it is not. */
   #fresh: FreshAuthor | null = null;
-  /** Whether another node may have written as this author without having heard of this one. */
+  /** Whether another node may have written as this author without knowing of this node. */
   #isUnheard = false;
   /** The author that membership still announces. */
   #shown: ActorId;
@@ -80,7 +80,7 @@ export class AuthorWatch {
     this.#renaming = new TimerSlot(ids);
   }
 
-  /** @param alone there is nobody to ask */
+  /** @param alone whether there is no other member to ask */
   start(now: Now, alone: boolean, out: Effect[]): void {
     this.#beganWallMs = now.wallMs;
     if (this.#doubt === "none") return;
@@ -98,12 +98,12 @@ export class AuthorWatch {
     else this.#timer.arm(now.monoMs, lookEveryMs, out);
   }
 
-  /** Another member was heard of. */
+  /** Call when another member is seen. */
   met(now: Now, { address, actor, epoch }: Identity, out: Effect[]): void {
     const { identity } = this.#others;
     if (address === identity.address) return;
     if (this.#renaming.armed) {
-      // The node that started later learns from the new author that this one has given way.
+      // The node that started later learns from the new author that this node has given up the shared one.
       if (actor === this.#shown && epoch > identity.epoch) this.#show(now, out);
     } else if (actor !== this.#actor) {
       // The other node has just taken a fresh author, so until now both have written as this one.
@@ -124,7 +124,7 @@ export class AuthorWatch {
     this.compare(peer, entries, this.#actor, this.#ledger);
   }
 
-  /** Looks for later versions of this node's author. @param own its author in this ledger */
+  /** Checks for later versions of this node's author. @param own its author in this ledger */
   compare(peer: Address, entries: readonly HoldingsEntry[], own: ActorId, ledger: Ledger): void {
     const head = ledger.get(own)?.head ?? 0;
     for (const { actor, held } of entries) {

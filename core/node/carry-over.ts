@@ -1,6 +1,6 @@
 /**
- * When a node is rebuilt from a snapshot of another node's database, this brings along what the snapshot lacks: versions
- * that only this node has, and the rows of its region.
+ * When a node is rebuilt from a snapshot of another node's database, this carries over what the snapshot lacks:
+ * versions that only this node has, and the rows of its region.
  */
 import { VersionSet } from "../sync/version-set.ts";
 import {
@@ -21,7 +21,7 @@ const nothing: CarriedOver = { versions: [], leftOut: [] };
 
 /**
  * @param from the store that was left behind
- * @param into a snapshot of another's, under an author that has written nothing yet
+ * @param into a snapshot of another node's store, under an author that has written nothing yet
  * @param seal signs a chunk, where versions are signed
  */
 export function carryOver(
@@ -50,10 +50,10 @@ export function carryOver(
     copyRegion(from, into, wallMs, own.region, own.next);
     return shared;
   }
-  // Newcomers have taken over the region. They never had this node's rows, so they cannot have deleted any.
+  // The region now consists of new nodes. They never had this node's rows, so they cannot have deleted any.
   const known = knownTo(into, regional);
   const isUnrelated = own.region === undefined && ofRegion.common(known).ranges().length === 0;
-  // Old versions must not come in the midst of a round: some members would merge them before its era, some after.
+  // Old versions must not arrive during a round: some members would merge them before its era begins, some after.
   const asTheyAre = isUnrelated && ownAgreed(into.collection, mark) === 0;
   const { versions, leftOut } = carry(ofRegion, asTheyAre, { author: into.regionalActor });
   return { versions: [...shared.versions, ...versions], leftOut: [...shared.leftOut, ...leftOut] };
@@ -66,15 +66,18 @@ function isSameEra(a: Collection, b: Collection): boolean {
 
 interface OwnRegion {
   readonly region: RegionEra | undefined;
-  /** Of a round that is still under way. */
+  /** The era of a round that is still in progress. */
   readonly next: RegionEra | undefined;
 }
 
-/** The era of this node's regional rows, once the snapshot has told how the round ended that the node last agreed to. */
+/**
+ * The era of this node's regional rows, given what the snapshot shows about the outcome of the last round that the node
+ * agreed to.
+ */
 function settled(own: Collection, snapshot: Collection, mark: RegionMark): OwnRegion {
   let region = ownEra(own, mark) === 0 ? undefined : own.region;
   const latest = Math.max(lastRoundOf(snapshot, mark)?.era ?? 0, snapshot.agreed?.round ?? 0);
-  // Both sides of a long split have had rounds. Those of this node's side no longer count.
+  // Both sides of a long partition have had rounds. Those of this node's side no longer count.
   if (region !== undefined && region.era > latest) region = { ...region, era: reseededEra };
   const round = ownAgreed(own, mark);
   const next = round === 0 ? undefined : own.agreed?.region;

@@ -1,4 +1,4 @@
-/** What a store remembers of the rounds in which a cluster agrees to forget tombstones (`core/collect`). */
+/** The stored state of the rounds in which a cluster agrees to forget tombstones (`core/collect`). */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { RegionMark } from "./region.ts";
 import type { VersionRange } from "./store.ts";
@@ -9,7 +9,7 @@ export interface Participant {
   readonly nodeId: NodeId;
 }
 
-/** The last round in which a region forgot tombstones of regional tables. Every node knows that of every region. */
+/** The last round in which a region forgot tombstones of regional tables. Every node stores this for every region. */
 export interface RegionRound {
   readonly mark: RegionMark;
   readonly era: number;
@@ -37,8 +37,8 @@ export interface AgreedRound {
 }
 
 /**
- * A row that a stable version deleted is deleted on every node for good. All changes from its former lives are held
- * already, so a change that arrives later begins a new life, even if its causal length is not higher.
+ * A row that a stable version deleted is deleted on every node permanently. All changes from before the delete are
+ * already held, so a change that arrives later belongs to a new insert, even if its causal length is not higher.
  */
 export interface Collection {
   /** The last round that this node knows all members to have agreed to; 0 if there was none. */
@@ -55,7 +55,7 @@ export interface Collection {
   readonly region?: RegionEra | undefined;
 }
 
-/** Of a cluster that has never forgotten a tombstone. */
+/** The state of a cluster that has never collected a tombstone. */
 export const nothingCollected: Collection = {
   era: 0,
   stable: [],
@@ -65,8 +65,8 @@ export const nothingCollected: Collection = {
 };
 
 /**
- * The era of rows whose rounds the cluster knows nothing of, as after a reseed. It is before every round, and still makes
- * nodes that have forgotten nothing take a snapshot.
+ * The era of rows collected in rounds unknown to the cluster, as after a reseed. It sorts before every round, but still
+ * makes nodes that have collected nothing take a snapshot.
  */
 export const reseededEra = 1;
 
@@ -75,7 +75,7 @@ export function allStable({ stable, region }: Collection): readonly VersionRange
   return region === undefined ? stable : [...stable, ...region.stable];
 }
 
-/** Whether other versions are stable in one than in the other. */
+/** Whether the two have different stable versions. */
 export function differInEra(a: Collection, b: Collection): boolean {
   return a.era !== b.era || a.region?.era !== b.region?.era;
 }
@@ -97,7 +97,7 @@ export function lastRoundOf(
   return regions?.find((one) => one.mark === mark);
 }
 
-/** The collection for other regional rows. Returns the same object if that changes nothing. */
+/** The collection state with its regional part replaced. Returns the same object if that changes nothing. */
 export function withRegion(
   collection: Collection,
   region?: RegionEra,

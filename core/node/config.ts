@@ -28,17 +28,17 @@ export interface ReplicaConfig {
   readonly collect: CollectConfig;
 }
 
-/** A configuration that a program writes out itself; `patina/core` exports it as `ReplicaConfig`. */
+/** A configuration supplied by a program; `patina/core` exports it as `ReplicaConfig`. */
 export interface GivenConfig {
   readonly swim: Optional<SwimConfig, "lastWordMs">;
   readonly gossip: GossipConfig;
   readonly sync: Optional<SyncConfig, "exchangesRows">;
-  /** Left out: this node takes no part in collection, so it never has to be rebuilt by its host. */
+  /** If omitted, this node takes no part in collection, so it never has to be rebuilt by its host. */
   readonly collect?: CollectConfig;
 }
 
 export function completeConfig({ swim, gossip, sync, collect }: GivenConfig): ReplicaConfig {
-  // The replicas of a simulation go on sharing the parts that are complete.
+  // The replicas of a simulation keep sharing the parts that need no defaults.
   return {
     swim: swim.lastWordMs === undefined ? { ...swim, lastWordMs: 0 } : (swim as SwimConfig),
     gossip,

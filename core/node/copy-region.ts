@@ -8,7 +8,7 @@ import type { Store, VersionRange, Want } from "./store.ts";
 /** Payload bytes copied at a time, unless the store says otherwise. */
 const windowBytes = 8 * 1024 * 1024;
 
-/** The regional versions that a store holds whole. */
+/** The regional versions that a store holds in full. */
 export function regionalVersions(store: Store): readonly VersionRange[] {
   const mark = markOf(store.region);
   return VersionSet.heldIn(
@@ -17,8 +17,8 @@ export function regionalVersions(store: Store): readonly VersionRange[] {
 }
 
 /**
- * @param region the era of these rows; left out if no round has covered them. Else `into` must have their tables.
- * @param next the same for a round that they are agreed to
+ * @param region the era of these rows; omitted if no round has covered them. Otherwise `into` must have their tables.
+ * @param next the same for a round that is agreed but has not begun
  */
 export function copyRegion(
   from: Store,
@@ -54,7 +54,7 @@ function copyAll(
   copyVersions(from, into, wallMs, VersionSet.of(all).common(VersionSet.of(waiting)).ranges());
 }
 
-/** Copies versions as they are. */
+/** Copies versions unchanged. */
 export function copyVersions(
   from: Store,
   into: Store,
@@ -72,7 +72,7 @@ export function copyVersions(
   if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
 }
 
-/** For rows that came by repair, and so stem from no version. */
+/** Copies rows that arrived by repair, and so belong to no version. */
 function copyRows(from: Store, into: Store, wallMs: number): void {
   const known = new Set(into.tables.map(idOf));
   const end = new Uint8Array(0);

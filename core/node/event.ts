@@ -1,6 +1,6 @@
 /**
- * A replica has one entry point: `handle(now, event, out)`. Events are facts from outside. Effects are orders to the
- * host, pushed to `out` in the order in which they must be carried out.
+ * A replica has one entry point: `handle(now, event, out)`. Events are its inputs. Effects are commands for the host,
+ * pushed to `out` in the order in which they must be carried out.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { MessageKind } from "../wire/kinds.ts";
@@ -83,7 +83,7 @@ export type Effect =
       readonly to: Address;
       readonly plane: Plane;
       /**
-       * False: one datagram, which may be lost. True: a stream; it arrives whole and in order, or `unreachable` is
+       * False: one datagram, which may be lost. True: a stream; it arrives complete and in order, or `unreachable` is
        * reported.
        */
       readonly reliable: boolean;
@@ -100,9 +100,9 @@ export type Effect =
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
    * The others have forgotten tombstones without this node, so it may hold deleted rows, and it stops taking part. The
-   * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what
-   * nobody else had (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the era that
-   * enough members confirm; a snapshot of a later one must not be trusted yet.
+   * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what no
+   * other node had (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the era that enough
+   * members confirm; a snapshot of a later one must not be trusted yet.
    */
   | { readonly type: "outdated"; readonly peers: readonly Address[]; readonly era: number }
   /**
@@ -119,9 +119,9 @@ export type Effect =
   | { readonly type: "notify"; readonly notice: Notice };
 
 export interface FreshAuthor {
-  /** For people. */
+  /** For display. */
   readonly why: string;
-  /** What this node has written since then, by the wall clock, is to be written again (`write-again.ts`). */
+  /** This node's writes since this wall-clock time must be written again (`write-again.ts`). */
   readonly sinceMs: number;
 }
 
@@ -181,7 +181,7 @@ export type StoreResponse =
 
 export type MemberState = "alive" | "suspect" | "down" | "left";
 
-/** What this node now thinks of a member. */
+/** This node's current view of a member. */
 /** A member that rounds of collection wait for, or that still counts for their majority. */
 export interface AbsentMember {
   readonly address: Address;
@@ -189,7 +189,7 @@ export interface AbsentMember {
   readonly nodeId: NodeId | null;
   readonly state: "down" | "left";
   readonly region: string;
-  /** This node's era when the member went. */
+  /** This node's era when the member departed. */
   readonly era: number;
   /** How long this node has been running without it. */
   readonly awayMs: number;
@@ -204,10 +204,10 @@ export interface MemberNotice {
   readonly epoch: number;
 }
 
-/** What the host may want to log, count or trace. Notices never decide anything. */
+/** Events that the host may log, count or trace. Notices never affect behaviour. */
 export type Notice =
   | MemberNotice
-  /** `about` was dropped from the list: left or down for long, or replaced by another identity. */
+  /** `about` was dropped from the list: it left or went down long ago, or was replaced by another identity. */
   | { readonly type: "forgotten"; readonly about: Address }
   | { readonly type: "identityConflict"; readonly address: Address; readonly other: NodeId }
   /** This node renewed its own identity epoch (it met its older self, or another claimed its address). */

@@ -1,7 +1,8 @@
 /**
- * A node that moves to another region drops the rows of its present region. Before that, another member of the region has
- * to confirm that it holds all of them, so that nothing is lost. This class asks for that, again and again. A node that is
- * about to move confirms nothing itself: two of them could rely on each other, and both drop the same rows.
+ * A node that moves to another region drops the rows of its current region. Before that, another member of the region
+ * has to confirm that it holds all of them, so that nothing is lost. This class requests that confirmation repeatedly.
+ * A node that is about to move confirms nothing itself: two of them could rely on each other, and both drop the same
+ * rows.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -17,7 +18,7 @@ import { TimerSlot } from "./timer-slot.ts";
 const askEveryMs = 250;
 /** Handover tokens start here, above all tokens of anti-entropy. */
 const firstToken = 2 ** 40;
-/** The hash of an empty ledger. It differs from the peer's, so the peer tells all that it holds. */
+/** The hash of an empty ledger. It differs from the peer's, so the peer lists all its holdings. */
 const emptyBuckets = new Int32Array(2);
 
 interface Asked {

@@ -1,6 +1,6 @@
 /**
- * Numbers for store requests and timers: `n · 4 + machine`, so that an answer finds its way back
- * to the machine that asked (0 membership, 1 broadcast, 2 sync, 3 the replica itself).
+ * Numbers for store requests and timers: `n · 4 + machine`, so that an answer can be routed to the machine that asked
+ * (0 membership, 1 broadcast, 2 sync, 3 the replica itself).
  */
 export const machines = { swim: 0, gossip: 1, sync: 2, replica: 3 } as const;
 

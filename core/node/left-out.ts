@@ -16,7 +16,7 @@ export type LeftOutReason =
 /** By column name. */
 export type NamedValues = Map<string, Value>;
 
-/** All that was left out of one row for one action. */
+/** Everything that was left out for one row and one action. */
 export interface LeftOut {
   readonly table: string;
   readonly key: NamedValues;
@@ -30,9 +30,9 @@ export interface LeftOut {
   writtenMs: number;
 }
 
-/** A row on both sides, before anything of it is written again. */
+/** A row in the snapshot and on this node, before any of it is written again. */
 export interface RowSides {
-  /** The table as the snapshot has it, then as the node had it, where they have it. */
+  /** The table's definition in the snapshot, then on this node, for those that have it. */
   readonly tables: readonly TableSchema[];
   readonly ours: StoredRow | null;
   readonly theirs: StoredRow | null;

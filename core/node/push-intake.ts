@@ -1,6 +1,7 @@
 /**
- * Where broadcast puts what it receives: the ledger tells what is new, the inbox takes it, anti-entropy learns of what was
- * missed. This is a class rather than a few closures because V8 kept finished simulations alive through such closures.
+ * Receives chunks from broadcast: checks the ledger for duplicates, queues new chunks in the inbox, and reports missed
+ * ones to anti-entropy. This is a class rather than a few closures because V8 kept finished simulations alive through
+ * such closures.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Intake } from "../gossip/broadcast.ts";
@@ -40,7 +41,7 @@ export class PushIntake implements Intake {
     this.#sync.missed(now, peer, out);
   }
 
-  /** Hands the store what pushes have put into the inbox. */
+  /** Sends the pushed chunks in the inbox to the store. */
   flush(out: Effect[]): void {
     if (!this.#taken) return;
     this.#taken = false;

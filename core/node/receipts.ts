@@ -1,11 +1,11 @@
 /**
- * Receipts tell which versions a rebuilt node has written again under its own author. Nodes that were away together hold
- * the same versions, and the next one to return must not write them again: their rows may have been deleted since.
+ * Receipts record which versions a rebuilt node has written again under its own author. Nodes that were away together
+ * hold the same versions, and the next one to return must not write them again: their rows may have been deleted since.
  *
- * A receipt is a run of versions without content, by a made-up author whose id names the real author and the first
- * version. So it spreads like any marker, also through earlier releases, and a node holds it only once it holds what was
- * written again. Marking the real versions as held would not do: a member may still have their content, and its rows
- * would then differ from those of nodes that took the marker.
+ * A receipt is a run of versions without content, by a synthetic author whose id names the real author and the first
+ * version. So it spreads like any marker, also through earlier releases, and a node holds it only once it holds what
+ * was written again. Marking the real versions as held would not work: a member may still have their content, and its
+ * rows would then differ from those of nodes that took the marker.
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -26,7 +26,7 @@ export function receiptFor({ actor, from, to }: VersionRange): VersionRange {
   return { actor: id as ActorId, from: 1, to: to - from + 1 };
 }
 
-/** True of a few real authors too, but their versions have content. */
+/** Also true for a few real authors, but their versions have content. */
 export function mayBeReceipt({ actor }: Pick<VersionRange, "actor">): boolean {
   return actor.startsWith(prefix);
 }

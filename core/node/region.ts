@@ -1,7 +1,7 @@
 /**
  * Regional tables: each region has its own rows in them, which only its members hold. A node writes them under a second
- * author. That author's id begins like the id of the node's author and ends with the mark of the region, so that everybody
- * can tell which region its versions belong to.
+ * author. That author's id begins like the id of the node's author and ends with the mark of the region, so that every
+ * node knows which region its versions belong to.
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -18,7 +18,7 @@ export function markOf(region: string): RegionMark {
   return hexOfLanes(hi, lo).slice(0, markDigits);
 }
 
-/** The author under which a node writes regional tables. @param author its author for all others */
+/** The author under which a node writes regional tables. @param author its author for all other tables */
 export function regionalAuthor(author: ActorId, mark: RegionMark): ActorId {
   return (author.slice(0, -markDigits) + mark) as ActorId;
 }
@@ -57,7 +57,10 @@ export const leavingRegion = {
  */
 export const leavingMs = 2000;
 
-/** The author under which a node writes to the region that `regional` belongs to. @param author its author for all else */
+/**
+ * The author under which a node writes to the region that `regional` belongs to.
+ * @param author its author for all other tables
+ */
 export function inRegionOf(regional: ActorId, author: ActorId): ActorId {
   return regionalAuthor(author, regional.slice(-markDigits));
 }

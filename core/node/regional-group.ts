@@ -31,7 +31,7 @@ import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
 export interface RegionOptions {
   readonly self: Address;
   readonly name: string;
-  /** Of the whole cluster. */
+  /** The members of the whole cluster. */
   readonly members: Members & Peers;
   readonly author: ActorId;
   readonly holdings: readonly ActorHoldings[];
@@ -49,7 +49,7 @@ export interface RegionOptions {
 
 /** How many ids each regional group of a replica has for timers and store requests. */
 const idsOfEach = 2 ** 40;
-/** A message that is sent only for its head. */
+/** A message that is sent only for its regional header. */
 const bareStanding = Uint8Array.of(wireVersion, messageKinds.standing);
 
 export class RegionalGroup {
@@ -63,7 +63,7 @@ export class RegionalGroup {
   readonly #collector: Collector;
   readonly #admission: RegionAdmission;
   readonly #handover: Handover | null;
-  /** Members of the region that the state machines were told of. */
+  /** Members of the region that the state machines were notified of. */
   readonly #known = new Set<Address>();
   readonly #firstId: number;
 
@@ -140,7 +140,7 @@ export class RegionalGroup {
         plane === "sync" && this.#handover?.message(from, message, this.author, out) === true;
       if (!isHandover) this.#group.message(now, from, plane, message, out);
     } else if (plane === "sync") {
-      // So that the sender learns at once that it was left behind.
+      // Reply, so that the sender learns at once that it was left behind.
       out.push({
         type: "send",
         to: from,
@@ -159,7 +159,7 @@ export class RegionalGroup {
     this.#tellOutside(before, out);
   }
 
-  /** @param outside the timer's number as the host has it */
+  /** @param outside the timer's number as the host sees it */
   timer(now: Now, outside: number, out: Effect[]): void {
     const token = this.#inside(outside);
     if (token === null) return;
@@ -288,7 +288,7 @@ function ofRegion(response: StoreResponse): StoreResponse {
   return { ...response, summary: response.summary.regional ?? emptySummary };
 }
 
-/** The members of one region, for state machines that know of no others. */
+/** The members of one region, for state machines that see only that region. */
 class RegionMembers implements Members, Peers {
   readonly #name: string;
   readonly #all: Members & Peers;
@@ -301,7 +301,7 @@ class RegionMembers implements Members, Peers {
     this.#all = all;
   }
 
-  /** A member came, went or moved. */
+  /** Call when a member joins, leaves or changes region. */
   changed(): void {
     this.#of = null;
   }

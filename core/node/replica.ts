@@ -1,6 +1,6 @@
 /**
  * One node of a cluster: membership, broadcast, anti-entropy and the collection of tombstones as one state machine. It
- * hands each event to the part that it belongs to, and tells the other parts what membership finds.
+ * hands each event to the part that it belongs to, and passes membership changes on to the other parts.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -49,9 +49,9 @@ export interface ReplicaOptions {
    * are assumed to have the same schema.
    */
   readonly schema?: string;
-  /** Whether the database may be a copy of another node's. Left out: it is not. */
+  /** Whether the database may be a copy of another node's. Default: it is not. */
   readonly doubt?: AuthorDoubt;
-  /** As the store keeps it. Left out: no tombstone was ever forgotten. */
+  /** The stored collection state. If omitted, no tombstone was ever collected. */
   readonly collection?: Collection;
   /** Whether the node is moving away from the region in its identity; see `handedOver`. */
   readonly moves?: boolean;
@@ -69,7 +69,7 @@ export class Replica {
   #actor: ActorId;
   readonly membership: Membership;
   readonly ledger: Ledger;
-  /** What all members share. */
+  /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
   readonly #authorWatch: AuthorWatch;
   readonly #collector: Collector;
@@ -148,7 +148,7 @@ export class Replica {
     return this.#all.state.quarantined || this.#region?.waiting === true;
   }
 
-  /** What only the members of this node's region share; null: there are no regional tables. */
+  /** The group for this node's region; null if there are no regional tables. */
   get regional(): RegionalGroup | null {
     return this.#region;
   }
@@ -168,7 +168,10 @@ export class Replica {
     return this.#collector.era;
   }
 
-  /** For the `start` event of the next run, so that a restart neither ends the wait for them nor begins it again. */
+  /**
+   * The absent members, for the `start` event of the next run, so that a restart neither ends nor resets the wait for
+   * them.
+   */
   absentMembers(now: Now): readonly AbsentMember[] {
     return this.#collector.absentMembers(now);
   }
@@ -369,7 +372,7 @@ export class Replica {
     return region;
   }
 
-  /** The node has dropped what its former region shares, and belongs to another region from now on. */
+  /** The node has dropped its former region's data, and now belongs to another region. */
   #move(now: Now, region: string, summary: StoreSummary | undefined, out: Effect[]): void {
     const before = out.length;
     this.membership.move(region);
@@ -399,7 +402,7 @@ export class Replica {
     }
   }
 
-  /** Tells the other machines what membership has just found. */
+  /** Passes membership changes on to the other state machines. */
   #passOnMembers(now: Now, from: number, out: Effect[]): void {
     const end = out.length;
     for (let i = from; i < end; i++) {

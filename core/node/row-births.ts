@@ -1,7 +1,7 @@
 /**
- * Tells a rebuilt node whether the snapshot's side ever had a row. If it did and lacks the row now, it has deleted it.
- * Versions do not say: an update of all columns looks like an insert. So stores record which rows their own versions
- * inserted, and with which received version each other row arrived.
+ * Determines, for a rebuilt node, whether the snapshot's side ever had a row. If it did and lacks the row now, it has
+ * deleted it. Versions do not show this: an update of all columns looks like an insert. So stores record which rows
+ * their own versions inserted, and which received version brought each other row.
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -13,7 +13,7 @@ import type { Arrival, OwnInserts, Store } from "./store.ts";
 
 /**
  * `inserted`: by this node, in a version that the other side lacks. `received`: it arrived with such a version.
- * `doubtful`: so it did, but that version may have overtaken the insert. `known`: the other side has had it.
+ * `doubtful`: the same, but that version may have overtaken the insert. `known`: the other side has had it.
  */
 export type Birth = "inserted" | "received" | "doubtful" | "known" | "unrecorded";
 
@@ -35,13 +35,13 @@ export class RowBirths {
    */
   constructor(from: Store, held: VersionSet, known: VersionSet) {
     this.#inserts = from.ownInserts(held.without(known).ranges());
-    // If this node's side has collected too, it has dropped its records, believing that everybody had those versions.
+    // If this node's side has collected too, it has dropped its records, assuming that all members had those versions.
     this.#unrecorded = VersionSet.of([...this.#inserts.unrecorded, ...allStable(from.collection)]);
     const lacked = known.without(held).ranges();
     const firstLacked = new Map(lacked.toReversed().map((gap) => [gap.actor, gap.from]));
     let at = 0;
     for (const arrival of this.#inserts.arrivals?.() ?? []) {
-      // Of the other kind of tables, or of a region that the store has left, whose rows may have the same keys.
+      // Skip arrivals for the other kind of table, or for a former region, whose rows may have the same keys.
       if (!held.has(arrival.actor, arrival.from)) continue;
       this.#read(arrival, at, known);
       if (arrival.from > (firstLacked.get(arrival.actor) ?? Infinity)) this.#afterGaps.add(at);
@@ -57,14 +57,14 @@ export class RowBirths {
     for (const row of rows) positions.set(row, at);
   }
 
-  /** Where the life of this change came from. */
+  /** Where the row that this change affects was inserted. */
   of({ table, key, causalLength }: RowChange): Birth {
     const life = lifeOf(causalLength);
     if (this.#inserts.has(table, key, life)) return "inserted";
     const { lo } = hashText(table);
     const [born, lost] = [fingerprintOf(lo, key, life), fingerprintOf(lo, key, life + 1)];
     const at = this.#unseenAt.get(born);
-    // Earlier entries are of a life whose tombstone this store has forgotten.
+    // Earlier entries belong to a deleted row whose tombstone this store has collected.
     const knownAt = Math.max(this.#knownAt.get(born) ?? -1, this.#knownAt.get(lost) ?? -1);
     if (knownAt > (at ?? -1)) return "known";
     if (at === undefined) return "unrecorded";

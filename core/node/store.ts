@@ -16,7 +16,7 @@ import type { Collection } from "./collection.ts";
  */
 export interface Chunk {
   readonly actor: ActorId;
-  /** Dense from 1 per actor. */
+  /** Consecutive from 1 for each actor. */
   readonly version: number;
   readonly index: number;
   readonly count: number;
@@ -42,7 +42,10 @@ export interface Want extends VersionRange {
   readonly chunks?: readonly (readonly [from: number, to: number])[];
 }
 
-/** What a store holds of one actor. Everything in 1..head that is in neither `gaps` nor `partial` is held whole. */
+/**
+ * The versions of one actor that a store holds. Everything in 1..head that is in neither `gaps` nor `partial` is held
+ * in full.
+ */
 export interface ActorHoldings {
   readonly actor: ActorId;
   /** The highest version of which anything is held. */
@@ -66,7 +69,7 @@ export interface StoreSummary {
    * equal data and would merge alike.
    */
   readonly hash: string;
-  /** Of all tables. */
+  /** The row count of all tables. */
   readonly rows: number;
   /** The summary of the regional tables alone; absent if there are none. */
   readonly regional?: StoreSummary;
@@ -96,12 +99,12 @@ export type CommitOutcome =
       readonly type: "failed";
       readonly code: string;
       readonly error: string;
-      /** What to do instead, where the store itself refused it. */
+      /** What to do instead, if the store itself refused the transaction. */
       readonly hint?: string;
     };
 
 export type VersionOutcome =
-  /** Applied whole. `won` cells changed the table, `lost` did not. */
+  /** Applied in full. `won` cells changed the table, `lost` did not. */
   | {
       readonly type: "applied";
       readonly actor: ActorId;
@@ -125,7 +128,7 @@ export type VersionOutcome =
     }
   /** Was held already; nothing changed. */
   | { readonly type: "known"; readonly actor: ActorId; readonly version: number }
-  /** The bytes are not a version (hostile or damaged); nothing was kept of it. */
+  /** The bytes are not a valid version (hostile or damaged); nothing was stored. */
   | {
       readonly type: "rejected";
       readonly actor: ActorId;
@@ -184,7 +187,10 @@ export interface Store {
   holdings(): readonly ActorHoldings[];
   summary(): StoreSummary;
 
-  /** One local transaction. Durable, as far as promised, when it returns. `wallMs`: the local wall clock. */
+  /**
+   * One local transaction. When it returns, it is as durable as the store's settings allow. `wallMs`: the local wall
+   * clock.
+   */
   commit(wallMs: number, ops: readonly Op[]): CommitOutcome;
 
   /**
@@ -198,10 +204,10 @@ export interface Store {
     overwritten: readonly VersionRange[],
   ): ReceiveOutcome;
 
-  /** Versions that a peer asks for; what is not held is passed over. At least one chunk if any is held. */
+  /** Versions that a peer asks for; those not held are skipped. At least one chunk if any is held. */
   serve(wants: readonly Want[], maxBytes: number): Served;
 
-  /** Digest of each table's living rows: `[name, hash]`, in table order. */
+  /** Digest of each table's live rows: `[name, hash]`, in table order. */
   tableDigests(): readonly (readonly [table: string, hash: string])[];
   /** Cuts `[from, to)` of a table (empty `to` = to the end) into at most `parts` ranges of about equal rows. */
   rangeDigests(
@@ -210,7 +216,7 @@ export interface Store {
     to: Uint8Array,
     parts: number,
   ): readonly RangeDigest[];
-  /** Rows of `[from, to)`, tombstones included, in key order, until `maxBytes`; `next` is where to go on. */
+  /** Rows of `[from, to)`, tombstones included, in key order, until `maxBytes`; `next` is where to continue. */
   readRows(
     table: string,
     from: Uint8Array,
@@ -224,16 +230,16 @@ export interface Store {
   ): { readonly changed: number; readonly summary: StoreSummary };
 
   /**
-   * Makes everything so far safe against power loss, then drops the content of versions that are
-   * fully overwritten (no living cell, row or tombstone stems from them) so that `serve` lists
-   * them as `overwritten`. The host calls it at moments of its own choosing.
+   * Makes everything so far safe against power loss, then drops the content of versions that are fully overwritten (no
+   * live cell, row or tombstone refers to them) so that `serve` lists them as `overwritten`. The host calls it whenever
+   * it chooses.
    */
   checkpoint(): void;
 
   readonly collection: Collection;
   /** Stores `collection`, and makes it and all held versions safe against power loss. */
   keepCollection(collection: Collection): void;
-  /** Which rows this node itself has inserted in these versions, also where their content is gone. */
+  /** Which rows this node itself has inserted in these versions, even if their content is gone. */
   ownInserts(versions: readonly VersionRange[]): OwnInserts;
   /**
    * Drops tombstones of stable versions, if `collection.free` allows it. Scans about `maxRows` rows.
@@ -255,7 +261,7 @@ export interface Store {
    */
   withOriginsOf?(source: GivenStore, work: () => void): void;
 
-  /** New schema; quarantined versions that it knows are applied. */
+  /** Changes the schema, and applies the quarantined versions that it makes applicable. */
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome;
 
   /**
@@ -269,7 +275,7 @@ export interface Store {
    */
   enterRegion(region: string): void;
 
-  /** The living rows of a table in primary-key order, values in column order; for people, tests and `--dump`. */
+  /** The live rows of a table in primary-key order, values in column order; for display, tests and `--dump`. */
   rows(table: string): Iterable<readonly Value[]>;
   close(): void;
 }
@@ -292,27 +298,27 @@ export type RequiredOfStore =
   | "close";
 
 /**
- * A store of a program's own; `patina/core` exports it as `Store`. Without the optional members it has no regional
- * tables and forgets no deleted rows.
+ * A custom store supplied by a program; `patina/core` exports it as `Store`. Without the optional members it has no
+ * regional tables and collects no tombstones.
  */
 export interface GivenStore
   extends Pick<Store, RequiredOfStore>,
     Partial<Omit<Store, RequiredOfStore>> {}
 
 export interface OwnInserts {
-  /** Whether one of the versions began this life of the row. @param table the table's id */
+  /** Whether one of the versions inserted the row at this causal length. @param table the table's id */
   has(table: string, key: readonly Value[], causalLength: number): boolean;
   /** Own versions whose inserts were not recorded, because an earlier release wrote them. */
   readonly unrecorded: readonly VersionRange[];
-  /** What the store has received, of all versions, in order. The oldest entries may be gone. */
+  /** All versions that the store has received, in order. The oldest entries may have been deleted. */
   arrivals?(): Iterable<Arrival>;
 }
 
 /** One received version, or a run of markers. */
 export interface Arrival extends VersionRange {
   /**
-   * Fingerprints (`core/crdt/fingerprint.ts`) of the lives that the store first heard of by this version; and, under the
-   * next causal length, of those in which the version lost a cell. Empty for markers.
+   * Fingerprints (`core/crdt/fingerprint.ts`) of the rows that first arrived with this version; and, under the next
+   * causal length, of those in which the version lost a cell. Empty for markers.
    */
   readonly rows: readonly number[];
 }

@@ -32,12 +32,12 @@ export class TimerSlot {
     out.push({ type: "timer", token: this.#token, delayMs });
   }
 
-  /** Arms unless it is armed for that moment or earlier. */
+  /** Arms the timer, unless it is already set for that time or earlier. */
   armBy(monoMs: number, delayMs: number, out: Effect[]): void {
     if (monoMs + delayMs < this.#dueMs) this.arm(monoMs, delayMs, out);
   }
 
-  /** True when `token` is the armed one; it is disarmed then. */
+  /** If `token` is the armed one, disarms the timer and returns true. */
   take(token: number): boolean {
     if (token !== this.#token) return false;
     this.disarm();

@@ -1,6 +1,6 @@
 /**
- * Decides for each row that a store wrote while it was left behind whether its last life may be merged into a snapshot.
- * Causal lengths alone cannot: they begin again once a tombstone is forgotten.
+ * Decides, for each row that a store wrote while it was left behind, whether its latest state may be merged into a
+ * snapshot. Causal lengths alone cannot decide this: they restart once a tombstone is collected.
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { encodeKeyText } from "../crdt/key.ts";
@@ -18,11 +18,11 @@ import {
   type UnseenVersion,
 } from "./unseen-versions.ts";
 
-/** `new`: the snapshot gets a life that it never had. `merge`: into one that it has. `done`: both have deleted the row. */
+/** `new`: the snapshot never had the row. `merge`: the snapshot has it. `done`: both sides have deleted it. */
 export type Verdict = "new" | "merge" | "done" | LeftOutReason;
 
 export interface UnseenRow extends RowSides {
-  /** The last one on the side that was left behind; 0 if nothing of it is left. */
+  /** The row's last causal length on the side that was left behind; 0 if nothing of the row remains. */
   readonly causalLength: number;
   readonly verdict: Verdict;
 }
@@ -41,7 +41,7 @@ export class UnseenRows {
   readonly #into: Store;
   readonly #births: RowBirths;
   readonly #waiting: VersionSet;
-  /** The two sides have no version in common, so the snapshot's has deleted none of these rows. */
+  /** The two sides have no version in common, so the snapshot's side has deleted none of these rows. */
   readonly #isUnrelated: boolean;
   readonly #knownAuthors: ReadonlySet<string>;
   readonly #stamps: ReadonlySet<string>;
@@ -49,7 +49,7 @@ export class UnseenRows {
   readonly #writes = new Map<string, Write[]>();
   readonly #judged = new Map<string, UnseenRow>();
 
-  /** `held`: by `from`. `known`: to `into`. */
+  /** `held`: the versions that `from` holds. `known`: those that `into` knows. */
   constructor(
     from: Store,
     into: Store,
@@ -103,17 +103,17 @@ export class UnseenRows {
     const [isAlive, isTheirsAlive] = [length % 2 === 1, theirLength % 2 === 1];
     if (length === theirLength) return isAlive ? "merge" : "done";
     if (length < theirLength) return isAlive ? "deleted" : isTheirsAlive ? "newer row" : "done";
-    // Their row may have been inserted again, after they had forgotten the one that is ended here.
+    // The other side may have collected the row that was deleted here, and then inserted a new one.
     if (isTheirsAlive && theirs !== null && isAllLater(theirs, version.hlc)) return "newer row";
     if (!isAlive && length === theirLength + 1) return "merge";
     const birth = this.#birthOf(writes, ours);
     if (isAlive || birth === "new") return birth;
     if (isTheirsAlive) return "newer row";
-    // The tombstone stops a node that was away too, and returns at the same time with the insert.
+    // The tombstone blocks the insert if another node that was also away returns with it at the same time.
     return birth === "deleted" ? "done" : "new";
   }
 
-  /** Whether the snapshot's side has had this life of the row. */
+  /** Whether the snapshot's side has had the row at this causal length. */
   #birthOf(writes: readonly Write[], ours: StoredRow | null): "new" | "deleted" | "maybe deleted" {
     const { change } = writes[0] as Write;
     const birth = this.#births.of(change);
@@ -122,7 +122,7 @@ export class UnseenRows {
     const isSeen = isSameLife && stampsOf(ours).some((one) => !this.#stamps.has(stampName(one)));
     if (birth === "known" || isSeen) return "deleted";
     if (birth === "doubtful") return "maybe deleted";
-    // Without the version's number it is open whether the other side had it.
+    // Without the version number, it is unknown whether the other side had it.
     if (
       writes.some(({ version }) => version.version === 0 && this.#knownAuthors.has(version.actor))
     )

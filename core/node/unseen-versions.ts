@@ -1,4 +1,4 @@
-/** Reads what a store that was left behind has written or received, and a snapshot lacks. */
+/** Reads the versions that a left-behind store wrote or received and that a snapshot lacks. */
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../clock/hlc.ts";
 import { decodeKey, encodeKey } from "../crdt/key.ts";
@@ -18,7 +18,7 @@ const windowBytes = 1024 * 1024;
 const schemaKey = ["text", "text", "text"] as const;
 
 export interface UnseenVersion extends Stamp {
-  /** 0 if it was put together from the rows. Then the snapshot's side may have had it after all. */
+  /** 0 if it was reconstructed from the rows. The snapshot's side may then have had it after all. */
   readonly version: number;
   readonly rows: RowChange[];
 }
@@ -31,7 +31,7 @@ export function stampName({ actor, hlc }: Stamp): string {
   return actor + formatHlc(hlc);
 }
 
-/** Those of the versions that rows still come from, in the order of their stamps. */
+/** The versions that rows still refer to, in stamp order. */
 export function readUnseen(
   from: Store,
   into: Store,
@@ -50,7 +50,7 @@ export function readUnseen(
       }
     }
   }
-  // A store that has collected drops the content of stable versions, even if rows still come from them.
+  // A store that has collected drops the content of stable versions, even if rows still refer to them.
   const stripped = markers.common(VersionSet.of(allStable(from.collection))).ranges();
   if (stripped.length > 0)
     addFromRows(versions, from, into, new Set(stripped.map((one) => one.actor)));

@@ -1,7 +1,7 @@
 /**
- * When two nodes have written as one author, the other members may hold either node's version of a number, and never ask
- * for the other one. So a node that has taken a fresh author writes its versions once more under that. They keep their
- * stamps, so they overwrite nothing that was written since.
+ * When two nodes have written as one author, the other members may hold either node's transaction under a given version
+ * number, and never ask for the other one. So a node that has taken a fresh author writes its versions again under the
+ * new one. They keep their stamps, so they overwrite nothing that was written since.
  *
  * Increments of counters are left out: they are in the totals of the shared author, and would count twice.
  */
@@ -16,7 +16,7 @@ const windowVersions = 256;
 const maxBytes = 32 * 1024 * 1024;
 
 /**
- * @param sinceMs only what is stamped then or later
+ * @param sinceMs only versions stamped at or after this time
  * @param seal signs a chunk, where versions are signed
  * @returns the new versions, as if they had been committed now
  */
@@ -42,7 +42,7 @@ export function writeAgain(
   return again.map((chunks) => ({ chunks, summary }));
 }
 
-/** The author's versions since then, ascending. */
+/** The author's versions since `sinceMs`, ascending. */
 function writtenSince(store: Store, actor: ActorId, sinceMs: number): Chunk[][] {
   const versions = new Map<number, Chunk[]>();
   let bytes = 0;

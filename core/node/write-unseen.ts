@@ -1,8 +1,8 @@
 /**
- * When a node is rebuilt from a snapshot of another node's database, the snapshot lacks versions that only this node has: its
- * own, and those of nodes that nobody else could reach. If tombstones were forgotten in between, they might bring
- * deleted rows back. So their changes are written again as versions of the node's fresh author, with their old stamps,
- * and only as far as CT06 allows. The rest is listed (`left-out.ts`).
+ * When a node is rebuilt from a snapshot of another node's database, the snapshot lacks versions that only this node
+ * has: its own, and those of nodes that no other node could reach. If tombstones were forgotten in between, they might
+ * bring deleted rows back. So their changes are written again as versions of the node's fresh author, with their old
+ * stamps, and only as far as CT06 allows. The rest is listed (`left-out.ts`).
  */
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
@@ -31,7 +31,7 @@ export interface CarriedOver {
 }
 
 export interface UnseenOptions {
-  /** The versions to look at. Default: all, of which none may be regional. */
+  /** The versions to consider. Default: all, of which none may be regional. */
   readonly versions?: VersionSet;
   /** The snapshot's fresh author for these versions. */
   readonly author?: ActorId;
@@ -39,7 +39,7 @@ export interface UnseenOptions {
   readonly seal?: (chunk: Chunk) => Chunk;
 }
 
-/** @param from the store that was left behind. @param into a snapshot of another's */
+/** @param from the store that was left behind. @param into a snapshot of another node's store */
 export function writeUnseen(
   from: Store,
   into: Store,
@@ -121,7 +121,7 @@ class Sorting {
       }
       const name = rowNameOf(change);
       const row = this.#rows.get(name, change);
-      // A change of an earlier life has lost on this node too.
+      // A change with a lower causal length has lost on this node too.
       if (change.causalLength !== row.causalLength) return [];
       const list = (part: RowChange, reason: LeftOutReason): void => {
         isWhole = false;
@@ -157,7 +157,7 @@ class Sorting {
     const cells = change.cells.filter(
       (cell) => !("add" in cell) && !(isOfRebuild && unknown.includes(cell)),
     );
-    // An insert makes its row even if none of its cells is kept.
+    // An insert creates its row even if none of its cells is kept.
     const isEmpty = cells.length === 0 && change.cells.length > 0 && verdict !== "new";
     return isEmpty ? [] : [{ ...change, cells }];
   }

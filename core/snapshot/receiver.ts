@@ -17,12 +17,12 @@ const refusedForMs = 60_000;
 /** If the disk fails, the host drops the call's further effects and calls `failed`. */
 export type TakerEffect =
   | TransferEffect
-  /** For people. */
+  /** For display. */
   | { readonly type: "progress"; readonly what: string }
-  /** Empty the partial file, and see that there is room. */
+  /** Truncate the partial file, and check that there is enough disk space. */
   | { readonly type: "begin"; readonly total: number }
   | { readonly type: "append"; readonly bytes: Uint8Array; readonly isLast: boolean }
-  /** The file is complete. `digest` is what the sender says of it. */
+  /** The file is complete. `digest` is the checksum that the sender reported. */
   | { readonly type: "taken"; readonly from: Address; readonly digest: Uint8Array }
   | { readonly type: "discard" };
 
@@ -49,12 +49,12 @@ export class Taker {
   /** The peer that sent the completed snapshot. */
   #takenFrom: Address | null = null;
 
-  /** @param windowBytes what a giver sends per request */
+  /** @param windowBytes the bytes that a sender sends per request */
   constructor(windowBytes: number) {
     this.#windowBytes = windowBytes;
   }
 
-  /** About once a second, while this node needs a snapshot. @param givers the best first */
+  /** Call about once a second while this node needs a snapshot. @param givers candidate senders, best first */
   want(nowMs: number, givers: readonly Address[], out: TakerEffect[]): void {
     if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
     const download = this.#download;
@@ -79,7 +79,7 @@ export class Taker {
     return from === this.#asked || from === this.#download?.from;
   }
 
-  /** Call only when the effects of the part before have been carried out. */
+  /** Call only after the effects of the previous part have been carried out. */
   heard(nowMs: number, from: Address, part: SnapshotPart, out: TakerEffect[]): void {
     if (!this.expects(from)) return;
     const { id, total, bytes, digest } = part;
@@ -140,7 +140,7 @@ export class Taker {
     out.push({ type: "send", to, message: { kind: "askSnapshot", id, from: at } });
   }
 
-  /** Lets the giver remove its copy. */
+  /** Lets the sender remove its copy. */
   #end(to: Address, { id, total }: SnapshotPart, out: TakerEffect[]): void {
     out.push({ type: "send", to, message: { kind: "askSnapshot", id, from: total } });
     this.#download = this.#asked = null;

@@ -3,9 +3,9 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { noSnapshot, type SnapshotPart, snapshotComing, type TransferEffect } from "./transfer.ts";
 
-/** How long a taker that was cut off can still resume. */
+/** How long a disconnected receiver can still resume. */
 const keptMs = 600_000;
-/** Overflow policy: snapshots unused for `idleMs` are deleted; if there is none, the taker is refused. */
+/** Overflow policy: snapshots unused for `idleMs` are deleted; if there is none, the receiver is refused. */
 const maxSnapshots = 4;
 const idleMs = 30_000;
 
@@ -28,7 +28,7 @@ export type GiverEffect =
 export type Copy = Pick<SnapshotPart, "id" | "total" | "digest">;
 
 export interface GiverOptions {
-  /** Whether this node can give a snapshot. It then takes no part in a round of collection that is in progress. */
+  /** Whether this node can send a snapshot. It then takes no part in a round of collection that is in progress. */
   readonly mayGive: () => boolean;
   readonly partBytes: number;
   /** The bytes sent per request. */
@@ -66,7 +66,7 @@ export class Giver {
     }
   }
 
-  /** @param copy or why there is none */
+  /** @param copy the copy, or the reason why it failed */
   copied(nowMs: number, copy: Copy | string, out: GiverEffect[]): void {
     const takers = [...this.#waiting];
     this.#waiting.clear();
@@ -104,7 +104,7 @@ export class Giver {
     }
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(nowMs: number, out: GiverEffect[]): void {
     for (const to of this.#waiting) out.push({ type: "send", to, message: snapshotComing });
     this.#removeIdle(nowMs, keptMs, out);
@@ -120,7 +120,7 @@ export class Giver {
       this.copied(nowMs, `${maxSnapshots} snapshots are already being sent`, out);
       return;
     }
-    // Random, so that after a restart of this node no taker resumes with the bytes of a different snapshot.
+    // Random, so that after a restart of this node no receiver resumes with the bytes of a different snapshot.
     out.push({ type: "copy", id: 1 + this.#options.rng.below(2 ** 31 - 1) });
   }
 
@@ -136,7 +136,7 @@ export class Giver {
     out.push({ type: "read", to, id: snapshot.id, from, length });
   }
 
-  /** This peer needs nothing more of the snapshot that it was taking. */
+  /** This peer no longer needs the snapshot that it was receiving. */
   #release(taker: Address, out: GiverEffect[]): void {
     for (const { id, takers } of this.#snapshots.values()) {
       if (takers.delete(taker) && takers.size === 0) this.#remove(id, out);

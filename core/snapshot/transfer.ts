@@ -1,7 +1,7 @@
 /**
- * The snapshot transfer protocol. The taker asks for the bytes from an offset, and gets a window of parts. An id that
- * the giver does not know starts a new snapshot from the beginning. Asking for the end offset means that the taker is
- * done. A host carries out the effects of one call in order, each after the one before has finished.
+ * The snapshot transfer protocol. The receiver asks for the bytes from an offset, and gets a window of parts. An id
+ * that the sender does not know starts a new snapshot from the beginning. Asking for the end offset means that the
+ * receiver is done. A host carries out the effects of one call in order, each after the one before has finished.
  */
 import type { Address } from "../base/ids.ts";
 import type { HostMessage } from "../wire/host-messages.ts";
@@ -20,7 +20,7 @@ export type TransferEffect =
 
 const nothing = new Uint8Array(0);
 
-/** The answers without an id: the giver has no snapshot to give, or is still making it. */
+/** The answers without an id: the sender has no snapshot, or is still creating it. */
 export const noSnapshot: SnapshotPart = {
   kind: "snapshotPart",
   id: 0,

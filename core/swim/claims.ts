@@ -1,5 +1,5 @@
 /**
- * Judges claims about members and updates the member list. It asks three questions in turn: which identity holds the
+ * Evaluates claims about members and updates the member list. It asks three questions in turn: which identity holds the
  * address, which claim about that identity wins (`precedence.ts`), and whether a reported death may be believed at
  * once.
  */
@@ -118,7 +118,10 @@ export class Claims {
     }
   }
 
-  /** A message came from this slot. If it is a suspect in the final check, the partition is over: all get more time. */
+  /**
+   * A message came from this slot. If it is a suspect in the final check, the partition is over: all suspects get more
+   * time.
+   */
   signOfLife(now: Now, slot: number, out: Effect[]): void {
     const { roster, suspicions, config } = this.#context;
     if (!this.#lastWords.has(slot)) return;
@@ -231,7 +234,8 @@ export class Claims {
         this.#suspect(now, slot, entry, incarnation, out);
       }
       this.#addAccuser(now, slot, hearsay, out);
-      // A partition that considers it dead is in reach: the sooner it refutes, the sooner the sides merge.
+      // A partition that considers this member dead is reachable: the sooner the member refutes, the sooner the sides
+      // merge.
       this.#context.fresh = true;
       this.#context.probeSoon(slot);
     } else if (state === "down" && roster.isPeer(slot) && config.lastWordMs > 0) {

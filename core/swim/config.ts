@@ -7,17 +7,17 @@ export interface SwimConfig {
   readonly profile: "lan" | "wan" | "fast";
   /** Each member sends one ping per period (SWIM, section 3). */
   readonly periodMs: number;
-  /** No answer for this long: ask others to ping, and ping over the reliable path. */
+  /** Without an answer after this long, the node asks others to ping, and pings over the reliable path. */
   readonly probeTimeoutMs: number;
   /** A helper that has no answer for this long sends a nack; timeout + nack must stay below the period. */
   readonly nackTimeoutMs: number;
   /** Helpers asked per failed direct ping: SWIM's k. */
   readonly indirectProbes: number;
-  /** Rumors are sent at most this often… */
+  /** The minimum time between two rounds of gossip. */
   readonly gossipIntervalMs: number;
-  /** …to this many members at a time… */
+  /** The number of members per round of gossip. */
   readonly gossipFanout: number;
-  /** …but after a quiet spell the unused allowance lets the first round go to this many at once. */
+  /** After a quiet period, the unused allowance lets the first round go to this many members at once. */
   readonly gossipBurst: number;
   /** λ: a rumor is sent at most λ·⌈log10(n+1)⌉ times by each member. */
   readonly retransmitFactor: number;
@@ -93,7 +93,7 @@ export const lanProfile: SwimConfig = {
   leaveLingerMs: 1000,
 };
 
-/** Round trips up to some 300 ms, and paths that now and then lose a second. */
+/** Round trips up to some 300 ms, and paths that occasionally stall for a second. */
 export const wanProfile: SwimConfig = {
   ...lanProfile,
   profile: "wan",

@@ -39,7 +39,7 @@ const clockOriginSec = 2 ** 30;
 /** How long a larger cluster size reported by a peer stays valid. */
 const heardSizeMs = 30_000;
 
-/** Rumors looked at per message: more than fit in a datagram. */
+/** Rumors considered per message: more than fit in a datagram. */
 const maxPicked = 160;
 
 /** Maximum queued out-of-turn probes. Further suspects wait for their normal turn. */
@@ -241,7 +241,7 @@ export class Context {
     this.#forcedFull.push(full);
   }
 
-  /** Lifeguard's buddy system: if this member is accused, the next message, which goes to it, tells it so. */
+  /** Lifeguard's buddy system: if this member is suspected, the next message to it includes the suspicion. */
   warn(slot: number): void {
     if (this.config.tellAccused && this.roster.rankAt(slot) !== 0) this.force(slot, false);
   }

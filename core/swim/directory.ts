@@ -131,7 +131,7 @@ export class Directory {
     return this.#tagHi[entry] as number;
   }
 
-  /** −1 when no identity kept has this tag. */
+  /** −1 if no stored identity has this tag. */
   entryByTag(hi: number, lo: number): number {
     const mask = this.#table.length - 1;
     for (let at = mix32(lo) & mask; ; at = (at + 1) & mask) {

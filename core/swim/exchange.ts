@@ -20,7 +20,7 @@ const digestBytes = 4;
 /** Maximum members in one message; the next exchange finds the rest. */
 const maxTold = 8192;
 
-/** Lists that never agree are compared even while they change. */
+/** Lists that have differed for this multiple of the usual time are compared even while they change. */
 const impatientFactor = 3;
 
 /** Maximum members about which stale news is corrected in one period; each at most once. */

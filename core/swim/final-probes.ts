@@ -1,7 +1,8 @@
 /**
- * The last check before suspects are declared down. All that have been suspects for a while are pinged together, many times
- * within a moment. If one of them answers, the partition that cut them off is over, and the others get more time too.
- * Because all are declared down at the same moment, a partition hardly ever ends when only some of them have been.
+ * The last check before suspects are declared down. All members that have been suspect for a while are pinged together,
+ * many times in quick succession. If one of them answers, the partition that cut them off is over, and the others get
+ * more time too. Because all are declared down at the same moment, a partition hardly ever ends when only some of them
+ * have been.
  */
 import type { Now } from "../node/event.ts";
 import type { Context } from "./context.ts";

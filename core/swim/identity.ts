@@ -15,7 +15,7 @@ export interface Identity {
   /** Safe integer below `epochCeiling`; grows with every start and renewal. */
   readonly epoch: number;
   readonly actor: ActorId;
-  /** For people; at most 63 bytes of UTF-8. */
+  /** For display; at most 63 bytes of UTF-8. */
   readonly name: string;
   readonly region: string;
 }

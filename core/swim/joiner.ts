@@ -1,8 +1,8 @@
 /**
  * Joining through seeds, and finding members again. A node asks all its seeds, and members that it knew before it was
- * stopped, for their lists until one answers. From time to time it pings a member that is down, or a seed that it has not
- * met or that has left. So a partition of any length ends by itself, and a seed of all others that restarts without seeds
- * of its own is found. The rate is constant for the cluster as a whole.
+ * stopped, for their lists until one answers. From time to time it pings a member that is down, or a seed that it has
+ * not met or that has left. So a partition of any length ends by itself, and a seed that restarts with no seeds of its
+ * own is found again. The rate is constant for the cluster as a whole.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";

@@ -197,7 +197,7 @@ export class Membership {
     this.#own.region = region;
   }
 
-  /** Tells the others that this node leaves. The notice `left` comes when they have had time to hear of it. */
+  /** Announces that this node is leaving. The notice `left` follows once the others have had time to receive it. */
   leave(now: Now, out: Effect[]): void {
     if (this.#phase !== "running") return;
     const context = this.#context;

@@ -64,7 +64,7 @@ export class Prober {
   timeout(now: Now, out: Effect[]): void {
     const { roster, directory, config, probeRng, selfTag, writer, health } = this.#context;
     if (this.#slot < 0) {
-      // One suspect suggests more. This probe is decided, so start the next period early.
+      // One suspect makes more failures likely. This probe is decided, so start the next period early.
       if (roster.suspects > 0 && health === 0) this.#period(now, out);
       return;
     }

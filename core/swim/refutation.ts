@@ -1,6 +1,6 @@
 /**
- * How a node reacts to what others say of it. It refutes a suspicion with a higher incarnation, and takes a higher epoch
- * when another identity claims its address.
+ * Handles other nodes' claims about this node. It refutes a suspicion with a higher incarnation, and takes a higher
+ * epoch when another identity claims its address.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId, NodeId } from "../base/ids.ts";
@@ -9,10 +9,13 @@ import { notify } from "../node/notify.ts";
 import type { Context } from "./context.ts";
 import { compareIdentity, epochCeiling, type Identity, incarnationCeiling } from "./identity.ts";
 
-/** Between two renewals. Doubled each time, up to the longest, so that two nodes with one address do not flood the others. */
+/**
+ * The minimum time between two renewals. It doubles up to a maximum, so that two nodes with one address do not flood
+ * the others.
+ */
 const renewAfterMs = 1000;
 const renewAfterMaxMs = 60_000;
-/** After this long without a renewal the pause starts from the shortest again. */
+/** After this long without a renewal the delay is reset to its minimum. */
 const renewForgetMs = 300_000;
 
 export class Refutation {
@@ -82,7 +85,7 @@ export class Refutation {
     notify({ type: "identityConflict", address, other: nodeId }, out);
   }
 
-  /** Takes a higher epoch when one is called for and the last renewal is long enough ago. */
+  /** Takes a higher epoch if one is needed and the last renewal is long enough ago. */
   renewIfDue(now: Now, out: Effect[]): void {
     const { self, leaving } = this.#context;
     if (this.#claimedEpoch < self.epoch || leaving) return;

@@ -1,6 +1,4 @@
-/**
- * Pinging on behalf of others (SWIM's ping-req) and saying so when it fails (Lifeguard's nack).
- */
+/** Pings on behalf of other members (SWIM's ping-req), and reports failures (Lifeguard's nack). */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { beginAck, beginPing, flagRelayed, writeNack } from "../wire/swim-messages.ts";
@@ -46,7 +44,7 @@ export class Relays {
     const { directory, roster, config, writer, selfTag } = this.#context;
     const entry = directory.entryByTag(targetHi, targetLo);
     const slot = entry < 0 ? -1 : directory.slotOfEntry(entry);
-    // Not known, replaced, or this very node under an earlier identity: there is nobody to reach.
+    // The target is unknown, replaced, or an earlier identity of this node, so it cannot be pinged.
     if (slot < 0 || slot === roster.selfSlot || roster.entryAt(slot) !== entry) {
       writeNack(writer, originSeq);
       this.#context.send(origin, "nack", false, out);

@@ -24,7 +24,7 @@ const cellWords = 5;
 /** (entry + 1)·4 + the state's rank, or 0 where nothing is known. */
 const whoWord = 0;
 const incarnationWord = 1;
-/** For a suspect: its index among the suspicions. If down or left: the second it went, on this node's clock. */
+/** For a suspect: its index among the suspicions. If down or left: the second of its departure, on this node's clock. */
 const noteWord = 2;
 /** Place in the list of its state. */
 const positionWord = 3;
@@ -97,7 +97,7 @@ export class Roster {
     return this.#selfEntry;
   }
 
-  /** Everyone known, this node included, whatever the state. */
+  /** The number of known members, this node included, whatever the state. */
   get known(): number {
     return this.#known;
   }
@@ -160,7 +160,7 @@ export class Roster {
     this.#cells[slot * cellWords + noteWord] = note;
   }
 
-  /** What the rumor queue keeps with a member; 0 at first. */
+  /** The rumor queue's data for a member; initially 0. */
   rumorAt(slot: number): number {
     return this.#cells[slot * cellWords + rumorWord] as number;
   }
@@ -345,7 +345,7 @@ export class Roster {
     return { ...identity, state: this.stateAt(slot), incarnation: this.incarnationAt(slot) };
   }
 
-  /** Adds a slot's share to the digests, or takes it out. */
+  /** Adds a slot's contribution to the digests, or removes it. */
   #count(slot: number, sign: 1 | -1): void {
     const entry = this.entryAt(slot);
     const state = this.rankAt(slot) + 1;

@@ -40,7 +40,7 @@ export function decimalDigits(n: number): number {
   return digits;
 }
 
-/** How often a member sends one rumor at the most: λ·⌈log10(n+1)⌉. */
+/** The most times that a member sends one rumor: λ·⌈log10(n+1)⌉. */
 export function retransmitLimit(factor: number, size: number): number {
   return factor * decimalDigits(size);
 }

@@ -103,7 +103,7 @@ export class Suspicions {
     return Math.max(0, count - 1);
   }
 
-  /** Time in which this node could not listen does not count. */
+  /** Extends the deadlines by the time in which this node could not receive messages. */
   postpone(byMs: number): void {
     for (let i = 0; i < this.#size; i++) {
       this.#cells[i * words + startedWord] = this.startedAt(i) + byMs;

@@ -1,5 +1,5 @@
 /**
- * A node's record of one author's versions: held whole, held in part, or on their way (being written by the store,
+ * A node's record of one author's versions: held in full, held in part, or in flight (being written by the store,
  * requested from a peer, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
  * costs no memory.
  */
@@ -41,8 +41,8 @@ export class ActorLedger {
   readonly hash: Lanes = { hi: 0, lo: 0 };
   readonly held = new IntervalSet();
   #partials: Map<number, PartialVersion> | null = null;
-  // Most actors have nothing on the way most of the time, and there may be a thousand actors on
-  // each of a thousand nodes of one simulation: these sets exist only while they have members.
+  // Most actors have nothing in flight most of the time, and there may be a thousand actors on each of a thousand nodes
+  // of one simulation: these sets exist only while they have members.
   #pending: IntervalSet | null = null;
   #asked: IntervalSet | null = null;
   #marked: IntervalSet | null = null;
@@ -78,7 +78,7 @@ export class ActorLedger {
     return [...this.#partials.values()].sort((a, b) => a.version - b.version);
   }
 
-  /** Partial versions among `from`..`to`, in no order that matters. */
+  /** Partial versions among `from`..`to`, in any order. */
   partialsWithin(from: number, to: number): readonly PartialVersion[] {
     if (this.#partials === null) return noPartials;
     if (from === to) {
@@ -137,7 +137,7 @@ export class ActorLedger {
     if (this.#partials !== null && this.#partials.size === 0) this.#partials = null;
   }
 
-  /** Forgets a partial version of which nothing is here or on the way. */
+  /** Forgets a partial version with no chunks held or in flight. */
   closePartialIfEmpty(part: PartialVersion): void {
     if (!part.have.isEmpty || !part.pending.isEmpty || !part.asked.isEmpty) return;
     this.dropPartial(part);
@@ -178,7 +178,7 @@ export class ActorLedger {
     return this.held.gaps(from, to);
   }
 
-  /** Chunks of a partial version that are neither here nor on the way. */
+  /** Chunks of a partial version that are neither held nor in flight. */
   wantingChunks(part: PartialVersion): Interval[] {
     let ranges = part.have.gaps(0, part.count - 1);
     ranges = subtract(ranges, part.pending);

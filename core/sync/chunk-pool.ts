@@ -6,7 +6,7 @@
 import { bytesEqual } from "../crdt/value.ts";
 import type { Chunk } from "../node/store.ts";
 
-/** Direct-mapped; the newer chunk takes the place. Half a minute of a hundred commits a second. */
+/** Direct-mapped; the newer chunk evicts the older. Enough for half a minute at a hundred commits per second. */
 const slots = 4096;
 
 export class ChunkPool {

@@ -1,9 +1,9 @@
 /** The settings of anti-entropy and its profiles. Nodes with different settings work together. */
 
 export interface SyncConfig {
-  /** While versions come in, a digest goes to a random member this often… */
+  /** While versions arrive, a digest is sent to a random member at this interval. */
   readonly digestIntervalMs: number;
-  /** …and as nothing changes the interval grows by half each time, up to this. */
+  /** While nothing changes, the interval grows by half each time, up to this maximum. */
   readonly digestIntervalMaxMs: number;
   /** Digests to members believed to be down, by the whole cluster together: finds a healed partition. */
   readonly downDigestsPerSec: number;
@@ -13,7 +13,7 @@ export interface SyncConfig {
   readonly graceVersions: number;
   /** A gap left by versions that overtook others is asked for after this long. */
   readonly gapDelayMs: number;
-  /** A peer that sends no byte of an answer for this long is given up. */
+  /** A request times out if the peer sends no data for this long. */
   readonly answerTimeoutMs: number;
   /** Peers pulled from at the same time. */
   readonly maxPulls: number;
@@ -31,7 +31,7 @@ export interface SyncConfig {
   readonly frameBytes: number;
   /** How many members get a hint when a pull brought new versions. */
   readonly hintFanout: number;
-  /** At least this long between two rounds of hints. */
+  /** The minimum time between two rounds of hints. */
   readonly hintIntervalMs: number;
   /** A failing store is asked again after this long, doubled up to the maximum. */
   readonly storeRetryMs: number;

@@ -5,7 +5,7 @@
  * - a peer whose broadcast connection broke, a few times
  * - the peer whose push left a gap
  * - a few members after a pull brought new versions, so that these spread like a rumor
- * - now and then a member believed to be down, which finds a healed partition whatever membership thinks.
+ * - now and then a member believed to be down, which finds a healed partition regardless of the member list.
  *
  * The intervals grow while nothing changes, so a cluster that agrees is quiet.
  */
@@ -39,8 +39,8 @@ const urgentPauseMs = 25;
 /** Maximum attempts to pick a suitable random member. */
 const draws = 16;
 /**
- * Digests for a peer whose broadcast connection broke, one per digest interval. A cut that outlasts them is long enough
- * for a suspicion, whose end leads to a comparison.
+ * Digests for a peer whose broadcast connection broke, one per digest interval. A partition that outlasts them is long
+ * enough for a suspicion, whose end leads to a comparison.
  */
 const digestsPerBreak = 3;
 /** The digest interval stops growing while more than one member in this many is suspect. */
@@ -83,7 +83,7 @@ export class Contacts {
     return this.#down.length;
   }
 
-  /** The delay until the next periodic digest, in ms. Jittered by a quarter so that nodes do not fall into step. */
+  /** The delay until the next periodic digest, in ms. Jittered by a quarter so that nodes do not synchronise. */
   nextDelayMs(): number {
     const spread = this.#intervalMs / 4;
     return this.#intervalMs - spread / 2 + this.#rng.unit() * spread;
@@ -185,7 +185,7 @@ export class Contacts {
     this.#noteGap(now, peer);
   }
 
-  /** Something that `peer` announced did not come. */
+  /** A message that `peer` announced did not arrive. */
   missed(now: Now, peer: Address): void {
     this.#missed = true;
     this.#noteGap(now, peer);
@@ -207,7 +207,7 @@ export class Contacts {
     this.#gapDueMs = Math.min(this.#gapDueMs, now.monoMs + this.#config.gapDelayMs);
   }
 
-  /** A pull brought versions that broadcast had not. */
+  /** A pull brought versions that broadcast had missed. */
   news(): void {
     this.#news = true;
   }

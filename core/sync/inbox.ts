@@ -28,7 +28,7 @@ const none: readonly VersionRange[] = [];
 /** What an answer of the store changed. */
 export interface Received {
   readonly via: Via;
-  /** How many versions became held whole. */
+  /** How many versions became complete. */
   readonly held: number;
   readonly outcomes: readonly VersionOutcome[];
   readonly released: readonly VersionRange[];
@@ -237,7 +237,7 @@ export class Inbox {
     // The usual case: each chunk was a whole version.
     if (whole === batch.chunks.length && rejected === null) return held;
     for (const outcome of rejected?.values() ?? []) this.#refuse(batch, outcome);
-    // What is neither whole nor refused by now was buffered, or is known to the store already.
+    // Chunks that are neither complete nor refused by now were buffered, or the store already has them.
     for (const chunk of batch.chunks) {
       if (rejected?.has(keyOf(chunk)) === true) continue;
       const { actor, version, index, count } = chunk;

@@ -19,7 +19,7 @@ const bucketCount = 1 << bucketBits;
 
 /**
  * Maximum authors in one ledger. Beyond it, versions of new authors are dropped and reported. A fleet has hundreds, so
- * this many means that somebody is inventing them.
+ * this many means that a peer is forging them.
  */
 export const maxActors = 65_536;
 
@@ -167,7 +167,7 @@ export class Ledger {
     if (!on) this.#closeIfEmpty(ledger, version);
   }
 
-  /** The store holds `from`..`to` whole now, or did already. Returns how many are new. */
+  /** Records that the store holds `from`..`to` in full. Returns how many are new. */
   hold(actor: ActorId, from: number, to: number): number {
     const ledger = this.open(actor);
     assert(ledger !== null, "a held version was pending, so its actor is in the ledger");
@@ -186,7 +186,7 @@ export class Ledger {
     return added;
   }
 
-  /** The store holds this chunk of a version of which others are missing. */
+  /** Records that the store holds this chunk of an incomplete version. */
   holdChunk(actor: ActorId, version: number, index: number, count: number): void {
     const ledger = this.open(actor);
     assert(ledger !== null, "a held version was pending, so its actor is in the ledger");
@@ -194,7 +194,7 @@ export class Ledger {
     if (this.#haveChunks(ledger, version, count, index, index)) this.#remember();
   }
 
-  /** The store read the version and kept nothing of it: it is not asked for until `forgiveAll`. */
+  /** Records that the store rejected the version. It is not requested again until `forgiveAll`. */
   refuse(actor: ActorId, version: number): void {
     const ledger = this.#actors.get(actor);
     if (ledger === undefined || ledger.held.has(version)) return;

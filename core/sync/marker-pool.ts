@@ -73,7 +73,7 @@ export class MarkerPool {
     ledger.setMarked(from, to, true);
   }
 
-  /** Brings the pool back within its bounds; returns how many groups had to go. */
+  /** Brings the pool back within its bounds; returns how many groups were dropped. */
   trim(): number {
     let dropped = 0;
     while (this.#groups.length > maxMarkerGroups || this.rangeCount > maxMarkerRanges) {

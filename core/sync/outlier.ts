@@ -20,13 +20,13 @@ export class Outlier {
   /** Since when two peers agree with each other and not with this node. */
   #sinceMs = Infinity;
 
-  /** A peer with the same versions has the same rows. */
+  /** Records that a peer with the same versions has the same rows. */
   agrees(): void {
     this.#states.clear();
     this.#sinceMs = Infinity;
   }
 
-  /** A peer with the same versions has other rows. @returns whether this node is the outlier */
+  /** Records that a peer with the same versions has different rows. @returns whether this node is the outlier */
   differs(now: Now, peer: Address, { hi, lo }: WireHash, state: WireHash): boolean {
     if (!equalHashes(this.#holdings, { hi, lo }) || this.#states.size >= maxPeers) {
       this.#states.clear();

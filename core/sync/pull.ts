@@ -26,7 +26,7 @@ export class Pull {
   stage: "telling" | "fetching" = "telling";
   /** Whether to skip the grace period for versions that may be on their way by broadcast. */
   urgent: boolean;
-  /** What the peer holds whole and this node does not. */
+  /** The versions that the peer holds in full and this node does not. */
   offered: Ranges = new Map();
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];

@@ -29,7 +29,7 @@ const maxEmptyAnswers = 3;
 export interface PullEnd {
   readonly peer: Address;
   readonly versions: number;
-  /** The peer broke off or fell silent. */
+  /** The peer disconnected or timed out. */
   readonly failed: boolean;
 }
 
@@ -163,7 +163,7 @@ export class Pulls {
     const { overwritten, rest } = message;
     const answered = request.answered || overwritten.length > 0 || rest.length > 0;
     if (answered) pull.empty = 0;
-    // A peer that offers what it does not give is left alone.
+    // Count empty answers, to stop pulling from a peer that does not deliver what it offers.
     else pull.empty++;
     if (message.failed || pull.empty > maxEmptyAnswers) {
       unask(this.#ledger, request.wants);
@@ -199,7 +199,7 @@ export class Pulls {
     }
   }
 
-  /** Gives up peers that fell silent. */
+  /** Ends the pulls from peers that timed out. */
   expire(now: Now): void {
     for (const pull of this.#pulls) {
       const silent = now.monoMs >= pull.touchedMs + this.#config.answerTimeoutMs;
@@ -344,7 +344,7 @@ function wantsByActor(wants: readonly AskedWant[]): Map<ActorId, AskedWant[]> {
   return byActor;
 }
 
-/** About four actors a bucket, so that one that differs brings few others along. */
+/** About four actors per bucket, so that a differing actor causes few others to be listed. */
 function bucketBitsFor(actors: number): number {
   if (actors <= 4) return 0;
   if (actors <= 16) return 2;

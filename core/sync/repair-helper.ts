@@ -13,7 +13,7 @@ import type { StateView } from "./state-view.ts";
 
 /** Maximum repairs answered at a time. Overflow policy: further ones are refused; those peers try again later. */
 const maxHelped = 4;
-/** A repair that says nothing for this long is over. */
+/** A repair without messages for this long is ended. */
 const silentMs = 10_000;
 
 type Asking = Extract<RepairMessage, { type: "tableDigests" | "rangeDigests" | "rows" }>;
@@ -89,7 +89,7 @@ export class RepairHelper {
     if (help === undefined) return false;
     this.#store.delete(id);
     const { step } = help;
-    // Dropped meanwhile.
+    // The repair was dropped in the meantime.
     if (step === null || !this.#helps.includes(help)) return true;
     if (response.type === "failed") {
       this.#drop(help);

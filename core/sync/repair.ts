@@ -26,7 +26,7 @@ import type { StateView } from "./state-view.ts";
 const maxRangeStack = 1024;
 /** Ranges that one step compares. */
 const partsPerStep = 16;
-/** Few enough rows to be sent rather than compared. */
+/** A range with at most this many rows is sent rather than compared. */
 const rowsToSend = 64;
 /** Concurrent writes invalidate comparisons. After this many in one repair, it is postponed. */
 const maxVoid = 8;
@@ -176,7 +176,7 @@ export class Repair {
     }
   }
 
-  /** Gives up a peer that fell silent. */
+  /** Ends the repair if the peer timed out. */
   work(now: Now): void {
     if (this.#session !== null && now.monoMs >= this.#silentMs(this.#session)) this.#end(now);
     this.#helper.expire(now);

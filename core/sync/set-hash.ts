@@ -19,12 +19,12 @@ export function addRange(hash: Lanes, seed: Readonly<Lanes>, from: number, to: n
   toggleMark(hash, seed, to + 1);
 }
 
-/** Seeds of the ids met lately, in a direct-mapped cache: a pure memo, shared by the nodes of one simulation. */
+/** Seeds of recently seen ids, in a direct-mapped cache: a pure memo, shared by the nodes of one simulation. */
 const seedSlots = 1024;
 const knownSeeds: (Readonly<Lanes> | null)[] = Array.from({ length: seedSlots }, () => null);
 const knownIds: string[] = Array.from({ length: seedSlots }, () => "");
 
-/** A seed drawn from an id's hex digits. Not to be changed. */
+/** A seed derived from an id's hex digits. Must not be modified. */
 export function seedOfId(id: string): Readonly<Lanes> {
   const mixed = (id.charCodeAt(31) * 31 + id.charCodeAt(30)) * 31 + id.charCodeAt(0);
   const slot = (mixed * 31 + id.charCodeAt(1)) & (seedSlots - 1);

@@ -213,7 +213,7 @@ export class Sync {
         return null;
       case "ask":
         this.#serving.ask(from, message, out);
-        // The asker may hold something too.
+        // The requesting peer may hold versions that this node lacks.
         if (!this.#ledger.hasHeld(message.holdings)) {
           this.#pulls.begin(now, from, message.holdings, false, out);
         }
@@ -317,7 +317,7 @@ export class Sync {
     if (!this.#inbox.failing) this.#inbox.release(this.#markers.release());
     const expired = this.#markers.expire(now.monoMs - this.#config.markerTimeoutMs);
     if (expired === 0) return;
-    // Somebody else may have these versions whole.
+    // Another peer may hold these versions in full.
     const peer = this.#contacts.randomAlive(null);
     if (peer !== null) this.#contacts.soon(peer);
   }

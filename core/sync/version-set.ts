@@ -12,7 +12,7 @@ export class VersionSet {
     return set;
   }
 
-  /** The versions that a store holds whole. */
+  /** The versions that a store holds in full. */
   static heldIn(holdings: readonly ActorHoldings[]): VersionSet {
     const set = new VersionSet();
     for (const { actor, head, gaps, partial } of holdings) {
@@ -44,7 +44,7 @@ export class VersionSet {
     this.#byActor.get(actor)?.remove(from, to);
   }
 
-  /** What is in both sets. */
+  /** The intersection of the two sets. */
   common(other: VersionSet): VersionSet {
     const both = new VersionSet();
     for (const { actor, from, to } of this.ranges()) {
@@ -55,7 +55,7 @@ export class VersionSet {
     return both;
   }
 
-  /** What is in this set and not in the other. */
+  /** The versions in this set that are not in the other. */
   without(other: VersionSet): VersionSet {
     const rest = VersionSet.of(this.ranges());
     for (const range of other.ranges()) rest.remove(range);

@@ -1,12 +1,10 @@
 /**
- * Live traces as one trace: of one node over as many connections as it takes, and of several nodes
- * at once. Each connection numbers nodes and messages and counts time for itself; here nodes are told
- * apart by actor and name, and time runs from the first connection, by the reader's clock. A node's
- * line is as late as the network from it to the reader, so lines of several nodes are put in order
- * within `patienceUs`.
- *
- * Of a message between two nodes that both tell, the receiver's side is kept: it knows for certain
- * that the message arrived. What was sent to such a node and never arrived is not shown.
+ * Merges live traces into one: from one node over successive connections, and from several nodes at once. Each
+ * connection has its own node numbers, message numbers and clock. Here nodes are identified by actor and name, and time
+ * runs from the first connection, by the reader's clock. Lines are delayed by the network between node and reader, so
+ * lines of several nodes are sorted within a window of `patienceUs`. If both ends of a message are traced, the
+ * receiver's event is kept, since it proves that the message arrived. Messages to a traced node that never arrived are
+ * not shown.
  */
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -16,19 +14,19 @@ const patienceUs = 250_000;
 /** Message numbers of different connections are kept apart by this factor. */
 const connectionsApart = 64;
 
-/** A line that is none of a live trace; `why` in words. */
+/** A line that does not belong in a live trace; `why` is the message. */
 export class LiveError extends Error {}
 
 interface Connection {
   readonly source: number;
   readonly id: number;
-  /** Added to its times. */
+  /** The offset added to the connection's times. */
   offset: number;
   /** The merged time of its last event. */
   last: number;
-  /** Its node numbers → those of the merged trace. */
+  /** Maps the connection's node numbers to those of the merged trace. */
   readonly numbers: Map<number, number>;
-  /** The node that tells, in the merged trace; −1 before the header. */
+  /** The reporting node's number in the merged trace; −1 before the header. */
   self: number;
 }
 
@@ -43,9 +41,9 @@ export class LiveMerge {
   readonly #byActor = new Map<string, number>();
   readonly #byName = new Map<string, number>();
   readonly #open: (Connection | undefined)[] = [];
-  /** By node: its region, as it last told it. */
+  /** By node: the region that it last reported. */
   readonly #regions = new Map<unknown, unknown>();
-  /** Nodes that have said that they stop. */
+  /** Nodes that have announced that they are stopping. */
   readonly #stopped = new Set<unknown>();
   /** By node: the hash of its last state. */
   readonly #hashes = new Map<unknown, unknown>();
@@ -59,7 +57,7 @@ export class LiveMerge {
     this.#several = sources > 1;
   }
 
-  /** Source `source` has connected; whatever it told before is over. */
+  /** Call when `source` connects. Resets the state of its previous connection. */
   connect(source: number): void {
     const id = this.#connections++;
     this.#open[source] = { source, id, offset: 0, last: 0, numbers: new Map(), self: -1 };
@@ -70,7 +68,8 @@ export class LiveMerge {
   }
 
   /**
-   * Takes a whole line, without its newline. @throws LiveError
+   * Takes a complete line, without its newline.
+   * @throws LiveError
    * @param nowUs of the reader's clock, which never goes back.
    */
   take(source: number, text: string, nowUs: number): void {
@@ -107,7 +106,7 @@ export class LiveMerge {
     return rest + this.ready(Infinity);
   }
 
-  /** Lines, each with its newline, that nothing earlier can be expected before. */
+  /** The lines, each with its newline, that no earlier line is expected to precede. */
   ready(nowUs: number): string {
     const until = this.#several ? nowUs - this.#beganUs - patienceUs : Infinity;
     if (this.#several) this.#waiting.sort((a, b) => a.t - b.t);
@@ -116,7 +115,7 @@ export class LiveMerge {
     for (const { t, event } of this.#waiting) {
       if (t > until) break;
       taken++;
-      // What comes later than its patience is told when it came: time never runs backwards.
+      // A line that arrives after the window gets the latest time so far: time never runs backwards.
       this.#lastT = Math.max(this.#lastT, t);
       text += `${JSON.stringify(t < 0 ? event : { ...event, t: this.#lastT })}\n`;
     }
@@ -163,7 +162,7 @@ export class LiveMerge {
 
   #event(connection: Connection, line: JsonObject): void {
     const { k, t, m } = line;
-    // A node's last word: that it stops, or that we read too slowly.
+    // A node's final line says that it is stopping, or that the reader is too slow.
     if (typeof k !== "string" || k === "error") {
       const { error } = line;
       throw new LiveError(typeof error === "string" ? error : "a line is not a trace event");
@@ -172,7 +171,7 @@ export class LiveMerge {
     const event: Record<string, unknown> = { ...line };
     if (k === "join") {
       event["n"] = this.#meet(connection, line);
-      // Met in another connection already: no news.
+      // The node is already known from another connection.
       if (this.#nodes === known) return;
     } else for (const key of nodeFields(k)) event[key] = this.#number(connection, line[key]);
     if (k === "move") this.#regions.set(event["n"], line["region"]);
@@ -185,7 +184,7 @@ export class LiveMerge {
     this.#write(connection.last, event);
   }
 
-  /** True for a message from the node of this connection to one that tells of its arrival itself. */
+  /** True for a message from the node of this connection to a node that reports the arrival itself. */
   #tells({ self }: Connection, from: unknown, to: unknown): boolean {
     return from === self && this.#open.some((other) => other?.self === to && to !== self);
   }

@@ -1,4 +1,7 @@
-/** Decides when a host writes `collect` and `outdated` lines: its replica repeats itself, and a trace does not. */
+/**
+ * Decides when a host writes `collect` and `outdated` lines: the replica repeats these effects, but a trace shows each
+ * once.
+ */
 import type { Collection } from "../node/collection.ts";
 import type { OutdatedReason } from "./trace-event.ts";
 
@@ -12,7 +15,7 @@ export class RareEvents {
     this.#freeEra = free ? era : 0;
   }
 
-  /** The store has kept this. @returns the event, if it may forget further tombstones from now on */
+  /** Call when the store has saved a collection state. @returns the event, if more tombstones may now be collected */
   kept({ era, free }: Collection): { readonly k: "collect"; readonly era: number } | null {
     if (!free || era === this.#freeEra) return null;
     this.#freeEra = era;

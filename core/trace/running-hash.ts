@@ -30,7 +30,7 @@ export class RunningHash {
     for (let i = 0; i < bytes.length; i++) this.word(bytes[i] as number);
   }
 
-  /** 16 hex digits of all that went in so far. */
+  /** 16 hex digits, over all input so far. */
   digest(): string {
     return hex(finish(this.#a, this.#b)) + hex(finish(this.#b, this.#a));
   }

@@ -26,7 +26,7 @@ export function tagValue(value: Value): TaggedValue {
 const minLong = -(2n ** 63n);
 const maxLong = 2n ** 63n - 1n;
 
-/** The value that a piece of JSON stands for, or what is wrong with it. */
+/** The value that a piece of JSON represents, or what is wrong with it. */
 export function untagValue(
   json: unknown,
 ): { readonly ok: true; readonly value: Value } | { readonly ok: false; readonly error: string } {

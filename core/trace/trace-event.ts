@@ -147,7 +147,7 @@ export type TraceEvent =
       readonly id: number;
       readonly client: string;
       readonly op: "execute" | "query" | "request";
-      /** Of a `request` to a module's protocol. */
+      /** For a `request` to a module's protocol. */
       readonly data?: unknown;
       readonly statements: readonly { readonly sql: string; readonly params?: TraceValues }[];
       readonly mustChange?: true;
@@ -189,12 +189,12 @@ export type TraceEvent =
     }
   | { readonly t: number; readonly k: "end"; readonly converged: boolean; readonly hash: string };
 
-/** A line with its newline. Fields stand in the order in which they were given. */
+/** A line with its newline. Fields are written in the order in which they were given. */
 export function traceLine(event: TraceEvent | TraceHeader): string {
   return `${JSON.stringify(event)}\n`;
 }
 
-/** A line read back; null if it is no JSON object (a truncated last line, say). */
+/** Parses a line; null if it is not a JSON object, such as a truncated last line. */
 export function parseTraceLine(line: string): TraceEvent | TraceHeader | null {
   try {
     const parsed: unknown = JSON.parse(line);

@@ -1,4 +1,4 @@
-/** Which members a wait asks. */
+/** Selects the members that a wait must ask. */
 import { hashText } from "../base/hash.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

@@ -1,6 +1,6 @@
 /**
- * The members of a node's last run that it has not heard of since it started. The member list is not stored, so without
- * them a node that restarts in a partition would take itself and its side for the whole cluster.
+ * The members of a node's last run that it has not seen since it started. The member list is not stored, so without
+ * them a node that restarts in a partition would mistake its side for the whole cluster.
  */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { Membership } from "../swim/membership.ts";
@@ -8,7 +8,7 @@ import type { Membership } from "../swim/membership.ts";
 export interface FormerMember {
   readonly address: Address;
   readonly nodeId: NodeId;
-  /** Of its process then; 0 if its member list may have been incomplete. */
+  /** The epoch of the node's last run; 0 if its member list may have been incomplete. */
   readonly epoch: number;
 }
 
@@ -21,7 +21,7 @@ export class FormerMembers {
   readonly #untilMs: number;
   #unmet: readonly FormerMember[];
 
-  /** @param untilMs when they are given up, as members that are down would be */
+  /** @param untilMs when they are forgotten, like members that are down */
   constructor(membership: Membership, former: readonly FormerMember[], untilMs: number) {
     this.#membership = membership;
     this.#former = this.#unmet = former;
@@ -37,7 +37,7 @@ export class FormerMembers {
     return this.#unmet;
   }
 
-  /** What the next run must be given. */
+  /** The state to pass to the next run. */
   toSave(nowMs: number): FormerMember[] {
     const unmet = this.unmet(nowMs);
     const { address: self } = this.#membership.identity;

@@ -1,6 +1,6 @@
 /**
- * Watches a replica join its cluster: whether it is ready to serve, and whether it is also current, so that it knows of
- * what was decided while it was away.
+ * Watches a replica join its cluster: whether it is ready to serve, and whether it is also current, meaning that it
+ * knows what was decided while it was down.
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
@@ -28,7 +28,7 @@ export class JoinWatch {
   readonly #options: JoinWatchOptions;
   readonly #former: FormerMembers;
   readonly #beganMs: number;
-  /** If the node was ready while former members were unmet: how many peers had told it what they hold. */
+  /** If the node was ready while former members were unmet: how many peers had reported their holdings. */
   #toldApart: number | null = null;
   #metAllMs: number | null = null;
   #isCurrent = false;
@@ -42,7 +42,7 @@ export class JoinWatch {
     this.#former = new FormerMembers(replica.membership, former, nowMs + downRetentionMs);
   }
 
-  /** The node is ready and current for good. Until then the host calls `look` often. */
+  /** Whether the node is permanently ready and current. Until then the host calls `look` often. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -57,7 +57,7 @@ export class JoinWatch {
     return why;
   }
 
-  /** Takes the node as ready and current from now on. */
+  /** Treats the node as ready and current from now on. */
   end(): void {
     const { catchUp, regional } = this.#options.replica;
     this.#isOver = this.#isCurrent = true;
@@ -70,7 +70,7 @@ export class JoinWatch {
     return this.#isCurrent;
   }
 
-  /** The members of its last run that the node has not heard of since. */
+  /** The members of its last run that the node has not seen since. */
   unmet(nowMs: number): Address[] {
     return this.#former.unmet(nowMs).map(({ address }) => address);
   }

@@ -11,7 +11,7 @@ export interface Surroundings {
   readonly peers: number;
   /** The addresses through which the node may join, without its own. */
   readonly seeds: readonly Address[];
-  /** Whether its bootstrap list has its own address. All nodes then share the list, and one must start first. */
+  /** Whether its bootstrap list contains its own address. All nodes then share the list, and one must start first. */
   readonly namesItself: boolean;
   /** Whether its database was empty at startup. */
   readonly beganEmpty: boolean;
@@ -29,7 +29,7 @@ export interface Surroundings {
 const firstAfterMs = 2000;
 /** If no seed answers, as in a partition, a node with data starts serving it after this long. */
 const aloneWithDataMs = 5000;
-/** An empty node waits longer, if its own address in the list says that it may be the first. */
+/** An empty node waits longer, if its own address is in the list, so that it may be the first. */
 const aloneInListMs = 10_000;
 /** An empty node that lists only others waits longest: it was meant to find them. */
 const aloneOutsideMs = 30_000;
@@ -57,7 +57,7 @@ export class Readiness {
   #progressMs: number;
   /** How many versions were still missing when the node stopped waiting, for the log. */
   gaveUp = 0;
-  /** Whether it has settled with all that its peers reported, and not by running out of patience. */
+  /** Whether it became ready by receiving all that its peers reported, and not by timing out. */
   hasCaughtUp = false;
 
   constructor(nowMs: number) {

@@ -1,4 +1,4 @@
-/** A table of things to do once a version is here. */
+/** Pending waits, each for a version to arrive. */
 import type { ActorId } from "../base/ids.ts";
 
 export interface Awaited {
@@ -6,7 +6,7 @@ export interface Awaited {
   readonly version: number;
 }
 
-/** Most concurrent waits; more are refused. */
+/** The limit on concurrent waits; more are refused. */
 export const maxWaits = 65_536;
 
 export class VersionWaits<Wait extends Awaited> {
@@ -22,7 +22,7 @@ export class VersionWaits<Wait extends Awaited> {
     return this.#size;
   }
 
-  /** Keeps the wait, unless its version is here already or too many wait. */
+  /** Adds the wait, unless its version is already here or there are too many waits. */
   add(wait: Wait): "here" | "waits" | "full" {
     if (this.#holds(wait.actor, wait.version)) return "here";
     if (this.#size >= maxWaits) return "full";

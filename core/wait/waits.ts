@@ -1,6 +1,7 @@
 /**
- * What a node's clients wait for: a version to be applied here, or a write to be applied by peers (`wait=N|all|decided`).
- * Also answers the peers' questions. A machine beside the replica, which it only reads.
+ * What a node's clients wait for: a version to be applied here, or a write to be applied by peers
+ * (`wait=N|all|decided`). Also answers the peers' questions. This state machine runs beside the replica and only reads
+ * from it.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -19,7 +20,7 @@ export interface WaitResult {
 }
 
 export type WaitEffect =
-  /** On a stream. */
+  /** Sent on a stream. */
   | { readonly type: "send"; readonly to: Address; readonly message: WaitMessage }
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "done"; readonly id: number; readonly result: WaitResult };
@@ -45,7 +46,7 @@ interface Wait extends WaitRequest {
   readonly untilMs: number;
   /** False for a decision about a write that was made without knowing of earlier decisions. */
   readonly canBeMet: boolean;
-  /** Null until the version is here: the client may have had its answer before the replica heard of it. */
+  /** Null until the version is here: the client may get its response before the replica sees the commit. */
   asked: Set<Address> | null;
   readonly applied: Set<Address>;
   againMs: number;
@@ -83,7 +84,7 @@ export class Waits {
   constructor({ replica, join, isQuarantined, rng }: WaitsOptions) {
     this.#replica = replica;
     this.#join = join;
-    // Peers keep the questions of this node's former process. Their answers must not fit a new wait.
+    // Peers keep the questions of this node's former process. Their answers must not match a new wait.
     this.#nextId = 1 + rng.uint32();
     this.#versions = new VersionWaits((actor, version) => {
       const isHeld = replica.booksOf(actor)?.held.has(version) === true;
@@ -157,7 +158,7 @@ export class Waits {
     const { past, members } = message;
     // Release 0.1.0 does not report its own head, so its answer cannot count.
     if (past === undefined) return;
-    // The peer may know a member that this node has not heard of yet. It is asked again later.
+    // The peer may know a member that this node has not seen yet. It is asked again later.
     const audience = this.#widen(wait, out);
     if (members !== undefined && members !== digestOf(audience)) return;
     if (this.#pasts.add({ ...ofPeer, ...past, isForDecision: true }) === "here") {
@@ -250,7 +251,7 @@ export class Waits {
     if (peers === null) return 1;
     if (typeof peers === "number") return peers;
     if (asked !== null) return asked.size;
-    // Nobody was asked, and the result must not read as met.
+    // No peer was asked, and the result must not count as met.
     return Math.max(audienceOf(this.#replica, actor, peers).length - 1, canBeMet ? 0 : 1);
   }
 

@@ -1,8 +1,7 @@
 /**
- * The payload of chunks: the row changes of one version, cut by its author. Layout: a format byte,
- * then rows; a row begins with a flag that says whether a new table begins (its name and the
- * number of key columns follow). Columns are named once per table and payload and then referred
- * to by number. Each payload is readable by itself.
+ * The payload of chunks: the row changes of one version, split by its author. Layout: a format byte, then rows; a row
+ * begins with a flag that says whether a new table begins (its name and the number of key columns follow). Columns are
+ * named once per table and payload and then referred to by number. Each payload is readable by itself.
  */
 import { assert } from "../base/assert.ts";
 import { filledArray } from "../base/arrays.ts";
@@ -34,7 +33,10 @@ export interface CellAdd {
   readonly column: string;
   /** What this transaction added. */
   readonly add: Value;
-  /** All that this author has added in this life of the row, this transaction included: a newer total replaces an older one. */
+  /**
+   * The total that this author has added since the row was inserted, this transaction included: a newer total replaces
+   * an older one.
+   */
   readonly total: Value;
 }
 
@@ -51,7 +53,7 @@ export interface RowChange {
 const format = 1;
 const sameTable = 0;
 const nextTable = 1;
-/** Beside the value tags: a cell that is added to. */
+/** A tag next to the value tags, for an incremented cell. */
 const addTag = 7;
 
 /** One buffer for all encoding: an encoder is finished before the next one begins. */
@@ -62,8 +64,8 @@ let begun = 0;
 const columns = new ColumnNumbers();
 
 /**
- * Cuts `rows` (in table order) into payloads of about `targetBytes`. The same rows and target give
- * the same bytes. No rows, no payloads.
+ * Splits `rows` (in table order) into payloads of about `targetBytes`. The same rows and target give the same bytes.
+ * Without rows there are no payloads.
  */
 export function encodeChunks(rows: readonly RowChange[], targetBytes: number): Uint8Array[] {
   const encoder = new ChunkEncoder(targetBytes);
@@ -100,7 +102,7 @@ export class ChunkEncoder {
     }
   }
 
-  /** `add` for cells that are set, without objects in between: `values[i]` goes to column `names[i]`. */
+  /** Like `add` for cells that are set, without intermediate objects: `values[i]` goes to column `names[i]`. */
   addSet(
     table: string,
     key: readonly Value[],
@@ -205,7 +207,7 @@ const group = {
   table: "",
   keyColumns: 0,
   names: new ColumnNumbers(),
-  /** By column, the row that last wrote it, to find one written twice. */
+  /** By column, the row that last wrote it, to detect duplicates. */
   lastRow: [] as number[],
   row: 0,
   /** How many more values the payload may hold. */

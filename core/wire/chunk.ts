@@ -52,7 +52,7 @@ export function readChunk(r: Reader): Chunk {
   return { actor, version, index, count, hlc, payload: ownPayload(r.bytes(maxPayloadBytes)) };
 }
 
-/** Seals are kept as payloads are. */
+/** Seals are stored in their own slabs, like payloads. */
 const seals = new Slab(16 * 1024);
 
 /** Reads the seal that follows a chunk and attaches it, unless it is empty. @throws WireError */
@@ -61,7 +61,7 @@ export function readSeal(r: Reader, chunk: Chunk): Chunk {
   return seal.length === 0 ? chunk : { ...chunk, seal: seals.copy(seal, 0, seal.length) };
 }
 
-/** What a chunk takes on the wire at the most. */
+/** The maximum size of a chunk on the wire. */
 export function chunkSize({ payload, seal }: Chunk): number {
   return payload.length + maxChunkHeaderBytes + (seal === undefined ? 0 : seal.length + 1);
 }

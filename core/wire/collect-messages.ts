@@ -1,6 +1,6 @@
 /**
- * Messages of the rounds in which all members agree on the tombstones that may be forgotten
- * (`core/collect`). They decide what a node forgets, so each carries a checksum: damage is refused.
+ * Messages of the rounds in which all members agree on the tombstones that may be forgotten (`core/collect`). They
+ * decide what a node deletes, so each carries a checksum, and damaged messages are rejected.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
@@ -31,7 +31,7 @@ export interface HeldOfRegion {
   readonly actors: readonly HeldOfActor[];
 }
 
-/** What the members of one region agree to; as for the cluster. */
+/** What the members of one region agree to; the fields are the same as for the cluster. */
 export interface RegionOrder {
   readonly stable: readonly VersionRange[];
   readonly all: readonly VersionRange[];
@@ -42,7 +42,7 @@ export interface Standing {
   readonly type: "standing";
   /** Whether the sender wants the receiver's standing in return. */
   readonly asks: boolean;
-  /** Whether the sender has just started with an empty database, and so knows only what others told it. */
+  /** Whether the sender has just started with an empty database, and so knows only what others have reported. */
   readonly fresh: boolean;
   readonly era: number;
   /**
@@ -54,7 +54,7 @@ export interface Standing {
   readonly about: number;
 }
 
-/** What the member that leads a round asks of all, itself included. */
+/** A request from a round's leader to all members, itself included. */
 export type CollectOrder =
   | {
       readonly type: "close";
@@ -99,7 +99,7 @@ const maxParticipants = 65_536;
 const maxMarkBytes = 12;
 const maxActorsTold = 65_536;
 const maxRangesTold = 1_048_576;
-/** Room for a sentence with an address in it. */
+/** Enough for a sentence that contains an address. */
 const maxWhyBytes = maxAddressBytes + 100;
 const types = [
   "close",

@@ -37,9 +37,9 @@ export function decoderTable<Message>(
 }
 
 export type Decoded<Message> =
-  /** `unknownField`: a newer program wrote more than is known here; it was passed over. */
+  /** `unknownField`: a newer release added fields, which were skipped. */
   | { readonly type: "message"; readonly message: Message; readonly unknownField: boolean }
-  /** A kind that a newer program knows. */
+  /** A kind that only a newer release knows. */
   | { readonly type: "unknownKind"; readonly kind: number }
   /** Not a message, or not one of this plane. */
   | { readonly type: "rejected"; readonly why: string };
@@ -79,7 +79,7 @@ export function decodeMessage<Message>(
 const kindNames: (MessageKind | undefined)[] = [];
 for (const [kind, number] of Object.entries(messageKinds)) kindNames[number] = kind as MessageKind;
 
-/** Envelope, mark and standing before a message to members of one region (`regional.ts`). */
+/** The envelope, region mark and standing that precede a regional message (`regional.ts`). */
 export const regionalHeadBytes = envelopeBytes + 6 + 16;
 
 /** The name of the message's kind, for traces; undefined when there is none. */

@@ -76,7 +76,7 @@ export function encodePush(chunk: Chunk, hops: number): Uint8Array {
   return writer.finish(pushes);
 }
 
-/** A push with another hop count; all other bytes, known or not, go on unchanged. */
+/** A push with another hop count; all other bytes, known or not, are unchanged. */
 export function copyPush(push: Uint8Array, hops: number): Uint8Array {
   const copy = pushes.copy(push, 0, push.length);
   copy[hopsAt] = Math.min(hops, maxHops);
@@ -88,7 +88,7 @@ export function markAhead(push: Uint8Array): void {
   push[flagsAt] = (push[flagsAt] as number) | ahead;
 }
 
-/** Did copies of this push go ahead of the tree? */
+/** Whether copies of this push were sent ahead of the tree. */
 export function wentAhead(push: Uint8Array): boolean {
   return ((push[flagsAt] as number) & ahead) !== 0;
 }

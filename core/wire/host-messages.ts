@@ -19,7 +19,7 @@ export interface LiveQuery {
 }
 
 export type HostMessage =
-  /** Tell me when you have applied this version. `id` is the asker's, for the answer. */
+  /** Requests an answer once the peer has applied this version. The answer repeats `id`. */
   | {
       readonly kind: "askApplied";
       readonly id: number;
@@ -38,19 +38,21 @@ export type HostMessage =
       readonly past?: Past;
       readonly members?: number;
     }
-  /** How are your replicated tables declared? */
+  /** Requests the definitions of the peer's replicated tables. */
   | { readonly kind: "askSchema"; readonly id: number }
   /**
    * The sender's `sharedStatements`, if they pass `fitsInMessage`. Id 0 is an unsolicited hint: my schema differs from
    * yours.
    */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
-  /** Which of your live queries name one of these tables and views? */
+  /** Requests the peer's live queries that use any of these tables and views. */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
   | { readonly kind: "live"; readonly id: number; readonly queries: readonly LiveQuery[] }
-  /** Send me your database as it is now, from this byte on. `id` is the snapshot's; 0: a new one. */
+  /**
+   * Requests a snapshot of the peer's database from this byte offset. `id` identifies the snapshot; 0 starts a new one.
+   */
   | { readonly kind: "askSnapshot"; readonly id: number; readonly from: number }
-  /** Id 0: there is none (`total` 0), or it is being made. */
+  /** Id 0: there is no snapshot (`total` 0), or it is still being created. */
   | {
       readonly kind: "snapshotPart";
       readonly id: number;
@@ -135,7 +137,7 @@ export function fitsInMessage(statements: readonly string[]): boolean {
   );
 }
 
-/** Null for a kind that is not known here. @throws WireError on bytes that are no message. */
+/** Null for a kind that is not known here. @throws WireError if the bytes are malformed. */
 export function decodeHost(bytes: Uint8Array): HostMessage | null {
   const r = new Reader(bytes);
   const version = r.u8();

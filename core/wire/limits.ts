@@ -6,7 +6,7 @@
 /** Small enough for one UDP payload over IPv6's minimum MTU of 1,280 bytes, with room for QUIC's own header. */
 export const maxDatagramBytes = 1200;
 
-/** A value of this length can always be replicated (SQLite's own bound is 1 GB; nothing here wants to buffer that). */
+/** A value of this length can always be replicated (SQLite's own bound is 1 GB; too much to buffer). */
 const maxValueBytes = 64 * 1024 * 1024;
 
 /** A frame on a stream: the longest value plus headers. */
@@ -27,7 +27,7 @@ export const targetChunkBytes = 32 * 1024;
  */
 export const maxPayloadBytes = maxValueBytes + 32 * 1024;
 
-/** A chunk's seal: a name of the key, a link to the chunk before, a signature, and room for a longer one. */
+/** A chunk's seal: a key id, a link to the previous chunk, a signature, and room for a longer one. */
 export const maxSealBytes = 128;
 
 /** Chunks of one version: at the target size 32 GiB, far past what one transaction should hold. */
@@ -45,7 +45,7 @@ export const maxColumns = 32_767;
 /** Columns of a primary key. */
 export const maxKeyColumns = 64;
 
-/** Canonical key bytes: as long as the longest value, and its escapes. */
+/** Canonical key bytes: the longest value plus its escapes. */
 export const maxKeyBytes = maxPayloadBytes;
 
 /** Actors that have added to one counter cell. */

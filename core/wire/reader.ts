@@ -82,7 +82,7 @@ export class Reader {
     return scratch.getBigInt64(0);
   }
 
-  /** The next `n` bytes: a copy when they are few, else a view. */
+  /** The next `n` bytes: a copy if `n` is small, otherwise a view. */
   raw(n: number): Uint8Array {
     const at = this.#take(n);
     // A view of an array that V8 keeps in its heap would force the array out of it, at some ten times the cost.
@@ -123,8 +123,8 @@ export class Reader {
   }
 
   /**
-   * Narrows this reader to the next length-prefixed record, of at most `max` bytes. Hand the
-   * result to `leave`, which skips what a newer program put at the record's end.
+   * Narrows this reader to the next length-prefixed record, of at most `max` bytes. Pass the result to `leave`, which
+   * skips what a newer program put at the record's end.
    */
   enter(max: number): number {
     const size = this.#lengthUpTo(max);
@@ -157,7 +157,7 @@ export class Reader {
     for (let i = 0; i < 8; i++) scratchBytes[i] = this.#bytes[at + i] as number;
   }
 
-  /** Moves past `n` bytes and says where they began. */
+  /** Skips `n` bytes and returns their offset. */
   #take(n: number): number {
     const at = this.#at;
     if (n > this.#end - at) this.#short();

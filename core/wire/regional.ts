@@ -1,5 +1,5 @@
 /**
- * A message about regional tables is an ordinary message behind a head. The mark of the region in it stops a node that
+ * A message about regional tables is an ordinary message behind a header. The header's region mark stops a node that
  * has left the region, or whose older release knows no regions, from mistaking the message for something else.
  */
 import type { RegionMark } from "../node/region.ts";
@@ -29,7 +29,7 @@ export function encodeRegional(
 ): Uint8Array {
   beginMessage(writer, "regional");
   for (let i = 0; i < mark.length; i += 2) writer.u8(Number.parseInt(mark.slice(i, i + 2), 16));
-  // Of fixed length, so that the message can be found without reading them.
+  // Fixed-length fields, so that the inner message can be found without parsing them.
   for (const number of [era, round]) {
     writer.u32(Math.floor(number / word));
     writer.u32(number % word);

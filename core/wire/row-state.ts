@@ -22,7 +22,7 @@ import { readValue, writeValue } from "./values.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** Who wrote something, and when. */
+/** The author and time of a write. */
 export interface Stamp {
   readonly hlc: Hlc;
   readonly actor: ActorId;
@@ -30,9 +30,9 @@ export interface Stamp {
 
 export interface CellState {
   readonly column: string;
-  /** What the cell was last set to; null: never set in this life, it has its default. */
+  /** The value that the cell was last set to; null if it was not set since the insert, and so has its default. */
   readonly base: { readonly value: Value; readonly stamp: Stamp } | null;
-  /** Of a `counter` column: what each actor has added in this life, sorted by actor. Else empty. */
+  /** For a `counter` column: what each actor has added since the insert, sorted by actor. Otherwise empty. */
   readonly totals: readonly CounterTotal[];
 }
 

@@ -1,7 +1,7 @@
 /**
- * The same few short strings (table and column names, addresses, ids) arrive over and over. A
- * direct-mapped cache of fixed size gives back the string made before, which spares its
- * allocation and lets later map lookups reuse its hash. A pure memo: it changes no result.
+ * The same few short strings (table and column names, addresses, ids) arrive over and over. A direct-mapped cache of
+ * fixed size returns the existing string, which saves an allocation and lets later map lookups reuse its hash. A pure
+ * memo: it changes no result.
  */
 import { decodeUtf8 } from "../base/utf8.ts";
 
@@ -86,7 +86,7 @@ const writtenBytes = new Uint8Array(idSlots * 16);
  * Writes the 16 bytes of `id` at `at`; false if it is not 32 lower-case hex digits. The caller ensures that they fit.
  */
 export function writeCachedId(id: string, target: Uint8Array, at: number): boolean {
-  // The last digits of an id are as random as the first and tell made-up test ids apart.
+  // The last digits of an id are as random as the first and also distinguish synthetic test ids.
   const hash = Math.imul(
     (id.charCodeAt(31) << 16) ^ (id.charCodeAt(30) << 8) ^ id.charCodeAt(29),
     0x9e3779b1,

@@ -50,7 +50,7 @@ export const flagListing = 4;
 /** log2 of the most groups that a digest has. */
 export const maxDepth = 8;
 
-/** What the decoders fill. Which fields count depends on `kind`. */
+/** The object that the decoders fill. Which fields are valid depends on `kind`. */
 export class SwimMessage {
   kind: SwimKind = "ping";
   flags = 0;
@@ -330,7 +330,7 @@ export function describe(m: SwimMessage): SwimMessageText {
   }
 }
 
-/** The opposite of `describe`. */
+/** The inverse of `describe`. */
 export function encodeSwim(w: Writer, m: SwimMessageText): Uint8Array {
   const { flags = 0, seq = 0, source = 0, target = 0, targetHi = 0, root = 0, depth = 0 } = m;
   switch (m.kind) {

@@ -1,8 +1,8 @@
 /**
- * Records about members, as they ride on every membership message. A member that the receiver is
- * expected to know is named by its identity's 48-bit tag, which makes a rumor of 9 to 22 bytes; a
- * newcomer's record carries the whole identity. Decoded into flat arrays that are used again for
- * every message, so that a rumor heard for the twentieth time costs no allocation.
+ * Records about members, as piggybacked on every membership message. A member that the receiver is expected to know is
+ * named by its identity's 48-bit tag, which makes a rumor of 9 to 22 bytes; a newcomer's record carries the whole
+ * identity. Decoded into flat arrays that are reused for every message, so that a rumor heard for the twentieth time
+ * costs no allocation.
  */
 import type { MemberState } from "../node/event.ts";
 import { maxAccusers } from "../swim/suspicions.ts";
@@ -23,7 +23,7 @@ const minRecordBytes = 1 + 6 + 1 + 1;
 /** Far more members than any cluster that this program is designed for. */
 export const maxRecords = 1 << 17;
 
-/** A claim about a member, as plain data: for tests, transcripts and the odd message. */
+/** A claim about a member, as plain data: for tests, transcripts and rare messages. */
 export interface MemberRecord {
   readonly tagHi: number;
   readonly tagLo: number;
@@ -117,7 +117,7 @@ export class RecordBatch {
   }
 }
 
-/** Who accused whom: low halves of tags, at most `maxAccusers` a suspicion. */
+/** The accusers of each suspicion: the low halves of their tags, at most `maxAccusers` each. */
 export interface Accusers {
   accusersAt(suspicion: number): number;
   accuserAt(suspicion: number, which: number): number;

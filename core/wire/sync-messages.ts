@@ -15,7 +15,7 @@ import { type RepairMessage, repairDecoders } from "./repair-messages.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** What a node holds, in one small message. All three hashes are of the same moment. */
+/** A summary of a node's holdings. All three hashes describe the same moment. */
 export interface Digest {
   /** The hash of all versions held, whole or in part. */
   readonly holdings: WireHash;
@@ -211,7 +211,7 @@ function writeWants(w: Writer, wants: readonly Want[]): void {
   }
 }
 
-/** Ascending, disjoint ranges as differences: distance from the end of the one before, length − 1. */
+/** Ascending, disjoint ranges as differences: distance from the end of the previous range, length − 1. */
 export function writeRanges(w: Writer, ranges: readonly Interval[], lowest: number): void {
   w.varint(ranges.length);
   let next = lowest;

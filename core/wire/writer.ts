@@ -1,7 +1,7 @@
 /**
- * Writes the binary format of every message: numbers big-endian, lengths and counts as LEB128
- * varints. One growable buffer, reused by `reset()`; `finish()` copies out. What is handed in
- * comes from our own code, so a value that cannot be written is a broken invariant, not an error.
+ * Writes the binary format of every message: numbers big-endian, lengths and counts as LEB128 varints. One growable
+ * buffer, reused by `reset()`; `finish()` copies out. Its input comes from our own code, so a value that cannot be
+ * written is a broken invariant, not an error.
  */
 import { assert } from "../base/assert.ts";
 import { Slab } from "../base/slab.ts";
@@ -56,7 +56,7 @@ export class Writer {
     return slab.copy(this.#bytes, 0, this.#length);
   }
 
-  /** As `finish`, without the copy: good until something is written again. */
+  /** As `finish`, without the copy: valid until the next write. */
   view(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -88,7 +88,7 @@ export class Writer {
     const bytes = this.#bytes;
     let at = this.#length;
     let rest = n;
-    // Bit operators work on 32 bits; what is above them is divided down first.
+    // Bit operators work on 32 bits, so larger numbers are divided first.
     while (rest > 0x7fff_ffff) {
       bytes[at++] = (rest % 128) | 0x80;
       rest = Math.floor(rest / 128);
@@ -115,7 +115,7 @@ export class Writer {
     this.#length += 8;
   }
 
-  /** The bytes alone; the reader must know how many. */
+  /** The bytes without a length; the reader must know it. */
   raw(source: Uint8Array): void {
     const n = source.length;
     if (this.#length + n > this.#bytes.length) this.#grow(n);
@@ -174,8 +174,8 @@ export class Writer {
   }
 
   /**
-   * Begins a record whose length comes before it, so that a newer program may lengthen it. Hand
-   * the result to `endRecord`. Records nest.
+   * Begins a record whose length comes before it, so that a newer program may lengthen it. Pass the result to
+   * `endRecord`. Records nest.
    */
   beginRecord(): number {
     this.u8(0);
