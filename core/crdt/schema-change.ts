@@ -20,7 +20,7 @@ export function schemaChange(
 ): string | null {
   for (const table of now) {
     const after = next.find((other) => idOf(other) === idOf(table));
-    if (after === undefined) return `table ${table.name} is gone from the schema; put it back`;
+    if (after === undefined) return `table ${table.name} is missing from the schema; put it back`;
     const why = tableChange(table, after);
     if (why !== null) return why;
   }

@@ -130,7 +130,7 @@ export class Readiness {
     }
     if (missing > 0) {
       const held = total - missing;
-      return `the node catches up: it holds ${held} of ${total} versions that it lacked when it joined, ${missing} are missing`;
+      return `the node is catching up: it has ${held} of ${total} versions that it lacked when it joined; ${missing} are missing`;
     }
     if (this.#first) return null;
     return `the node has not joined yet: ${told} of ${wanted} peers have reported their versions`;

@@ -22,7 +22,7 @@ export function chunksOf(
   );
   const count = payloads.length;
   if (count > maxChunksPerVersion || payloads.some((bytes) => bytes.length > maxPayloadBytes)) {
-    throw new OpError("SQLITE_TOOBIG", "a row or the whole transaction is too large to be sent");
+    throw new OpError("SQLITE_TOOBIG", "a row or the transaction is too large to replicate");
   }
   const hlc = clock.tick(wallMs, latestOverwritten(changes));
   if (hlc === null) {

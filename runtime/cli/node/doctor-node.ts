@@ -10,7 +10,7 @@ import { wayToNode } from "./find-node.ts";
 
 const waitMs = 3000;
 /** States that resolve without an operator. */
-const transient = /^the node (has not joined yet|catches up|is being stopped)/;
+const transient = /^the node (has not joined yet|is catching up|catches up|is being stopped)/;
 
 interface Health {
   readonly ready?: boolean;

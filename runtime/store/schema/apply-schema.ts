@@ -349,7 +349,7 @@ class Applying {
       if (stored.kind !== "table" && (stored.kind !== "virtual" || stored.local === 0)) continue;
       const object = this.#named.get(foldCase(stored.name));
       if (object === undefined) {
-        const why = `table ${stored.name} is gone from the schema; put it back`;
+        const why = `table ${stored.name} is missing from the schema; put it back`;
         throw new SchemaRefusedError({
           source: this.#objects[0]?.source ?? "schema",
           line: 1,

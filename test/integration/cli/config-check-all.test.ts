@@ -94,7 +94,7 @@ CREATE TABLE fresh (k TEXT NOT NULL PRIMARY KEY);
   expect([status, stderr.trim().split("\n")]).toEqual([
     7,
     [
-      expect.stringMatching(/^patina: schema\.sql:1: table other is gone from the schema/),
+      expect.stringMatching(/^patina: schema\.sql:1: table other is missing from the schema/),
       expect.stringMatching(/^patina: schema\.sql:1: .*kv/),
     ],
   ]);

@@ -134,7 +134,7 @@ describe("what a schema file cannot say", () => {
       (...schema: string[]) =>
       () =>
         store.migrate(t0, schema);
-    expect(migrate(note)).toThrow(/table kv is gone from the schema; put it back/);
+    expect(migrate(note)).toThrow(/table kv is missing from the schema; put it back/);
     expect(migrate(kv, "CREATE TABLE note (x TEXT NOT NULL PRIMARY KEY)")).toThrow(
       /table note was local and this cannot be changed; use another name/,
     );

@@ -57,7 +57,7 @@ describe("schema files that were set back", () => {
       expect(() => files.open("a", { schema, lacking })).toThrow(/put it back|cannot become/);
     }
     expect(() => files.open("a", { schema: ["CREATE VIEW one AS SELECT 1"] })).toThrow(
-      /table kv is gone from the schema; put it back/,
+      /table kv is missing from the schema; put it back/,
     );
   });
 });

@@ -178,7 +178,7 @@ describe("search tables", () => {
     expect(refused(notes)).toMatch(
       /virtual table notes: rows written to it would not be replicated; .* triggers/,
     );
-    expect(refused(search)).toMatch(/its content docs is no table of the schema/);
+    expect(refused(search)).toMatch(/its content docs is not a table in the schema/);
     expect(refused("CREATE VIRTUAL TABLE x USING csv(filename='/etc/passwd')")).toMatch(
       /no such module: csv; use one of fts5/,
     );
@@ -186,7 +186,7 @@ describe("search tables", () => {
     const store = open("b", [notes.replace("notes", "notes /* patina: local */")]);
     sql(store, "INSERT INTO notes VALUES ('fox')");
     expect(() => store.migrate(t0, [docs])).toThrow(
-      /table notes is gone from the schema; put it back/,
+      /table notes is missing from the schema; put it back/,
     );
     expect(ask(store, "SELECT * FROM notes('fox')")).toEqual([["fox"]]);
   });
