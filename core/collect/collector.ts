@@ -381,7 +381,7 @@ export class Collector {
 
   #ahead(): { readonly peers: readonly Address[]; readonly era: number } {
     if (this.#leftBehind.sure)
-      return { peers: this.#leftBehind.givers(), era: this.#leftBehind.era };
+      return { peers: this.#leftBehind.senders(), era: this.#leftBehind.era };
     return { peers: [...(this.#aheadInRegion ?? [])], era: Math.max(this.era, this.#kept.agreed) };
   }
 

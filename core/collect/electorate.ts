@@ -30,7 +30,7 @@ export class Electorate {
   /** Absent members, in order of departure. Kept here because membership forgets them after a while. */
   readonly #absent = new Map<Address, Absence>();
   /** The most other members that have been alive at once. */
-  #mostOthers = 0;
+  #maxOthers = 0;
   /** The seed addresses. Their nodes may be up but unreachable from this node. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
@@ -61,7 +61,7 @@ export class Electorate {
     this.#startedMs = now.monoMs;
     this.#seeds = seeds;
     this.#known = known;
-    this.#mostOthers = Math.max(this.#mostOthers, known.length);
+    this.#maxOthers = Math.max(this.#maxOthers, known.length);
     for (const address of known) this.#meet(address);
   }
 
@@ -73,7 +73,7 @@ export class Electorate {
     aliveCount: number,
   ): void {
     this.#meet(address);
-    this.#mostOthers = Math.max(this.#mostOthers, aliveCount + (state === "alive" ? 0 : 1));
+    this.#maxOthers = Math.max(this.#maxOthers, aliveCount + (state === "alive" ? 0 : 1));
     if (state === "alive" || state === "suspect") {
       this.#absent.delete(address);
       return;
@@ -239,7 +239,7 @@ export class Electorate {
     // A member that was alive when this node stopped, and has not been seen since, may be up but unreachable.
     const isDown = (address: Address): boolean => this.#absent.get(address)?.state !== "left";
     const down = missed.filter(isDown);
-    const places = Math.max(0, this.#mostOthers + 1 - present.size - down.length);
+    const places = Math.max(0, this.#maxOthers + 1 - present.size - down.length);
     return [...down, ...missed.filter((address) => !isDown(address)).slice(0, places)];
   }
 

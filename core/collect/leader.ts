@@ -14,7 +14,7 @@ import { type RegionTally, Round } from "./round.ts";
 /** A round that takes longer than this is abandoned. */
 const roundMs = 20_000;
 /** The minimum and maximum delay before a region's request starts another round. It doubles while rounds fail. */
-const [leastPauseMs, mostPauseMs] = [10_000, 120_000];
+const [leastPauseMs, maxPauseMs] = [10_000, 120_000];
 
 /** Sends an order to these members; the leader also carries it out itself. */
 type Give = (now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]) => void;
@@ -219,7 +219,7 @@ export class Leader {
     const round = this.#round;
     if (round === null) return;
     this.end();
-    this.#pauseMs = Math.min(2 * this.#pauseMs, mostPauseMs);
+    this.#pauseMs = Math.min(2 * this.#pauseMs, maxPauseMs);
     tell(round.members.length, why, out);
     // Some member may have begun the era, so the round cannot be cancelled; the next one continues from there.
     if (round.step === "begin") return;

@@ -61,7 +61,7 @@ export class LeftBehind {
   }
 
   /** The members that can send this node a snapshot, starting with a random one. */
-  givers(): Address[] {
+  senders(): Address[] {
     const all = [...this.#ahead.keys()];
     return [...all.splice(this.#options.rng.below(all.length)), ...all];
   }

@@ -9,8 +9,8 @@ const everyMs = 1000;
  * The members that are ahead may be gone, or may need a snapshot themselves. After this long, any member that is not
  * behind is accepted: its snapshot lets the node restart and check again.
  */
-const anyGiverMs = 15_000;
-const maxGivers = 16;
+const anySenderMs = 15_000;
+const maxSenders = 16;
 
 export interface SnapshotSources {
   /** The members that are ahead, and the latest era that a snapshot may have. */
@@ -42,7 +42,8 @@ export class SnapshotRequest {
   ask(now: Now, out: Effect[]): void {
     this.#sinceMs = Math.min(this.#sinceMs, now.monoMs);
     const { peers, era } = this.#sources.ahead();
-    const all = now.monoMs - this.#sinceMs < anyGiverMs ? peers : this.#withOthers(now, peers, out);
+    const all =
+      now.monoMs - this.#sinceMs < anySenderMs ? peers : this.#withOthers(now, peers, out);
     out.push({ type: "outdated", peers: all, era });
     this.askAfter(now, everyMs, out);
   }
@@ -53,7 +54,7 @@ export class SnapshotRequest {
     const others = members
       .members()
       .filter(({ address, state }) => address !== self && state === "alive")
-      .slice(0, maxGivers)
+      .slice(0, maxSenders)
       .map(({ address }) => address)
       .filter((address) => this.#sources.isLevel(now, address, out));
     const all = [...new Set([...ahead, ...others])];

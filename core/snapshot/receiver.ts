@@ -15,7 +15,7 @@ const pauseMs = 30_000;
 const refusedForMs = 60_000;
 
 /** If the disk fails, the host drops the call's further effects and calls `failed`. */
-export type TakerEffect =
+export type ReceiverEffect =
   | TransferEffect
   /** For display. */
   | { readonly type: "progress"; readonly what: string }
@@ -35,7 +35,7 @@ interface Download {
   askedTo: number;
 }
 
-export class Taker {
+export class TransferReceiver {
   readonly #windowBytes: number;
   #download: Download | null = null;
   /** The peer that was asked for a new snapshot. */
@@ -54,15 +54,15 @@ export class Taker {
     this.#windowBytes = windowBytes;
   }
 
-  /** Call about once a second while this node needs a snapshot. @param givers candidate senders, best first */
-  want(nowMs: number, givers: readonly Address[], out: TakerEffect[]): void {
+  /** Call about once a second while this node needs a snapshot. @param senders candidate senders, best first */
+  want(nowMs: number, senders: readonly Address[], out: ReceiverEffect[]): void {
     if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
     const download = this.#download;
     if (download !== null && nowMs - this.#askedMs >= askAgainMs) {
       this.#requestWindow(nowMs, download, out);
     }
     if (nowMs - this.#heardMs < askNextMs) return;
-    const fit = givers.filter(
+    const fit = senders.filter(
       (peer) => peer !== download?.from && (this.#refusedUntilMs.get(peer) ?? -Infinity) <= nowMs,
     );
     if (fit.every((peer) => this.#tried.has(peer))) this.#tried.clear();
@@ -80,7 +80,7 @@ export class Taker {
   }
 
   /** Call only after the effects of the previous part have been carried out. */
-  heard(nowMs: number, from: Address, part: SnapshotPart, out: TakerEffect[]): void {
+  heard(nowMs: number, from: Address, part: SnapshotPart, out: ReceiverEffect[]): void {
     if (!this.expects(from)) return;
     const { id, total, bytes, digest } = part;
     if (total === 0) {
@@ -112,7 +112,13 @@ export class Taker {
   }
 
   /** This part could not be stored. */
-  failed(nowMs: number, from: Address, part: SnapshotPart, why: string, out: TakerEffect[]): void {
+  failed(
+    nowMs: number,
+    from: Address,
+    part: SnapshotPart,
+    why: string,
+    out: ReceiverEffect[],
+  ): void {
     this.#end(from, part, out);
     this.#takenFrom = null;
     this.#pausedUntilMs = nowMs + pauseMs;
@@ -122,7 +128,7 @@ export class Taker {
   }
 
   /** Rejects the completed snapshot, so that another peer is asked. */
-  refuse(nowMs: number, why: string, out: TakerEffect[]): void {
+  refuse(nowMs: number, why: string, out: ReceiverEffect[]): void {
     const from = this.#takenFrom;
     if (from === null) return;
     this.#takenFrom = null;
@@ -133,7 +139,7 @@ export class Taker {
     out.push({ type: "progress", what });
   }
 
-  #requestWindow(nowMs: number, download: Download, out: TakerEffect[]): void {
+  #requestWindow(nowMs: number, download: Download, out: ReceiverEffect[]): void {
     const { from: to, id, at } = download;
     download.askedTo = at + this.#windowBytes;
     this.#askedMs = nowMs;
@@ -141,7 +147,7 @@ export class Taker {
   }
 
   /** Lets the sender remove its copy. */
-  #end(to: Address, { id, total }: SnapshotPart, out: TakerEffect[]): void {
+  #end(to: Address, { id, total }: SnapshotPart, out: ReceiverEffect[]): void {
     out.push({ type: "send", to, message: { kind: "askSnapshot", id, from: total } });
     this.#download = this.#asked = null;
     this.#heardMs = -Infinity;

@@ -18,7 +18,7 @@ export interface Window {
   readonly length: number;
 }
 
-export type GiverEffect =
+export type SenderEffect =
   | TransferEffect
   | Window
   /** Copy the database, then call `copied`. */
@@ -27,7 +27,7 @@ export type GiverEffect =
 
 export type Copy = Pick<SnapshotPart, "id" | "total" | "digest">;
 
-export interface GiverOptions {
+export interface SenderOptions {
   /** Whether this node can send a snapshot. It then takes no part in a round of collection that is in progress. */
   readonly mayGive: () => boolean;
   readonly partBytes: number;
@@ -38,49 +38,50 @@ export interface GiverOptions {
 
 interface Snapshot extends Copy {
   /** The peers that have not received all of it yet. */
-  readonly takers: Set<Address>;
+  readonly receivers: Set<Address>;
   usedMs: number;
 }
 
-export class Giver {
-  readonly #options: GiverOptions;
+export class TransferSender {
+  readonly #options: SenderOptions;
   readonly #snapshots = new Map<number, Snapshot>();
   /** The peers waiting for the snapshot that is being made. They all get the same one. */
   readonly #waiting = new Set<Address>();
 
-  constructor(options: GiverOptions) {
+  constructor(options: SenderOptions) {
     this.#options = options;
   }
 
-  asked(nowMs: number, taker: Address, id: number, from: number, out: GiverEffect[]): void {
+  asked(nowMs: number, receiver: Address, id: number, from: number, out: SenderEffect[]): void {
     const snapshot = this.#snapshots.get(id);
-    if (snapshot !== undefined && from >= snapshot.total) this.#release(taker, out);
-    else if (!this.#options.mayGive()) out.push({ type: "send", to: taker, message: noSnapshot });
-    else if (snapshot !== undefined) this.#sendWindow(nowMs, taker, snapshot, from, out);
+    if (snapshot !== undefined && from >= snapshot.total) this.#release(receiver, out);
+    else if (!this.#options.mayGive())
+      out.push({ type: "send", to: receiver, message: noSnapshot });
+    else if (snapshot !== undefined) this.#sendWindow(nowMs, receiver, snapshot, from, out);
     else {
       const isFirst = this.#waiting.size === 0;
-      this.#waiting.add(taker);
-      out.push({ type: "send", to: taker, message: snapshotComing });
-      this.#release(taker, out);
+      this.#waiting.add(receiver);
+      out.push({ type: "send", to: receiver, message: snapshotComing });
+      this.#release(receiver, out);
       if (isFirst) this.#make(nowMs, out);
     }
   }
 
   /** @param copy the copy, or the reason why it failed */
-  copied(nowMs: number, copy: Copy | string, out: GiverEffect[]): void {
-    const takers = [...this.#waiting];
+  copied(nowMs: number, copy: Copy | string, out: SenderEffect[]): void {
+    const receivers = [...this.#waiting];
     this.#waiting.clear();
     // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began meanwhile.
     if (typeof copy === "string" || !this.#options.mayGive()) {
       const message = "could not create a snapshot of the database for a peer";
       if (typeof copy !== "string") out.push({ type: "remove", id: copy.id });
       else out.push({ type: "log", level: "warn", message, fields: { why: copy } });
-      for (const to of takers) out.push({ type: "send", to, message: noSnapshot });
+      for (const to of receivers) out.push({ type: "send", to, message: noSnapshot });
       return;
     }
-    const snapshot = { ...copy, takers: new Set(takers), usedMs: nowMs };
+    const snapshot = { ...copy, receivers: new Set(receivers), usedMs: nowMs };
     this.#snapshots.set(copy.id, snapshot);
-    for (const to of takers) {
+    for (const to of receivers) {
       const message = "sending a snapshot of this node's database to a peer";
       out.push({ type: "log", level: "info", message, fields: { to, bytes: copy.total } });
       this.#sendWindow(nowMs, to, snapshot, 0, out);
@@ -88,7 +89,7 @@ export class Giver {
   }
 
   /** @param window null if it cannot be read */
-  read({ to, id, from }: Window, window: Uint8Array | null, out: GiverEffect[]): void {
+  read({ to, id, from }: Window, window: Uint8Array | null, out: SenderEffect[]): void {
     const snapshot = this.#snapshots.get(id);
     if (window === null || snapshot === undefined) {
       this.#remove(id, out);
@@ -105,16 +106,16 @@ export class Giver {
   }
 
   /** Call about once a second. */
-  tick(nowMs: number, out: GiverEffect[]): void {
+  tick(nowMs: number, out: SenderEffect[]): void {
     for (const to of this.#waiting) out.push({ type: "send", to, message: snapshotComing });
     this.#removeIdle(nowMs, keptMs, out);
   }
 
-  close(nowMs: number, out: GiverEffect[]): void {
+  close(nowMs: number, out: SenderEffect[]): void {
     this.#removeIdle(nowMs, 0, out);
   }
 
-  #make(nowMs: number, out: GiverEffect[]): void {
+  #make(nowMs: number, out: SenderEffect[]): void {
     if (this.#snapshots.size >= maxSnapshots) this.#removeIdle(nowMs, idleMs, out);
     if (this.#snapshots.size >= maxSnapshots) {
       this.copied(nowMs, `${maxSnapshots} snapshots are already being sent`, out);
@@ -129,7 +130,7 @@ export class Giver {
     to: Address,
     snapshot: Snapshot,
     from: number,
-    out: GiverEffect[],
+    out: SenderEffect[],
   ): void {
     snapshot.usedMs = nowMs;
     const length = Math.min(this.#options.windowBytes, snapshot.total - from);
@@ -137,19 +138,19 @@ export class Giver {
   }
 
   /** This peer no longer needs the snapshot that it was receiving. */
-  #release(taker: Address, out: GiverEffect[]): void {
-    for (const { id, takers } of this.#snapshots.values()) {
-      if (takers.delete(taker) && takers.size === 0) this.#remove(id, out);
+  #release(receiver: Address, out: SenderEffect[]): void {
+    for (const { id, receivers } of this.#snapshots.values()) {
+      if (receivers.delete(receiver) && receivers.size === 0) this.#remove(id, out);
     }
   }
 
-  #removeIdle(nowMs: number, forMs: number, out: GiverEffect[]): void {
+  #removeIdle(nowMs: number, forMs: number, out: SenderEffect[]): void {
     for (const { id, usedMs } of this.#snapshots.values()) {
       if (nowMs - usedMs >= forMs) this.#remove(id, out);
     }
   }
 
-  #remove(id: number, out: GiverEffect[]): void {
+  #remove(id: number, out: SenderEffect[]): void {
     if (this.#snapshots.delete(id)) out.push({ type: "remove", id });
   }
 }

@@ -4,8 +4,8 @@
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { Giver, type GiverEffect } from "../../core/snapshot/sender.ts";
-import { Taker, type TakerEffect } from "../../core/snapshot/receiver.ts";
+import { TransferSender, type SenderEffect } from "../../core/snapshot/sender.ts";
+import { TransferReceiver, type ReceiverEffect } from "../../core/snapshot/receiver.ts";
 import { decodeHost, encodeHost } from "../../core/wire/host-messages.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import { Writer } from "../../core/wire/writer.ts";
@@ -29,8 +29,8 @@ interface Snapshot {
 interface Side {
   readonly node: SimNode;
   readonly boot: number;
-  readonly giver: Giver;
-  readonly taker: Taker;
+  readonly giver: TransferSender;
+  readonly taker: TransferReceiver;
   readonly copies: Map<number, Snapshot>;
   download: Uint8Array[];
   /** Empty while the node needs no snapshot. */
@@ -78,8 +78,8 @@ export class Transfers {
     const side: Side = {
       node,
       boot: node.boot,
-      giver: new Giver({ mayGive, partBytes, windowBytes, rng }),
-      taker: new Taker(windowBytes),
+      giver: new TransferSender({ mayGive, partBytes, windowBytes, rng }),
+      taker: new TransferReceiver(windowBytes),
       copies: new Map(),
       download: [],
       givers: [],
@@ -111,14 +111,14 @@ export class Transfers {
 
   #run(
     side: Side,
-    work: (nowMs: number, giving: GiverEffect[], taking: TakerEffect[]) => void,
+    work: (nowMs: number, giving: SenderEffect[], taking: ReceiverEffect[]) => void,
   ): void {
-    const effects: [GiverEffect[], TakerEffect[]] = [[], []];
+    const effects: [SenderEffect[], ReceiverEffect[]] = [[], []];
     work(this.#world.kernel.nowUs / 1000, ...effects);
     for (const effect of effects.flat()) this.#runEffect(side, effect);
   }
 
-  #runEffect(side: Side, effect: GiverEffect | TakerEffect): void {
+  #runEffect(side: Side, effect: SenderEffect | ReceiverEffect): void {
     switch (effect.type) {
       case "send": {
         const { to, message } = effect;

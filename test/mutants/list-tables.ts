@@ -45,8 +45,8 @@ export const tableMutants: readonly Mutant[] = [
   {
     name: "tables-order-of-actions-trusted",
     file: "runtime/store/schema/stored-objects.ts",
-    find: "plan.entangled = entangled.has(foldCase(schema.name));",
-    replace: "plan.entangled = false;",
+    find: "plan.reentrant = reentrant.has(foldCase(schema.name));",
+    replace: "plan.reentrant = false;",
     fault:
       "what foreign-key actions and BEFORE triggers did to a row is taken in the order in which SQLite tells it",
     sim,

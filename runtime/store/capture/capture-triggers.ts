@@ -67,7 +67,7 @@ export function triggersOf(plan: TablePlan): string[] {
     trigger(plan, "rekey", "rekey", rekey, keyChanged, both),
   ];
   if (plan.rowids !== null) sqls.push(rowidTrigger(plan));
-  if (plan.entangled) {
+  if (plan.reentrant) {
     for (const event of ["UPDATE", "DELETE"]) {
       const was = trigger(plan, `was_${event.toLowerCase()}`, "was", event, null, row("OLD"));
       sqls.push(was.replace(" AFTER ", " BEFORE "));

@@ -213,7 +213,7 @@ export class Capture {
 
   #install(plan: TablePlan): void {
     const kinds: CapturedKind[] = ["insert", "delete", "update", "rekey"];
-    if (plan.entangled) kinds.push("was");
+    if (plan.reentrant) kinds.push("was");
     const varargs = { varargs: true, deterministic: false };
     for (const kind of kinds) {
       const isDoubtful = ambiguityTest(plan, kind);

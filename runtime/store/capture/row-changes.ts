@@ -130,7 +130,7 @@ export function reportedRows({ streams, args }: CapturedChanges): readonly Repor
  */
 export function onlyRow({ streams, args: all }: CapturedChanges): RowChange | null {
   const { plan, kind, exact } = streams[0] as CapturedStream;
-  if (kind === "rekey" || kind === "aside" || kind === "moved" || plan.entangled) return null;
+  if (kind === "rekey" || kind === "aside" || kind === "moved" || plan.reentrant) return null;
   const args = all[0] as readonly unknown[];
   const from = keyFrom(plan, kind);
   const isRowid = plan.schema.rowidKey;
@@ -218,7 +218,7 @@ export class RowChanges {
         this.#apply(row, next);
       }
       const isBeside = row.asideWas !== null || row.movedHere;
-      if (!row.alive && !row.aliveBefore && !isBeside && !this.plan.entangled) continue;
+      if (!row.alive && !row.aliveBefore && !isBeside && !this.plan.reentrant) continue;
       batch.push(row);
       if (batch.length < size) continue;
       take(batch);

@@ -24,7 +24,7 @@ export interface Problem {
 }
 
 /** The limit on reported problems of one kind; more would add nothing. */
-const mostTold = 20;
+const maxReported = 20;
 
 /** Checks the last transactions before a shutdown. Takes milliseconds, whatever the size of the store. */
 export function checkTail(engine: Engine): Problem[] {
@@ -77,7 +77,7 @@ function checkSpans(
 function checkPages(db: Db): Problem[] {
   return quickCheck(db, 20)
     .filter((what) => !what.startsWith("***"))
-    .slice(0, mostTold)
+    .slice(0, maxReported)
     .map((what) => ({ where: "file", what }));
 }
 
@@ -307,7 +307,7 @@ function checkContents(engine: Engine, problems: Problem[]): void {
 }
 
 function report(problems: Problem[], where: string, what: string): void {
-  if (problems.filter((problem) => problem.where === where).length < mostTold) {
+  if (problems.filter((problem) => problem.where === where).length < maxReported) {
     problems.push({ where, what });
   }
 }

@@ -6,7 +6,7 @@ import { CorruptionError, findingOf, InconsistencyError } from "../file/store-er
 import type { Engine } from "../engine/engine.ts";
 
 /** The limit on messages per pass; more would add nothing. */
-const mostTold = 20;
+const maxReported = 20;
 
 type LogRow = readonly [id: number, actor: number, version: number, count: number];
 
@@ -120,6 +120,6 @@ export class Scrub {
 
   #report(what: string): void {
     this.damage++;
-    if (this.damage <= mostTold) this.#messages.push(what);
+    if (this.damage <= maxReported) this.#messages.push(what);
   }
 }

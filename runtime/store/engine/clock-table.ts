@@ -63,7 +63,7 @@ export interface ClocksAhead {
 }
 
 /** Read ahead only if the rowid range is at most this many times the number of rows wanted. */
-const mostSpread = 2;
+const maxSpread = 2;
 
 /**
  * Prefetches the clocks of the `count` rows that a transaction touched, between rowids `first` and `last`. Null if they
@@ -75,7 +75,7 @@ export function readAhead(
   { first, last, count }: { readonly first: number; readonly last: number; readonly count: number },
 ): ClocksAhead | null {
   const size = last - first + 1;
-  if (count === 0 || size > count * mostSpread || size > statements.thresholds.clocksAhead)
+  if (count === 0 || size > count * maxSpread || size > statements.thresholds.clocksAhead)
     return null;
   mark("clocks: read ahead");
   return { first, cells: readRange(statements, place, first, last) };

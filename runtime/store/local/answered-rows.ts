@@ -13,11 +13,11 @@ export interface AnsweredRows {
  * The limit for a whole transaction, roughly as JSON: other writers wait meanwhile, and the rows stay in memory until
  * the response is sent.
  */
-const mostBytes = 8 * 1024 * 1024;
+const maxBytes = 8 * 1024 * 1024;
 
 export class ResultCollector {
   /** The bytes remaining under the limit. */
-  room = mostBytes;
+  room = maxBytes;
 
   /** @param found the statement's rows, with INTEGERs as bigints. @throws OpError if they exceed the limit */
   read(statement: Statement, found: Iterable<unknown>): AnsweredRows {
@@ -51,7 +51,7 @@ function bytesOf(value: Value): number {
 function tooMuch(): OpError {
   return new OpError(
     "SQLITE_TOOBIG",
-    `a transaction can return at most ${mostBytes / 1024 / 1024} MB of rows`,
+    `a transaction can return at most ${maxBytes / 1024 / 1024} MB of rows`,
     "return fewer columns, split the transaction into several, or read the rows with a query",
   );
 }

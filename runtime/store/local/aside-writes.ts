@@ -136,14 +136,14 @@ export class AsideWrites {
       if (this.#capture.length > checked) this.#values.check(checked, "abort", { remove, left });
       return true;
     }
-    if (left.rounds < mostRounds) return false;
+    if (left.rounds < maxRounds) return false;
     const why = "OR IGNORE cannot determine which of these rows to skip";
     throw new OpError("SQLITE_CONSTRAINT", why, "change them in separate statements");
   }
 }
 
 /** How many times a statement is rerun because OR IGNORE found more rows to skip. */
-const mostRounds = 100;
+const maxRounds = 100;
 
 interface Followed {
   readonly expectTriggers: ExpectTriggers;

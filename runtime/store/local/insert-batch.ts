@@ -16,13 +16,13 @@ import { usualThresholds } from "../../process/thresholds.ts";
 import { mark } from "../../process/marks.ts";
 
 /** For wider tables the statement costs more than the call, so batching gains nothing. */
-const mostColumns = 32;
+const maxColumns = 32;
 /** Batching also gains nothing for rows with more text than this. */
-const mostUnits = 1024;
+const maxUnits = 1024;
 
 /** A preallocated parameter buffer, since a growing array is copied again and again. */
 const room: SqlValue[] = Array.from(
-  { length: usualThresholds.insertRows * mostColumns },
+  { length: usualThresholds.insertRows * maxColumns },
   () => null,
 );
 
@@ -185,7 +185,7 @@ function canDefer({ rules, keyNames }: TablePlan, row: readonly SqlValue[]): boo
     else if (value === null && rules.dataColumns[i - keyNames.length]?.notNull === true)
       return false;
   }
-  return units <= mostUnits;
+  return units <= maxUnits;
 }
 
 /**
@@ -194,7 +194,7 @@ function canDefer({ rules, keyNames }: TablePlan, row: readonly SqlValue[]): boo
  */
 export function mayBatch(db: Db, { schema, uniques }: TablePlan): boolean {
   if (!schema.rowidKey || schema.constraints.length > 0 || uniques.length > 0) return false;
-  if (schema.columns.length > mostColumns) return false;
+  if (schema.columns.length > maxColumns) return false;
   const columns = new Set(schema.columns.map(({ name }) => foldCase(name)));
   const indexed = db
     .prepare(

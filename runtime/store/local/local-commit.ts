@@ -136,7 +136,7 @@ function clocksOf(
   rows: readonly RowChange[],
   ahead: ClocksAhead | null = null,
 ): readonly (ClockCell | null)[] {
-  const isNew = !plan.entangled && insertsAreNew(engine, plan);
+  const isNew = !plan.reentrant && insertsAreNew(engine, plan);
   if (isNew && rows.every((row) => !row.aliveBefore)) return noCells;
   const rowids = plan.rowids === null ? null : rows.map((row) => row.rowidBefore);
   const cells = readClocks(

@@ -14,9 +14,9 @@ export function placeRows(
 ): void {
   const { plan, aside, asideCount } = rows;
   const none = aside === null || (asideCount === 0 && !touched.some((row) => row.movedHere));
-  if (none && !plan.entangled) return;
+  if (none && !plan.reentrant) return;
   const wasAlive = cells.map((cell) => causalLengthOf(cell ?? null) % 2 === 1);
-  const now = plan.entangled ? rows.table.read(touched.map(({ key }) => key)) : null;
+  const now = plan.reentrant ? rows.table.read(touched.map(({ key }) => key)) : null;
   touched.forEach((row, i) => {
     const alive = wasAlive[i] ?? false;
     let beside: Value[] | null | undefined;

@@ -98,10 +98,10 @@ export class PackIndex {
   #heads: PackEntry[] = [];
   #bytes = 0;
   #now = 0;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
 
   constructor(most: number) {
-    this.#mostBytes = most;
+    this.#maxBytes = most;
   }
 
   /** The head of the pack that spans log row `id`. */
@@ -119,7 +119,7 @@ export class PackIndex {
     assert(this.#heads[at - 1]?.first !== head.first, "a pack's head is cached once");
     this.#heads.splice(at, 0, head);
     this.#bytes += head.bytes;
-    if (this.#bytes > this.#mostBytes) this.#dropHalf();
+    if (this.#bytes > this.#maxBytes) this.#dropHalf();
   }
 
   /** Evicts the head of a pack that has changed. */
@@ -142,7 +142,7 @@ export class PackIndex {
     let bytes = 0;
     const kept = byAge.filter((head, i) => {
       bytes += head.bytes;
-      return i === 0 || bytes <= this.#mostBytes / 2;
+      return i === 0 || bytes <= this.#maxBytes / 2;
     });
     this.#heads = kept.sort((a, b) => a.first - b.first);
     this.#bytes = kept.reduce((sum, head) => sum + head.bytes, 0);

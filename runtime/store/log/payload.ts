@@ -98,8 +98,8 @@ function isIntact(sum: number, bytes: Uint8Array, head: ChunkHead | null): boole
 /** The size of a head: seven numbers. */
 const headSize = 7 * 8;
 /** Payloads up to this size are copied in front of their heads, so that one `crc32` call covers both. */
-const mostCopied = 200;
-const copied = new Uint8Array(mostCopied + headSize);
+const maxCopied = 200;
+const copied = new Uint8Array(maxCopied + headSize);
 const copiedView = new DataView(copied.buffer);
 /** Prefixes of `copied`, by length. */
 const beginnings = Array.from({ length: copied.length + 1 }, (_, n) => copied.subarray(0, n));
@@ -107,7 +107,7 @@ const beginnings = Array.from({ length: copied.length + 1 }, (_, n) => copied.su
 function crcOf(head: ChunkHead | null, bytes: Uint8Array, how: number): number {
   if (head === null) return crc32(Uint8Array.of(how), crc32(bytes));
   const { author, version, index, count, ms, counter, seal } = head;
-  const isCopied = bytes.length <= mostCopied;
+  const isCopied = bytes.length <= maxCopied;
   const at = isCopied ? bytes.length : 0;
   putNumber(at, how);
   putNumber(at + 8, author);

@@ -11,7 +11,7 @@ import type { StatementCache } from "../file/db.ts";
 const idsPerBlock = 256;
 
 /** The change buffer's capacity between folds; a large transaction grows it temporarily. */
-const mostKept = 16_384;
+const maxKept = 16_384;
 
 /** A scratch buffer for the codes of the current block. */
 const atHand = new Float64Array(idsPerBlock);
@@ -22,8 +22,8 @@ const widths = [1, 2, 4] as const;
 export class RefCounts {
   readonly #statements: StatementCache;
   /** Pending changes to existing counts: parallel arrays of log ids and deltas, in arrival order. */
-  #changedIds: Float64Array = new Float64Array(mostKept);
-  #changedPieces: Float64Array = new Float64Array(mostKept);
+  #changedIds: Float64Array = new Float64Array(maxKept);
+  #changedPieces: Float64Array = new Float64Array(maxKept);
   #changes = 0;
   /** The block being updated (−1: none), and its codes. */
   #block = -1;
@@ -61,9 +61,9 @@ export class RefCounts {
   clear(): void {
     this.#changes = 0;
     this.#block = -1;
-    if (this.#changedIds.length > mostKept) {
-      this.#changedIds = new Float64Array(mostKept);
-      this.#changedPieces = new Float64Array(mostKept);
+    if (this.#changedIds.length > maxKept) {
+      this.#changedIds = new Float64Array(maxKept);
+      this.#changedPieces = new Float64Array(maxKept);
     }
     this.#bornIds = [];
     this.#bornPieces = [];

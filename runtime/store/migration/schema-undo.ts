@@ -34,8 +34,8 @@ import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
 import {
   forgetDeleted,
   lifeColumn,
-  noteLives,
-  restartLives,
+  saveCausalLengths,
+  resetCausalLengths,
   type Saved,
   savedRows,
 } from "./undo-row-identity.ts";
@@ -149,7 +149,7 @@ export class UndoRecords {
         this.#db.exec(`INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${quoteName(from)}`);
       }
       const plan = this.#engine.byId.get(rowsIn ?? "");
-      if (plan !== undefined) noteLives(this.#engine, { copy, keys, plan });
+      if (plan !== undefined) saveCausalLengths(this.#engine, { copy, keys, plan });
     });
     const shrunk = shrunkLocalTables(before, next);
     if (isShared && lost.length + shrunk.length === 0) return;
@@ -315,7 +315,7 @@ export class UndoRecords {
   beforeDrop(tables: ReadonlySet<string>): void {
     for (const saved of this.#savedColumns()) {
       if (!tables.has(saved.plan.id)) continue;
-      this.#engine.inTransaction(() => restartLives(this.#engine, saved));
+      this.#engine.inTransaction(() => resetCausalLengths(this.#engine, saved));
     }
   }
 

@@ -99,7 +99,7 @@ export class TableChanges {
     engine.begin();
     try {
       engine.fold();
-      const looks = engine.changes.looks();
+      const shapes = engine.changes.shapes();
       const changed = change();
       if (changed) this.adoptPlans();
       if (changed) engine.reload();
@@ -107,7 +107,7 @@ export class TableChanges {
       if (hasRegion && !engine.region.isKept) engine.region.keep();
       settleAll(engine);
       if (changed) fill?.();
-      if (changed) engine.changes.reshaped(looks);
+      if (changed) engine.changes.reshaped(shapes);
       engine.commit(true);
       return changed;
     } catch (error) {

@@ -50,15 +50,15 @@ export function* savedRows(
 }
 
 /** Records the current causal lengths. Call inside a transaction, like all functions below. */
-export function noteLives(engine: Engine, saved: Saved): void {
+export function saveCausalLengths(engine: Engine, saved: Saved): void {
   const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
-  for (const { rowid, life } of otherLives(engine, saved)) set.run(life, rowid);
+  for (const { rowid, life } of changedRows(engine, saved)) set.run(life, rowid);
 }
 
 /** Call before the table is dropped. If an undo brings its rows back, each starts at causal length 1 again. */
-export function restartLives(engine: Engine, saved: Saved): void {
+export function resetCausalLengths(engine: Engine, saved: Saved): void {
   const remove = engine.db.prepare(`DELETE FROM ${saved.copy} WHERE _rowid_ = ?`);
-  for (const { rowid } of otherLives(engine, saved)) remove.run(rowid);
+  for (const { rowid } of changedRows(engine, saved)) remove.run(rowid);
   engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
 }
 
@@ -75,7 +75,7 @@ export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void
 }
 
 /** The saved rows whose causal length no longer matches the table's. */
-function* otherLives(
+function* changedRows(
   engine: Engine,
   { copy, keys, plan }: Saved,
 ): Generator<{ readonly rowid: bigint; readonly life: number }> {

@@ -38,7 +38,7 @@ import {
 } from "../sql/schema-source.ts";
 import {
   hasAside,
-  leaveEntangledRowids,
+  leaveReentrantRowids,
   leaveRowids,
   makeConflictsView,
   MovingRows,
@@ -307,7 +307,7 @@ class Applying {
       const uniques = uniqueIndexesOf(db, schema);
       if (uniques.length > 0 || hasAside(db, schema)) keepAside(db, schema, uniques, statements);
     }
-    leaveEntangledRowids(this.#engine, schemas);
+    leaveReentrantRowids(this.#engine, schemas);
     makeConflictsView(db, schemas);
   }
 

@@ -11,7 +11,7 @@ import { brokenQueries, conflictsView, localForeignKeys } from "./constraints.ts
 import { conflictColumns } from "../sql/conflict-columns.ts";
 import type { Db } from "../file/db.ts";
 import type { Engine } from "../engine/engine.ts";
-import { entangledTables } from "../tables/reentrant-tables.ts";
+import { reentrantTables } from "../tables/reentrant-tables.ts";
 import { reasonTableSql } from "../tables/reasons.ts";
 import { rivalTableSql } from "../tables/rivals.ts";
 import { hasRowids, isTable, leaveRowidsSql, rowidClockNameOf } from "../tables/rowid-clocks.ts";
@@ -92,10 +92,10 @@ export function leaveRowids(engine: Engine, schema: TableSchema): void {
  * Moves clocks from rowids to keys in tables where a row may change again during its own change.
  * @returns whether there was anything to do.
  */
-export function leaveEntangledRowids(engine: Engine, schemas: readonly TableSchema[]): boolean {
-  const entangled = entangledTables(engine.db);
+export function leaveReentrantRowids(engine: Engine, schemas: readonly TableSchema[]): boolean {
+  const reentrant = reentrantTables(engine.db);
   const leaving = schemas.filter((schema) => {
-    return entangled.has(foldCase(schema.name)) && hasRowids(engine.db, schema);
+    return reentrant.has(foldCase(schema.name)) && hasRowids(engine.db, schema);
   });
   for (const schema of leaving) leaveRowids(engine, schema);
   return leaving.length > 0;
@@ -130,7 +130,7 @@ export function upgradeInternalObjects(engine: Engine): boolean {
   const statements = tableStatements(db);
   const old = schemas.filter(({ name }) => isOldAside(statements.get(asideNameOf(name))));
   for (const schema of old) keepAside(db, schema, uniqueIndexesOf(db, schema), statements);
-  return leaveEntangledRowids(engine, schemas) || old.length > 0;
+  return leaveReentrantRowids(engine, schemas) || old.length > 0;
 }
 
 export function makeConflictsView(db: Db, schemas: readonly TableSchema[]): void {

@@ -279,13 +279,15 @@ function rivalSql(schema: TableSchema, { columns, collations }: UniqueIndex): st
 }
 
 /** SQLite allows at most 500 terms in a compound SELECT. */
-const mostTogether = 250;
+const maxCompoundTerms = 250;
 
 function union(selects: readonly string[]): string {
-  if (selects.length <= mostTogether) return selects.join(" UNION ALL ");
+  if (selects.length <= maxCompoundTerms) return selects.join(" UNION ALL ");
   const parts: string[] = [];
-  for (let from = 0; from < selects.length; from += mostTogether) {
-    parts.push(`SELECT * FROM (${selects.slice(from, from + mostTogether).join(" UNION ALL ")})`);
+  for (let from = 0; from < selects.length; from += maxCompoundTerms) {
+    parts.push(
+      `SELECT * FROM (${selects.slice(from, from + maxCompoundTerms).join(" UNION ALL ")})`,
+    );
   }
   return union(parts);
 }

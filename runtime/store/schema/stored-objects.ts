@@ -7,7 +7,7 @@ import type { Db } from "../file/db.ts";
 import { checkExpressions } from "../sql/check-expressions.ts";
 import { isWord } from "../sql/quoting.ts";
 import { conflictClause, type ObjectKind } from "../sql/schema-source.ts";
-import { entangledTables } from "../tables/reentrant-tables.ts";
+import { reentrantTables } from "../tables/reentrant-tables.ts";
 import { indexTriggersOf } from "../tables/index-keeping.ts";
 import { hasRowids } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type ColumnBirths, TablePlan } from "../tables/table-plan.ts";
@@ -31,7 +31,7 @@ export interface StoredObject {
  *   plan.
  */
 export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TablePlan[] {
-  const entangled = entangledTables(db);
+  const reentrant = reentrantTables(db);
   const indexTriggers = indexTriggersOf(db);
   const asides = tableStatements(db);
   return storedObjects(db)
@@ -53,11 +53,18 @@ export function loadPlans(db: Db, known: ReadonlyMap<string, TablePlan>): TableP
         hasRowids(db, schema),
         checkExpressions(stored.sql).flatMap(({ sql, mayFail }) => (mayFail ? [sql] : [])),
       );
-      plan.entangled = entangled.has(foldCase(schema.name));
+      plan.reentrant = reentrant.has(foldCase(schema.name));
       plan.indexTriggers = indexTriggers.get(foldCase(schema.name)) ?? [];
       const aside = asides.get(asideNameOf(schema.name)) ?? null;
-      const { uniques, rowids, entangled: tangled, indexTriggers: tells } = plan;
-      plan.madeFrom = JSON.stringify([stored, uniques, aside, rowids !== null, tangled, tells]);
+      const { uniques, rowids } = plan;
+      plan.madeFrom = JSON.stringify([
+        stored,
+        uniques,
+        aside,
+        rowids !== null,
+        plan.reentrant,
+        plan.indexTriggers,
+      ]);
       const before = known.get(schema.name);
       return before?.madeFrom === plan.madeFrom ? before : plan;
     });

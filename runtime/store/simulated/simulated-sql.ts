@@ -12,7 +12,7 @@ export type QueryOutcome =
   | (AnsweredRows & { readonly type: "rows" })
   | Extract<CommitOutcome, { type: "failed" }>;
 
-const mostPrepared = 256;
+const maxPrepared = 256;
 
 export class SimulatedQueries {
   readonly #db: Db;
@@ -48,7 +48,7 @@ export class SimulatedQueries {
     checkRead(sql);
     const statement = this.#db.prepare(sql) as Statement;
     if (!statement.readonly) throw notReadonly();
-    if (this.#prepared.size >= mostPrepared) this.#prepared.clear();
+    if (this.#prepared.size >= maxPrepared) this.#prepared.clear();
     this.#prepared.set(sql, statement.raw().safeIntegers());
     return statement;
   }

@@ -10,7 +10,7 @@ import type { RowKey } from "../clocks/clock-index.ts";
 import type { Db } from "../file/db.ts";
 import { quoteName, quoteText } from "../sql/quoting.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
-import { reshapedTables, type TableLooks, tableLooks } from "./tables-to-recheck.ts";
+import { reshapedTables, type TableShapes, tableShapes } from "./tables-to-recheck.ts";
 import type { TablePlan } from "./table-plan.ts";
 import { mark } from "../../process/marks.ts";
 
@@ -162,14 +162,14 @@ export class ChangeFeed {
   }
 
   /** Call before a schema change, and pass the result to `reshaped`. */
-  looks(): TableLooks | null {
-    return this.isOn ? tableLooks(this.#db) : null;
+  shapes(): TableShapes | null {
+    return this.isOn ? tableShapes(this.#db) : null;
   }
 
   /** Call just before a schema change is committed. Reports as a whole the tables that it renamed, dropped or remade. */
-  reshaped(before: TableLooks | null): void {
+  reshaped(before: TableShapes | null): void {
     if (before === null) return;
-    for (const table of reshapedTables(before, tableLooks(this.#db))) {
+    for (const table of reshapedTables(before, tableShapes(this.#db))) {
       this.addTable(table);
       // Its rows cannot be looked up, since the table's previous form no longer exists.
       this.#exact.drop(table);

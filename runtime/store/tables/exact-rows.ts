@@ -30,11 +30,11 @@ export class ExactRows {
   /** A lookup by key for each table. */
   #lookups = new Map<string, { readonly before: Statement; readonly now: Statement }>();
   #keys = new Map<string, readonly string[]>();
-  readonly #mostAtOnce: number;
+  readonly #maxAtOnce: number;
 
-  /** @param mostAtOnce rows per change, so that handling one never takes long */
-  constructor(db: Db, mostAtOnce: number) {
-    this.#mostAtOnce = mostAtOnce;
+  /** @param maxAtOnce rows per change, so that handling one never takes long */
+  constructor(db: Db, maxAtOnce: number) {
+    this.#maxAtOnce = maxAtOnce;
     this.#db = db;
     db.function("patina_changed_row", { varargs: true, safeIntegers: true }, (table, ...key) => {
       this.add(table as string, key.map(fromSqlExact));
@@ -97,7 +97,7 @@ export class ExactRows {
         const isNow = isThere(now, key);
         // Inserted and deleted in the same transaction.
         if (!wasThere && !isNow) continue;
-        if (keys.length === this.#mostAtOnce) {
+        if (keys.length === this.#maxAtOnce) {
           changes.push({ table, keys, fates });
           [keys, fates] = [[], []];
         }

@@ -17,7 +17,7 @@ import type { TablePlan } from "./table-plan.ts";
 
 /** Generated keys are above those that users choose by hand, and small enough for JavaScript numbers and our clocks. */
 const leastKey = 2 ** 48;
-const mostKey = maxRangeKey;
+const maxKey = maxRangeKey;
 /** A table's first key falls in a range of this size. That leaves enough keys above it for 200,000 opens. */
 const firstRoom = 2 ** 51;
 const nextRoom = 2 ** 34;
@@ -116,7 +116,7 @@ export class KeyRuns {
     // A statement that takes over 65,536 keys may reach existing rows, and the table cannot be queried while it runs.
     if (run.next >= run.end) {
       run.next = this.#skipAhead(run.plan, run.end);
-      run.end = mostKey;
+      run.end = maxKey;
     }
     return run.next++;
   }
@@ -129,7 +129,7 @@ export class KeyRuns {
 
   #skipAhead(plan: TablePlan, from: number): number {
     const next = from + 1 + this.#random(plan, from, nextRoom);
-    if (next < mostKey - leastFree) return next;
+    if (next < maxKey - leastFree) return next;
     return leastKey + this.#random(plan, next, firstRoom);
   }
 
@@ -144,6 +144,6 @@ export class KeyRuns {
       return `SELECT ${plan.keyNames[0]} FROM ${plan.table} WHERE ${plan.keyNames[0]} >= ? ORDER BY 1 LIMIT 1`;
     });
     const taken = this.#statements.pluck(sql).get(next) as number | undefined;
-    return Math.min(taken ?? mostKey, mostKey);
+    return Math.min(taken ?? maxKey, maxKey);
   }
 }

@@ -12,7 +12,7 @@ import type { Db } from "../file/db.ts";
 type Effects = Map<string, Set<string>>;
 
 /** The folded names of the reentrant tables. */
-export function entangledTables(db: Db): ReadonlySet<string> {
+export function reentrantTables(db: Db): ReadonlySet<string> {
   const within: Effects = new Map();
   const all: Effects = new Map();
   const add = (effects: Effects, from: string, to: string) => {
@@ -30,9 +30,9 @@ export function entangledTables(db: Db): ReadonlySet<string> {
       add(all, table, name);
     }
   }
-  const entangled = new Set<string>();
-  for (const [table, effects] of within) if (reaches(all, effects, table)) entangled.add(table);
-  return entangled;
+  const reentrant = new Set<string>();
+  for (const [table, effects] of within) if (reaches(all, effects, table)) reentrant.add(table);
+  return reentrant;
 }
 
 /**

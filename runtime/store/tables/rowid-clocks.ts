@@ -22,12 +22,12 @@ export const rowidNames = ["rowid", "_rowid_", "oid"];
 export const rowidName = "_rowid_";
 
 /** Larger rowids are not safe as JavaScript numbers; the clocks of such rows are stored by key. */
-const mostRowid = 2 ** 52;
+const maxRowid = 2 ** 52;
 
 /** Converts a rowid returned by SQLite; 0 if no clock can be stored under it. */
 export function rowidOf(told: unknown): number {
   const rowid = Number(told);
-  return rowid >= 1 && rowid <= mostRowid ? rowid : 0;
+  return rowid >= 1 && rowid <= maxRowid ? rowid : 0;
 }
 
 export class RowidPlace implements ClockTable {

@@ -32,7 +32,7 @@ export interface ColumnBirth {
 export type ColumnBirths = ReadonlyMap<string, ColumnBirth>;
 
 /** A clock takes about 10 bytes, so rows this close together share their pages. */
-const mostGap = 8;
+const maxGap = 8;
 
 export class TablePlan implements ClockShape, ClockTable {
   /** The table's number in `patina_object`. */
@@ -74,7 +74,7 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly checks: readonly string[];
   readonly byInteger: boolean;
   /** A row may be changed while it is being changed; see `reentrant-tables.ts`. */
-  entangled = false;
+  reentrant = false;
   /** Everything the plan was built from; equal for equal plans. */
   madeFrom = "";
   /** Triggers that feed its rows to virtual tables; see `index-keeping.ts`. */
@@ -175,7 +175,7 @@ export class TablePlan implements ClockShape, ClockTable {
   /** Whether `count` rows with keys from `first` to `last` are many and close enough to fill pages of their own. */
   isDense(first: RowKey, last: RowKey, count: number, { denseRows }: Thresholds): boolean {
     if (count < denseRows || typeof first !== "number" || typeof last !== "number") return false;
-    return last - first <= count * mostGap;
+    return last - first <= count * maxGap;
   }
 
   /** A key as parameters. */

@@ -1,7 +1,7 @@
 /** Runs the taker of snapshots, which downloads into a file beside the database. */
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../../core/base/ids.ts";
-import { Taker, type TakerEffect } from "../../../../core/snapshot/receiver.ts";
+import { TransferReceiver, type ReceiverEffect } from "../../../../core/snapshot/receiver.ts";
 import type { SnapshotPart } from "../../../../core/snapshot/transfer.ts";
 import { mark } from "../../../process/marks.ts";
 import { requireFreeSpace } from "../../../store/file/disk-space.ts";
@@ -17,7 +17,7 @@ export interface TakerHost extends TransferHost {
 export class SnapshotTaker {
   readonly #host: TakerHost;
   readonly #partial: string;
-  readonly #taker = new Taker(windowBytes);
+  readonly #taker = new TransferReceiver(windowBytes);
   /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
   #writing = Promise.resolve();
 
@@ -47,9 +47,9 @@ export class SnapshotTaker {
     void this.#run((nowMs, out) => this.#taker.refuse(nowMs, why, out));
   }
 
-  async #run(work: (nowMs: number, out: TakerEffect[]) => void): Promise<void> {
+  async #run(work: (nowMs: number, out: ReceiverEffect[]) => void): Promise<void> {
     const [host, partial] = [this.#host, this.#partial];
-    const effects: TakerEffect[] = [];
+    const effects: ReceiverEffect[] = [];
     work(host.nowMs(), effects);
     for (const effect of effects) {
       if (effect.type === "begin") {

@@ -3,8 +3,8 @@ import { open, rm, stat } from "node:fs/promises";
 import type { Address } from "../../../../core/base/ids.ts";
 import {
   type Copy,
-  Giver,
-  type GiverEffect,
+  TransferSender,
+  type SenderEffect,
   type Window,
 } from "../../../../core/snapshot/sender.ts";
 import { SystemRng } from "../../../process/random.ts";
@@ -20,11 +20,11 @@ export interface GiverHost extends TransferHost {
 
 export class SnapshotGiver {
   readonly #host: GiverHost;
-  readonly #giver: Giver;
+  readonly #giver: TransferSender;
 
   constructor(host: GiverHost) {
     this.#host = host;
-    this.#giver = new Giver({
+    this.#giver = new TransferSender({
       mayGive: host.mayGive,
       partBytes,
       windowBytes,
@@ -45,8 +45,8 @@ export class SnapshotGiver {
     return this.#run((nowMs, out) => this.#giver.close(nowMs, out));
   }
 
-  async #run(work: (nowMs: number, out: GiverEffect[]) => void): Promise<void> {
-    const effects: GiverEffect[] = [];
+  async #run(work: (nowMs: number, out: SenderEffect[]) => void): Promise<void> {
+    const effects: SenderEffect[] = [];
     work(this.#host.nowMs(), effects);
     for (const effect of effects) {
       if (effect.type === "copy") {

@@ -101,7 +101,7 @@ describe("the edge", () => {
     bytes.set(ping());
     expect(decodeMessage(bytes, table, 1200)).toEqual({
       type: "rejected",
-      why: "longer than 1200 bytes",
+      why: "message is longer than 1200 bytes",
     });
     expect(decodeMessage(bytes.subarray(0, 1200), table, 1200).type).toBe("message");
   });
