@@ -50,7 +50,7 @@ test("a node keeps backups in a folder by itself, and a new one begins with the 
   expect(restored.stderr).toMatch(/made .* UTC by n0, of cluster 7 .*\n +kv +3,000 +rows/);
   expect(printedJson(restored)).toMatchObject({ path, node: "n0", rows: { kv: rows } });
   const again = await patina(["restore", folder, "--set", `db.path=${path}`], { cwd: folder });
-  expect([again.status, again.stderr]).toEqual([1, expect.stringContaining("exists already")]);
+  expect([again.status, again.stderr]).toEqual([1, expect.stringContaining("already exists")]);
 
   const config = settingsOf(cluster, 0);
   const place = ["-c", config, "--set", `db.path=${join(cluster.dir, "other.db")}`];

@@ -148,7 +148,7 @@ test("CT11, TR02: a disk that fails midway is reported, and tried again", async 
   mkdirSync(partial);
   await world.run(5);
   expect(world).toMatchObject({ takenFrom: null, files: ["self.snapshot-partial"] });
-  expect(world.progress).toMatch(/cannot be stored.*EISDIR/);
+  expect(world.progress).toMatch(/could not store.*EISDIR/);
   rmSync(partial, { recursive: true });
   await world.run(30);
   expect(world).toMatchObject({ takenFrom: near, isWhole: true });

@@ -98,7 +98,7 @@ describe("keys that an INSERT leaves out", () => {
 
   test("CR18: AUTOINCREMENT is refused, and the schema works without it", () => {
     const refused = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, a)";
-    expect(() => open("a", [refused])).toThrow(/leave it out/);
+    expect(() => open("a", [refused])).toThrow(/remove it/);
     const a = open("a", [refused.replace(" AUTOINCREMENT", "")]);
     sql(a, "INSERT INTO t (a) VALUES (1)");
     expect(rows(a, "t")).toHaveLength(1);

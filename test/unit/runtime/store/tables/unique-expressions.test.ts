@@ -175,9 +175,9 @@ describe("UNIQUE on expressions and on some rows", () => {
 
   test.each([
     ["lower(emial))", /no such column: emial$/],
-    ["random())", /non-deterministic .* ask for it in the query$/],
+    ["random())", /non-deterministic .* move this one to the query$/],
     ["(SELECT 1))", /subqueries prohibited .* store the value in a column/],
-    ["email) WHERE note > date('now', '-1 day')", /use of date\(\) in an index: .* in the query$/],
+    ["email) WHERE note > date('now', '-1 day')", /use of date\(\) in an index: .* to the query$/],
     ["email) WHERE note > unixepoch()", /use of unixepoch\(\) in an index: /],
   ])("CR18: an index over (%s is refused where it stands, before any row comes", (rest, why) => {
     const index = `CREATE UNIQUE INDEX i ON users (${rest}`;
