@@ -138,7 +138,7 @@ export function describeDifference(difference: SchemaDifference): string {
   const { table, column, what, here, there } = difference;
   const place = column === null ? table : `${table}.${column}`;
   if (here === "declared" || there === "declared") {
-    return `${place}: ${what} ${here === null ? "there" : "here"} alone`;
+    return `${place}: ${what} only ${here === null ? "there" : "here"}`;
   }
   return `${place}: ${what} ${here ?? "none"} here, ${there ?? "none"} there`;
 }

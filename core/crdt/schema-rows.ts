@@ -105,10 +105,11 @@ export function schemaFromRows(rows: readonly SchemaRow[]): ClusterSchema {
       const isTable = kind === "table" || kind === "local";
       const name = isTable ? freeName(taken, row.name) : row.name;
       if (taken.has(foldCase(name))) {
-        left.push(`${what}: its name is taken; give it another`);
+        left.push(`${what}: its name is already in use; rename it`);
         continue;
       }
-      if (name !== row.name) left.push(`${what}: its name is taken, so it is called ${name}`);
+      if (name !== row.name)
+        left.push(`${what}: its name is already in use, so it was renamed to ${name}`);
       const table = { ...row, name };
       const sql = isTable
         ? tableSql(table, owned.get(row.id) ?? [], left)
@@ -181,7 +182,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
     const name = freeName(names, column.name);
     if (name !== column.name) {
       const what = `column ${column.name} of ${table.name}`;
-      left.push(`${what}: its name is taken, so it is called ${name}`);
+      left.push(`${what}: its name is already in use, so it was renamed to ${name}`);
     }
     names.add(foldCase(name));
     return { ...column, name };

@@ -86,10 +86,10 @@ test("nodes with different schema files name table and column in log, status and
   const timeout = 30_000;
   await expect
     .poll(() => told(nodes[0]), { timeout })
-    .toEqual([["n1: kv.owner: column there alone"], "1"]);
+    .toEqual([["n1: kv.owner: column only there"], "1"]);
   await expect
     .poll(() => told(nodes[1]), { timeout })
-    .toEqual([["n0: kv.owner: column here alone"], "1"]);
+    .toEqual([["n0: kv.owner: column only here"], "1"]);
   const schemaLines = (i: number): string[] => {
     return (
       cluster.log(i).match(/(?:INFO|WARN|ERROR) .*?nodes have .*?schemas?\b(?: again)?/g) ?? []

@@ -20,9 +20,9 @@ test.each([
   ["a default", base.replace("'x'", "'it''s'"), ["! t.a: default 'x' here, 'it''s' there"]],
   ["a real default", base.replace("'x'", "0.5"), ["! t.a: default 'x' here, '0.5' there"]],
   ["no default", base.replace(" DEFAULT 'x'", ""), ["! t.a: default 'x' here, none there"]],
-  ["NOT NULL", base.replace("NOT NULL ", ""), ["t.n: NOT NULL here alone"]],
-  ["a column", base.replace(", n", ", m TEXT, n"), ["t.m: column there alone"]],
-  ["STRICT", `${base} STRICT`, ["! t: STRICT there alone"]],
+  ["NOT NULL", base.replace("NOT NULL ", ""), ["t.n: NOT NULL only here"]],
+  ["a column", base.replace(", n", ", m TEXT, n"), ["t.m: column only there"]],
+  ["STRICT", `${base} STRICT`, ["! t: STRICT only there"]],
   [
     "a constraint",
     base.replace(/\)$/, ", CHECK (n > 1))"),
@@ -36,7 +36,7 @@ test.each([
   [
     "a column with a constraint",
     base.replace(/\)$/, ", m TEXT REFERENCES t)"),
-    ["t.m: column there alone", "t: constraint none here, m REFERENCES t there"],
+    ["t.m: column only there", "t: constraint none here, m REFERENCES t there"],
   ],
   [
     "a generated column",
@@ -46,7 +46,7 @@ test.each([
   [
     "a table",
     "CREATE TABLE u (k TEXT NOT NULL PRIMARY KEY)",
-    ["t: table here alone", "u: table there alone"],
+    ["t: table only here", "u: table only there"],
   ],
   [
     "a key",

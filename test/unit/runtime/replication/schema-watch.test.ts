@@ -87,8 +87,8 @@ describe("different schemas", () => {
     }
     await cluster.run(60);
     expect(cluster.logged).toEqual([
-      "info N0 t.city: column there alone",
-      expect.stringMatching(/^info N15,.* t\.city: column here alone$/),
+      "info N0 t.city: column only there",
+      expect.stringMatching(/^info N15,.* t\.city: column only here$/),
       "info nodes have the same schema again",
     ]);
     expect(cluster.watch.lines).toEqual([]);
@@ -103,9 +103,9 @@ describe("different schemas", () => {
     expect(cluster.logged).toEqual([]);
     cluster.set("n2", grown);
     await cluster.run(590);
-    expect(cluster.logged).toEqual(["info N2 t.city: column there alone"]);
+    expect(cluster.logged).toEqual(["info N2 t.city: column only there"]);
     await cluster.run(3600);
-    expect(cluster.logged.slice(1)).toEqual(["warn N2 t.city: column there alone"]);
+    expect(cluster.logged.slice(1)).toEqual(["warn N2 t.city: column only there"]);
   });
 
   test("nodes that differ as they meet were given different files, unless this one has just got others", async () => {
@@ -115,7 +115,7 @@ describe("different schemas", () => {
       if (grew) cluster.watch.ownChanged(0);
       cluster.set("n2", grown);
       await cluster.run(10);
-      expect(cluster.logged).toEqual([`${grew ? "info" : "warn"} N2 t.city: column there alone`]);
+      expect(cluster.logged).toEqual([`${grew ? "info" : "warn"} N2 t.city: column only there`]);
     }
   });
 

@@ -114,7 +114,9 @@ describe("a look through the log", () => {
     const holed = open();
     passed(holed);
     expect(holed.info().scrubDamage).toBe(1);
-    expect(holed.maintenance.takeDamage()).toEqual([expect.stringMatching(/^log row \d+ is missing/)]);
+    expect(holed.maintenance.takeDamage()).toEqual([
+      expect.stringMatching(/^log row \d+ is missing/),
+    ]);
     expect(holed.maintenance.takeDamage()).toEqual([]);
     holed.sqlite.close();
   });

@@ -113,7 +113,7 @@ describe("the cluster's schema", () => {
     b.receive(t0, one, []);
     for (const store of [a, b]) {
       expect(store.tables.map(({ name }) => name)).toEqual(["kv", "one"]);
-      expect(store.cluster.left).toEqual(["view one: its name is taken; give it another"]);
+      expect(store.cluster.left).toEqual(["view one: its name is already in use; rename it"]);
     }
     // It is there as soon as it can be.
     b.receive(
