@@ -23,7 +23,7 @@ const formatAlone = /\bstrftime\s*\(\s*(?:'[^']*'|[^',()]+)\s*\)/i;
 
 /**
  * Returns the function that makes the query non-deterministic; null if there is none.
- * @param texts of the query and of the views that it may use.
+ * @param texts the SQL of the query and of the views that it may use.
  */
 export function findNondeterminism(
   program: Program,

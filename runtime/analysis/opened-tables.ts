@@ -158,7 +158,7 @@ export function withoutExplain(sql: string): string {
   return sql.slice(Math.max(start, 0));
 }
 
-/** The folded names that stand where a table can be read, which includes some columns. Targets of writes do not. */
+/** The folded names in positions where a table can be read. This includes some columns, but no targets of writes. */
 function sourceNames(sql: string): ReadonlySet<string> {
   const names = new Set<string>();
   let [last, isSource] = ["", false];

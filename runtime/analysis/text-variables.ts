@@ -1,7 +1,7 @@
 /**
- * Which variables of a statement meet TEXT: they go into a column of that type, are compared with text, or are handed to
- * a text function or a full-text search. Read from the program that SQLite makes of the statement
- * (sqlite.org/opcode.html): a register that holds a variable is given the affinity of its column there.
+ * Finds the variables of a statement that are used as TEXT: stored in a column of that type, compared with text, or
+ * passed to a text function or a full-text search. The bytecode shows this, because it applies the column's affinity to
+ * the register that holds the variable.
  */
 import type { Instruction, Program } from "./bytecode.ts";
 
@@ -58,7 +58,7 @@ function textOperands({ opcode, p1, p2, p3, p4 }: Instruction): number[] {
     return constraints.flatMap((constraint, i) => (/^[MLG]/.test(constraint) ? [p3 + 2 + i] : []));
   }
   if (opcode !== "Function" || !takesText.test(p4 ?? "")) return [];
-  // A function with any number of arguments says -1. Then P1, a mask of the constant ones, tells how far they go.
+  // A variadic function declares -1 arguments. P1, the mask of constant arguments, then gives the last that matters.
   const declared = Number(/\((-?\d+)\)/.exec(p4 ?? "")?.[1]);
   return Array.from({ length: declared < 0 ? 32 - Math.clz32(p1) : declared }, (_, i) => p2 + i);
 }

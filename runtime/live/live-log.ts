@@ -20,7 +20,7 @@ const layout = 3;
 /** Rows or changes that one step writes or deletes. */
 const rowsOfStep = 250;
 /** At least this many changes are kept, however old they are. */
-export const leastKept = 500;
+export const minKept = 500;
 const busyMs = 5000;
 
 /**
@@ -41,7 +41,7 @@ CREATE TABLE change (
 );
 `;
 
-/** A subscription as the log has it. */
+/** A subscription as it is stored in the log. */
 export interface KeptLive extends KeptRows {
   readonly n: number;
   readonly id: string;
@@ -64,7 +64,7 @@ interface KeptRows {
 /** Decides whether a subscription is loaded. @param bytes roughly the text of its rows. */
 type IsWanted = (live: Omit<KeptLive, keyof KeptRows>, bytes: number) => boolean;
 
-/** Updates count as if they kept the length of their row. */
+/** Estimates the length of a subscription's rows, assuming that updates do not change it. */
 const textBytes = `SELECT
   (SELECT total(octet_length(rows)) FROM page WHERE n = :n AND at_change = :at) +
   (SELECT total(octet_length(cells) * ((type = 'insert') - (type = 'delete'))) FROM change WHERE n = :n AND change > :at)
@@ -151,7 +151,7 @@ export class LiveLog {
     { rows, lastRow }: { readonly rows: readonly LiveRow[]; readonly lastRow: number },
     change: number,
   ): Steps {
-    // Left by a crash, they may be cut differently.
+    // A crash may have left pages for this change, split at other rows.
     this.#write("DELETE FROM page WHERE n = ? AND at_change = ?", n, change);
     let page = 0;
     for (const part of partsOf(rows, rowsOfStep)) {
@@ -176,17 +176,17 @@ export class LiveLog {
     }
   }
 
-  /** Up to `most` changes after `after`. They end with the one that takes their text past `mostLength`. */
-  changes(n: number, after: number, most: number, mostLength = Infinity): LiveChange[] {
+  /** Up to `max` changes after `after`. They end with the one that takes their text past `maxLength`. */
+  changes(n: number, after: number, max: number, maxLength = Infinity): LiveChange[] {
     const found: LiveChange[] = [];
     let length = 0;
     for (const one of this.#statement(changesAfter).iterate(
       n,
       after,
-      most,
+      max,
     ) as Iterable<LiveChange>) {
       found.push(one);
-      if ((length += one.cells.length) > mostLength) break;
+      if ((length += one.cells.length) > maxLength) break;
     }
     return found;
   }
@@ -197,10 +197,10 @@ export class LiveLog {
     return (first as { readonly first: number | null }).first;
   }
 
-  /** Deletes changes up to `to` that are older than `beforeMs`, but always keeps the newest `leastKept`. */
+  /** Deletes changes up to `to` that are older than `beforeMs`, but always keeps the newest `minKept`. */
   *purge(n: number, to: number, beforeMs: number): Steps {
     const last = this.#statement("SELECT max(change) FROM change WHERE n = ?").pluck().get(n);
-    yield* this.#deleteChanges(n, Math.min(to, Number(last) - leastKept), beforeMs);
+    yield* this.#deleteChanges(n, Math.min(to, Number(last) - minKept), beforeMs);
   }
 
   *#deleteChanges(n: number, to: number, beforeMs: number): Steps {

@@ -10,9 +10,9 @@ import type { Begun } from "./host/stuck-query.ts";
 import type { Call, Reply } from "../process/rpc.ts";
 
 export interface LiveOptions {
-  /** Of the database. */
+  /** The database file. */
   readonly path: string;
-  /** Null: subscriptions end with the process. */
+  /** If null, subscriptions do not survive the process. */
   readonly logPath: string | null;
   /** How long changes are kept, and how long a subscription outlives its last listener. */
   readonly keepMs: number;
@@ -27,10 +27,10 @@ export interface LiveOptions {
   readonly wasTooLarge: boolean;
 }
 
-export type Versions = Readonly<Record<string, number>>;
+export type ActorVersions = Readonly<Record<string, number>>;
 
 /** Asks for the next page of a listener that has not caught up. @param after its last change, if it has one. */
-export type PageWish = readonly [listener: number, after: number | null];
+export type PageRequest = readonly [listener: number, after: number | null];
 
 export interface Following {
   readonly subscription: number;
@@ -54,14 +54,14 @@ export type LiveCommand =
   /** Tables or views have changed. */
   | { readonly type: "schema" }
   | Call<LiveCalls>
-  | { readonly type: "read"; readonly reads: readonly PageWish[] }
+  | { readonly type: "read"; readonly reads: readonly PageRequest[] }
   /** May also come before the answer to `follow`, which is then a failure. */
   | { readonly type: "leave"; readonly listener: number }
   | {
       readonly type: "changed";
       readonly changes: readonly TableChange[] | null;
       /** For each actor that has advanced, the version up to which all its writes are in the database. */
-      readonly versions: Versions;
+      readonly versions: ActorVersions;
       /** See `NodeService.onChange`. */
       readonly commit: number | null;
     }
@@ -85,7 +85,7 @@ export type LiveAnswer =
       readonly subscription: number;
       readonly changes: readonly LiveChange[];
       /** Versions newly reflected in the rows; null if no listener wants them, or more changes of this run follow. */
-      readonly versions: Versions | null;
+      readonly versions: ActorVersions | null;
     }
   /** The changes that follow come from a table that the subscription has not read before. */
   | { readonly type: "shown"; readonly subscription: number; readonly shown: readonly string[] }

@@ -22,13 +22,13 @@ export function* mapped<T, U>(list: readonly T[], map: (one: T, i: number) => U)
 /** Rows of one step have at most about this much text. */
 const lengthOfStep = 128 * 1024;
 
-/** Cuts rows into parts of at most `most`, and shorter ones where rows are wide. */
+/** Splits rows into parts of at most `max` rows, or fewer where rows are wide. */
 export function* partsOf<T extends { readonly cells: string }>(
   rows: readonly T[],
-  most: number,
+  max: number,
 ): Generator<T[]> {
   for (let from = 0, to = 0; from < rows.length; from = to) {
-    for (let length = 0; to < rows.length && to - from < most && length < lengthOfStep; to++) {
+    for (let length = 0; to < rows.length && to - from < max && length < lengthOfStep; to++) {
       length += (rows[to] as T).cells.length;
     }
     yield rows.slice(from, to);

@@ -15,7 +15,7 @@ export class BackupRun {
   /** Rejects with a ServiceError if the backup fails. */
   readonly done: Promise<void>;
   readonly #child: Child<ReaderCommand, ReaderAnswer>;
-  #why = new ServiceError("store_failed", "the process that wrote the backup ended; try again");
+  #why = new ServiceError("store_failed", "the backup process exited unexpectedly; try again");
 
   /** @param to a new file that receives a consistent copy of the database at `from`. */
   constructor(from: string, to: string, origin: BackupOrigin | null) {

@@ -43,7 +43,7 @@ export type ReaderAnswer =
       readonly columns: readonly string[] | null;
       readonly rows: readonly Row[];
       /** Null after the last batch. Otherwise the point to resume from if this reader dies. */
-      readonly told: SentRows | null;
+      readonly sent: SentRows | null;
       /** The CPU time that this step took. */
       readonly workedMs?: number;
     }
@@ -52,7 +52,7 @@ export type ReaderAnswer =
   /** An `id` of 0 means that `open` failed. */
   | { readonly type: "error"; readonly id: number; readonly error: PlainError };
 
-/** The most rows in a batch. */
+/** The maximum number of rows in a batch. */
 export const batchRows = 512;
 /** A batch also ends at about this many bytes. */
 export const batchBytes = 256 * 1024;

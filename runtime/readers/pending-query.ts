@@ -46,7 +46,7 @@ export class PendingQuery {
     });
   }
 
-  /** @param id of this run. */
+  /** @param id identifies this attempt at the query. */
   command(id: number): ReaderCommand {
     const { sql, original, parameters, schemaVersion, maxRowBytes } = this.request;
     return {
@@ -69,9 +69,9 @@ export class PendingQuery {
     }
     this.asking = false;
     this.#batch = answer.rows;
-    this.#sent = answer.told;
+    this.#sent = answer.sent;
     this.#workedMs += answer.workedMs ?? 0;
-    if (answer.told === null) this.over = true;
+    if (answer.sent === null) this.over = true;
     if (this.begun) this.#wake?.();
     else {
       this.begun = true;

@@ -97,7 +97,7 @@ export class PooledReader {
 
   more(query: PendingQuery): void {
     const run = this.#runs.get(query);
-    assert(run !== undefined, "more is asked of a query that is open");
+    assert(run !== undefined, "more rows are requested only for an open query");
     this.#ask(run, { type: "more", id: run.id });
   }
 
@@ -181,9 +181,9 @@ export class PooledReader {
     assert(run?.id === answer.id, "a reader answers in the order in which it was asked");
     this.headSinceMs = this.#host.nowMs();
     if (!run.dropped) {
-      assert(answer.type !== "skipped", "only what was cancelled is passed over");
+      assert(answer.type !== "skipped", "only cancelled commands are skipped");
       run.begun = true;
-      if (answer.type === "error" || answer.told === null) this.#runs.delete(run.query);
+      if (answer.type === "error" || answer.sent === null) this.#runs.delete(run.query);
       run.query.answered(answer);
     }
     this.#settle();

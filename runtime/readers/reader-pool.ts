@@ -15,7 +15,7 @@ import { type ReaderHost, thisMachine } from "./reader-host.ts";
 export interface ReaderPoolOptions {
   readonly path: string;
   readonly maxReaders: number;
-  /** The most open queries per reader, most of them waiting for their clients. Further queries are queued. */
+  /** The limit on open queries per reader, which are mostly waiting for their clients. Further queries are queued. */
   readonly maxOpen?: number;
   /** A reader that is idle for this long is stopped. */
   readonly idleMs: number;
@@ -35,7 +35,7 @@ const usualMaxOpen = 32;
 /** Queries that wait for a reader; more are refused. */
 const maxQueued = 4096;
 /** How often to check a reader that is working on a cancelled query. */
-const lookMs = 25;
+const checkMs = 25;
 /** After this many failed starts in a row, the queued queries fail. */
 const maxFailures = 3;
 /** A query that was running in this many reader crashes is taken to be their cause. */
@@ -43,7 +43,7 @@ const maxCrashes = 2;
 
 export class StepTooLongError extends ServiceError {
   constructor() {
-    super("timeout", "the query is too slow for these readers");
+    super("timeout", "the query exceeded this pool's time limit for one batch of rows");
   }
 }
 
@@ -79,7 +79,7 @@ export class ReaderPool implements QueryOwner {
     if (this.#closed) throw stopping();
     const to = resolve(path);
     if (this.#backups.has(to)) {
-      throw new ServiceError("sql", `another backup to ${path} is being written`);
+      throw new ServiceError("sql", `a backup to ${path} is already in progress`);
     }
     const run = new BackupRun(this.#options.path, to, origin);
     this.#backups.set(to, run);
@@ -135,7 +135,7 @@ export class ReaderPool implements QueryOwner {
     if (this.#closed) return Promise.reject(stopping());
     if (this.#queue.length >= maxQueued) {
       return Promise.reject(
-        new ServiceError("overloaded", "too many queries wait; try again in a moment"),
+        new ServiceError("overloaded", "too many queries are waiting; try again in a moment"),
       );
     }
     const deadlineMs =
@@ -145,7 +145,10 @@ export class ReaderPool implements QueryOwner {
     const { signal } = request;
     if (signal !== undefined) {
       const abort = (): void => {
-        this.#cancel(query, new ServiceError("timeout", "nobody waits for the answer any more"));
+        this.#cancel(
+          query,
+          new ServiceError("timeout", "the query was cancelled because its client has left"),
+        );
       };
       if (signal.aborted) queueMicrotask(abort);
       else signal.addEventListener("abort", abort, { once: true });
@@ -210,7 +213,7 @@ export class ReaderPool implements QueryOwner {
     this.#queue.unshift(...left.filter(({ asking }) => asking));
     if (reader.opening && ++this.#failures >= maxFailures) {
       this.#failures = 0;
-      const cannot = new ServiceError("store_failed", why ?? "no reader can be started");
+      const cannot = new ServiceError("store_failed", why ?? "could not start a reader process");
       for (const query of this.#queue.splice(0)) query.fail(cannot);
       return;
     }
@@ -225,7 +228,7 @@ export class ReaderPool implements QueryOwner {
       else if (query.deadlineMs < atMs) atMs = query.deadlineMs;
     }
     for (const reader of this.#readers) {
-      if (reader.useless) atMs = Math.min(atMs, this.#host.nowMs() + lookMs);
+      if (reader.useless) atMs = Math.min(atMs, this.#host.nowMs() + checkMs);
       if (reader.hasWaiting) atMs = Math.min(atMs, reader.headSinceMs + slowMs + 1);
       atMs = Math.min(atMs, this.#stepEndMs(reader));
       if (reader.idle) atMs = Math.min(atMs, reader.idleSinceMs + this.#idleLimitMs());
@@ -297,15 +300,15 @@ function stopping(): ServiceError {
 }
 
 function tooLarge(): ServiceError {
-  return new ServiceError("refused", "the query takes more memory than limits.memory leaves", {
-    hint: "ask for less at once, or raise the limit",
+  return new ServiceError("refused", "the query needs more memory than limits.memory allows", {
+    hint: "select fewer rows or columns, or raise limits.memory",
   });
 }
 
 function crashedReaders(): ServiceError {
   return new ServiceError(
     "store_failed",
-    `the process that ran this query ended, ${maxCrashes} times; it may take more memory than there is`,
-    { hint: "ask for less at once, or raise limits.memory" },
+    `the reader process crashed ${maxCrashes} times while running this query; it may have run out of memory`,
+    { hint: "select fewer rows or columns, or raise limits.memory" },
   );
 }

@@ -38,13 +38,15 @@ interface OpenQuery {
   readonly connection: ReadConnection;
   readonly rows: Iterator<unknown[]>;
   readonly maxRowBytes: number;
-  told: SentRows;
+  sent: SentRows;
   /** An error that cut the rows short. It is reported after the rows found before it. */
   failure: unknown;
 }
 
-const changed = new Error("what was told is not so any more");
-const otherSchema = new Error("the tables or views have changed meanwhile; nothing was read");
+const changed = new Error(
+  "the reader process exited, and the rows already sent have changed since",
+);
+const otherSchema = new Error("the schema changed before the query could run");
 
 /** The commands that are queued and run in order. */
 type Step = Exclude<ReaderCommand, { type: "cancel" }>;
@@ -126,7 +128,7 @@ export class ReaderServer {
           break;
         case "backup":
           backupDatabase(this.#path, command.path, command.origin);
-          this.#answer({ type: "rows", id, columns: [], rows: [], told: null });
+          this.#answer({ type: "rows", id, columns: [], rows: [], sent: null });
           break;
       }
     } catch (error) {
@@ -166,7 +168,7 @@ export class ReaderServer {
           .map(({ name }) => name);
       }
       const rows = statement.raw().safeIntegers().iterate(bound(parameters)) as Iterator<unknown[]>;
-      const open = { connection, rows, maxRowBytes, failure: null, told: nothingSent(columns) };
+      const open = { connection, rows, maxRowBytes, failure: null, sent: nothingSent(columns) };
       this.#open.set(id, open);
       if (after !== null) skipSentRows(open, after);
       this.#more(id, columns);
@@ -186,9 +188,9 @@ export class ReaderServer {
     const rows: Row[] = [];
     const done = fill(rows, open);
     if (done) this.#close(id, open);
-    else open.told = withSent(open.told, rows);
-    const told = done ? null : open.told;
-    this.#answer({ type: "rows", id, columns, rows, told, workedMs: this.#workedMs() });
+    else open.sent = withSent(open.sent, rows);
+    const sent = done ? null : open.sent;
+    this.#answer({ type: "rows", id, columns, rows, sent, workedMs: this.#workedMs() });
   }
 
   #close(id: number, { connection, rows }: OpenQuery): void {
@@ -217,9 +219,9 @@ function skipSentRows(open: OpenQuery, { batches, digest }: SentRows): void {
   for (let i = 0; i < batches; i++) {
     const rows: Row[] = [];
     if (open.failure !== null || fill(rows, open)) throw changed;
-    open.told = withSent(open.told, rows);
+    open.sent = withSent(open.sent, rows);
   }
-  if (open.told.digest !== digest) throw changed;
+  if (open.sent.digest !== digest) throw changed;
 }
 
 /** Reads a batch of rows. @returns whether it was the last. @throws SQLite's error if it comes before any row. */
@@ -245,30 +247,33 @@ function refuseLonger(row: Row, limit: number): void {
   if (row.reduce<number>((sum, value) => sum + textSizeOf(value), 0) <= limit) return;
   const why = `a row of the result is over ${Math.floor(limit / 2 ** 20)} MB as JSON`;
   throw new ServiceError("refused", why, {
-    hint: "leave long values out, and ask for them by /v1/queries",
+    hint: "leave out long values, and read them with /v1/queries",
   });
 }
 
 function queryFailure(error: unknown): PlainError {
   if (error instanceof ServiceError && error.code === "refused") return plainError(error);
   if (error === changed) {
-    const message =
-      "the process that was reading these rows has ended, and they have changed since";
-    return { code: "store_failed", message, sqlite: null, hint: "ask again" };
+    return {
+      code: "store_failed",
+      message: changed.message,
+      sqlite: null,
+      hint: "retry the query",
+    };
   }
   if (error === otherSchema) {
     return {
       code: "schema_changed",
       message: otherSchema.message,
       sqlite: null,
-      hint: "ask again",
+      hint: "retry the query",
     };
   }
   const given = error as { code?: unknown; message?: string };
   // The guards on replicated tables call a function that only the node's own connection has.
   const guarded = given.message?.includes("patina_writes_only_through_a_node") === true;
   if (error === notReadonly || guarded) {
-    const hint = "send what writes to /v1/transactions";
+    const hint = "send writes to /v1/transactions";
     return { code: "not_readonly", message: notReadonly.message, sqlite: null, hint };
   }
   // The backup's destination is full. Any other problem with the destination is the caller's to fix.

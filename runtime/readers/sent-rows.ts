@@ -8,7 +8,7 @@ import type { Row } from "./messages.ts";
 
 export interface SentRows {
   readonly batches: number;
-  /** Over the names of the columns and all rows of these batches. */
+  /** A hash of the column names and all rows of these batches. */
   readonly digest: string;
 }
 

@@ -4,7 +4,7 @@ import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { TokenConfig } from "../config/node-config.ts";
 import { hashToken } from "./token.ts";
 
-/** Names of tables, folded to lower case; "*" is every table but the node's own. */
+/** Names of tables, folded to lower case; "*" is every table except internal ones. */
 export type TableSet = ReadonlySet<string>;
 
 export interface Principal {
@@ -12,7 +12,7 @@ export interface Principal {
   readonly name: string | null;
   readonly read: TableSet;
   readonly write: TableSet;
-  /** May do everything, including access to the node's own tables. */
+  /** May do everything, including access to internal tables. */
   readonly admin: boolean;
 }
 

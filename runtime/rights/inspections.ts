@@ -1,12 +1,12 @@
 /**
- * Inspects statements (`sql-inspector.ts`) without blocking others: easy ones on this thread, the rest in a process
+ * Inspects statements (`sql-inspector.ts`) without blocking others: cheap ones on this thread, the rest in a process
  * that is killed if one takes too long. The process handles one at a time and lets the tokens take turns, so that one
- * caller's hard statements cannot delay everybody else.
+ * caller's costly statements cannot delay other callers.
  */
 import { type CalledChild, callChild } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
 import { RoundRobin } from "../process/round-robin.ts";
-import { EasyStatements } from "./prepare-cost.ts";
+import { PrepareCost } from "./prepare-cost.ts";
 import type { Inspected, InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { SqlInspector } from "./sql-inspector.ts";
@@ -19,7 +19,7 @@ const maxWaitMs = 20_000;
 /** How long the process may take to start on a busy machine. */
 const maxStartMs = 60_000;
 const maxStarts = 3;
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 const idleMs = 300_000;
 /** Longer statements are not cached. */
 const maxCachedLength = 16_384;
@@ -45,8 +45,8 @@ type Process = CalledChild<InspectorCalls>;
 const tooHard: Inspected = {
   inspection: {
     type: "refused",
-    why: "SQLite takes too long to understand the statement",
-    hint: "take it apart: fewer joins, windows or subqueries in one statement",
+    why: "the statement takes too long to prepare",
+    hint: "split it into statements with fewer joins, windows or subqueries",
   },
   prompt: false,
 };
@@ -55,8 +55,8 @@ const tooHard: Inspected = {
 const noProcess: Inspected = {
   inspection: {
     type: "refused",
-    why: "the process that inspects statements could not be started",
-    hint: "try again in a moment; the machine may have too much to do",
+    why: "could not start the process that inspects statements",
+    hint: "try again in a moment; the machine may be overloaded",
   },
   prompt: false,
 };
@@ -66,7 +66,7 @@ export class Inspections {
   readonly #workMs: number;
   readonly #inline: SqlInspector;
   /** Built on first use after each schema change. */
-  #easy: EasyStatements | null = null;
+  #prepareCost: PrepareCost | null = null;
   readonly #cache = new Map<string, Inspected>();
   readonly #queue = new RoundRobin<Waiting>();
   /** The statement that the process is working on, and since when. */
@@ -97,8 +97,8 @@ export class Inspections {
   inspect(sql: string, who: string | null, texts = false): Inspected | Promise<Inspected> {
     const known = this.#cache.get(sql);
     if (known !== undefined && (!texts || known.texts !== undefined)) return known;
-    this.#easy ??= new EasyStatements(this.#inline.definitions());
-    if (this.#easy.isEasy(sql)) {
+    this.#prepareCost ??= new PrepareCost(this.#inline.definitions());
+    if (this.#prepareCost.isCheap(sql)) {
       const found = {
         inspection: this.#inline.inspect(sql),
         // The conflicts view grows with the schema, so it may be slow to prepare.
@@ -118,7 +118,7 @@ export class Inspections {
   /** Call after a schema change, which invalidates all cached results. */
   forget(): void {
     this.#inline.forget();
-    this.#easy = null;
+    this.#prepareCost = null;
     this.#cache.clear();
     this.#hasSchema = false;
     this.#stale = true;
@@ -152,7 +152,7 @@ export class Inspections {
     void process.calls.call("inspect", waiting.sql, waiting.texts).then((found) => {
       if (this.#process === process) this.#finish(found);
     });
-    this.#watch(lookEveryMs);
+    this.#watch(checkEveryMs);
   }
 
   #start(): Process {
@@ -186,7 +186,7 @@ export class Inspections {
       if (found !== noProcess) this.#addToCache(head.sql, found);
       head.done(found);
     }
-    // Tokens that came during this statement go before its token's next one.
+    // Other tokens' statements that arrived meanwhile run before this token's next one.
     this.#queue.moveLast(head.who);
     this.#next();
     if (this.#head === null) this.#watch(idleMs);
@@ -211,12 +211,12 @@ export class Inspections {
       return;
     }
     const workedMs = this.#process?.child.workedMs() ?? null;
-    let [spentMs, mostMs] = [machineMs() - head.sinceMs, head.isBegun ? maxWaitMs : maxStartMs];
+    let [spentMs, maxMs] = [machineMs() - head.sinceMs, head.isBegun ? maxWaitMs : maxStartMs];
     if (workedMs !== null && head.workedMs !== null) {
-      [spentMs, mostMs] = [workedMs - head.workedMs, this.#workMs];
+      [spentMs, maxMs] = [workedMs - head.workedMs, this.#workMs];
     }
-    if (spentMs > mostMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.child.kill();
-    else this.#watch(lookEveryMs);
+    if (spentMs > maxMs + maxWorkMsOfCharacter * head.sql.length) this.#process?.child.kill();
+    else this.#watch(checkEveryMs);
   }
 
   #stopProcess(): void {

@@ -1,7 +1,7 @@
 /**
- * Which of the node's own tables a token may read: the rows that merges left in conflict and the writes that a
+ * Which internal tables a token may read: the rows that merges left in conflict and the writes that a
  * rebuild left out, so that a program can resolve them. The inspector's copies of the schema lack
- * the node's own tables, so it uses stand-ins for these.
+ * internal tables, so it uses stand-ins for these.
  */
 import type { DatabaseSync } from "node:sqlite";
 import { corrosionViews } from "../store/local/corrosion-views.ts";
@@ -52,7 +52,7 @@ export function addCorrosionViews(copy: DatabaseSync): void {
   }
 }
 
-/** Adds an aside stand-in with the same columns for every table. Those that the node lacks are never asked for. */
+/** Adds a stand-in `patina_aside_` table for every table, with the same columns, whether or not the node has one. */
 export function addAsides(copy: DatabaseSync): void {
   const tables = copy.prepare(
     "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage <> 0 AND name NOT LIKE 'sqlite~_%' ESCAPE '~' AND name NOT LIKE 'patina~_%' ESCAPE '~'",

@@ -29,7 +29,7 @@ interface Size {
 }
 
 /** A view counts as its SELECT, and a write includes the triggers that it fires. */
-export class EasyStatements {
+export class PrepareCost {
   readonly #views = new Map<string, readonly string[]>();
   readonly #triggers = new Map<string, string[]>();
   readonly #sizes = new Map<string, Size>();
@@ -42,7 +42,7 @@ export class EasyStatements {
     }
   }
 
-  isEasy(sql: string): boolean {
+  isCheap(sql: string): boolean {
     if (sql.length > maxLength) return false;
     const size = this.#sizeOf(sql);
     if (size.windows > 0 && sql.length > maxWindowedLength) return false;

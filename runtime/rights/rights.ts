@@ -31,26 +31,28 @@ function deniedOpaque(
   principal: Principal,
   inspection: Extract<Inspection, { type: "opaque" }>,
 ): Denial | null {
-  if (inspection.own) return denied(principal, "read", "the node's own tables", ownHint);
+  if (inspection.own) return denied(principal, "read", "internal tables", ownHint);
   const all = principal.read.has("*") && (inspection.readonly || principal.write.has("*"));
   if (all) return null;
   return {
-    why: `which tables the statement touches cannot be told (${inspection.why}), and the token ${principal.name} holds rights for some only`,
-    hint: "write the statement in another way, or use a token with rights for all tables",
+    why: `could not determine which tables the statement uses (${inspection.why}), and the token ${principal.name} does not have rights to all tables`,
+    hint: "rewrite the statement, or use a token with rights to all tables",
   };
 }
 
 /** SQLite's built-in tables about the schema and the file. */
 const ofSqlite = /^(?:sqlite_|pragma_|dbstat$)/;
 
-const ownHint = "the node's own tables are for tokens with admin = true";
+const ownHint = "internal tables require a token with admin = true";
 
 function hintFor(table: string, right: "read" | "write"): string {
   const needed = right === "read" ? rightToOwn(table) : null;
-  if (needed === "*") return `it tells of every table, so it is for tokens with read = ["*"]`;
-  if (needed !== null) return `it has rows of ${needed}: add that to the token's read list`;
+  if (needed === "*")
+    return `it contains data from every table, so it requires a token with read = ["*"]`;
+  if (needed !== null)
+    return `it contains rows of ${needed}: add that table to the token's read list`;
   if (table.startsWith(ownPrefix)) return ownHint;
-  if (ofSqlite.test(table)) return `what is known of the schema is for tokens with read = ["*"]`;
+  if (ofSqlite.test(table)) return `reading the schema requires a token with read = ["*"]`;
   return `the statement needs it, perhaps through a view or a trigger: add ${table} to the token's ${right} list`;
 }
 

@@ -35,7 +35,7 @@ export type Inspection =
       /** Whether it is a savepoint statement. */
       readonly savepoint: boolean;
     }
-  /** Valid SQL, but the tables that it touches are unknown. `own`: it names the node's own tables. */
+  /** Valid SQL, but the tables that it touches are unknown. `own`: it names internal tables. */
   | {
       readonly type: "opaque";
       readonly readonly: boolean;
@@ -66,7 +66,7 @@ const argumentTables = new Set(["json_each", "json_tree", "jsonb_each", "jsonb_t
 /** SQLite's other names for `sqlite_schema`. */
 const schemaTables = new Set(["sqlite_master", "sqlite_temp_master", "sqlite_temp_schema"]);
 
-const pragmaHint = "leave it out: the node sets SQLite up itself; see docs/configuration.md";
+const pragmaHint = "remove it: the node configures SQLite itself; see docs/configuration.md";
 const foreignKeysHint =
   "foreign keys are always on; to check one at the commit, declare it DEFERRABLE INITIALLY DEFERRED";
 
@@ -79,7 +79,7 @@ export class SqlInspector {
   #copyWithForeignKeys: DatabaseSync | null = null;
   #otherBuild: BetterSqlite.Database | null = null;
   #opened: OpenedTables | null = null;
-  /** The copy without foreign keys has stand-ins for the tables in which rows stand aside. */
+  /** The copy without foreign keys has stand-ins for the `patina_aside_` tables. */
   #hasAsides = false;
   #views: ReadonlySet<string> = new Set();
   /** The names of the schema's tables and views. They take precedence over SQLite's table-valued functions. */
@@ -149,7 +149,7 @@ export class SqlInspector {
 
   #analyze(sql: string): Inspection {
     const verb = firstWord(sql);
-    // SQLite does not ask the authorizer about all of these. It does tell ROLLBACK from ROLLBACK TO.
+    // SQLite does not ask the authorizer about all of these. ROLLBACK is left to it, since ROLLBACK TO is allowed.
     const refusal = verb === "ROLLBACK" ? null : refusalOf(verb);
     if (refusal !== null) {
       return { type: "refused", ...(isTemporary(sql) ? temporaryRefusal : refusal) };
@@ -201,7 +201,7 @@ export class SqlInspector {
     }
     if (reads === null) return opaque("it opens a table that could not be identified");
     if (probe.changes && this.#incomplete) {
-      return opaque("the schema uses what this build of SQLite does not have");
+      return opaque("the schema uses a feature that the inspecting build of SQLite lacks");
     }
     const isTable = (name: string): boolean =>
       !this.#views.has(name) && (this.#declared.has(name) || !argumentTables.has(name));
@@ -214,7 +214,7 @@ export class SqlInspector {
     };
   }
 
-  /** What the statement reads, and the triggers that its foreign key actions fire; null if that is unknown. */
+  /** The tables read by the statement and by the triggers that its foreign key actions fire; null if unknown. */
   #allReads(sql: string, probe: Probe, cascading: Probe): ReadonlySet<string> | null {
     // The program of a pragma opens the tables that it checks, and has no joins.
     if (probe.isPragma) return probe.implied;
@@ -269,7 +269,7 @@ export class SqlInspector {
       const readonly = statement.readonly || firstWord(sql) === "EXPLAIN";
       return { type: "opaque", readonly, own: namesOwn(sql), why: message };
     } catch (error) {
-      // The node's own tables are not in the copies.
+      // Internal tables are not in the copies.
       const said = (error as Error).message;
       const own = /^no such (table|column|function): (main\.)?patina_/i.test(said);
       return own ? ownTables(sql, said) : { type: "error", message: said };
@@ -281,7 +281,7 @@ export class SqlInspector {
     copy.prepare(this.#spelled(sql));
   }
 
-  /** The text that the copies are given. */
+  /** The SQL as it is prepared on the copies. */
   #spelled(sql: string): string {
     return this.#replacesJsonb ? withoutJsonb(sql) : sql;
   }
@@ -355,7 +355,10 @@ export class SqlInspector {
     const probe = new Probe();
     this.#installAuthorizer(copy);
     this.#prepare(copy, "INSERT INTO patina_a SELECT * FROM patina_b", probe);
-    assert(probe.reads.has("patina_b"), "SQLite tells what INSERT … SELECT reads");
+    assert(
+      probe.reads.has("patina_b"),
+      "the authorizer reports the tables that INSERT … SELECT reads",
+    );
     copy.setAuthorizer(null);
     copy.exec("DROP TABLE temp.patina_a; DROP TABLE temp.patina_b");
     this.#installAuthorizer(copy);
@@ -395,7 +398,7 @@ function definitionsOf(copy: DatabaseSync): readonly Definition[] {
 function pragmaRefusal(table: string): StatementRefusal | null {
   const name = /^pragma_(.+)/.exec(table)?.[1];
   if (name === undefined || pragmaTells(name, false) || pragmaTells(name, true)) return null;
-  return { why: `${table} is not for clients`, hint: pragmaHint };
+  return { why: `${table} is not allowed`, hint: pragmaHint };
 }
 
 /** @returns false if this build cannot run the statement, which then creates nothing. */
@@ -419,8 +422,8 @@ function ownTables(sql: string, why: string): Inspection {
   if (!reads) {
     return {
       type: "refused",
-      why: "names that begin with patina_ are the node's own",
-      hint: "write to tables of the schema alone",
+      why: "names that begin with patina_ are reserved for internal use",
+      hint: "write only to tables that the schema declares",
     };
   }
   return { type: "opaque", readonly: true, own: true, why };
@@ -430,7 +433,7 @@ function ownTables(sql: string, why: string): Inspection {
 class Probe {
   readonly reads = new Set<string>();
   readonly writes = new Set<string>();
-  /** What pragmas and functions read, under the name of the right that it takes. */
+  /** What pragmas and functions read, as the names of the tables whose read right they need. */
   readonly implied = new Set<string>();
   /** The writes outside of triggers, each as a statement that fires the same triggers, with its table. */
   readonly direct = new Map<string, string>();
@@ -467,15 +470,15 @@ class Probe {
       case constants.SQLITE_PRAGMA:
         return this.#pragma(foldCase(a ?? ""), b);
       default:
-        return this.#refuse("only rows are read and written here", schemaHint);
+        return this.#refuse("only statements that read or write rows are allowed", schemaHint);
     }
   }
 
   #countReference(): boolean {
     if (++this.#references <= maxReferences) return true;
     return this.#refuse(
-      `the statement refers to more than ${maxReferences} columns once its views and common tables are put in`,
-      "take it apart",
+      `the statement refers to more than ${maxReferences} columns after expanding views and common table expressions`,
+      "split it into several statements",
     );
   }
 
@@ -492,7 +495,10 @@ class Probe {
     const table = foldCase(name ?? "");
     this.changes = true;
     if (table.startsWith("sqlite_") && inside === null) {
-      return this.#refuse(`${table} is SQLite's own`, "write to tables of the schema alone");
+      return this.#refuse(
+        `table ${table} may not be modified`,
+        "write only to tables that the schema declares",
+      );
     }
     this.writes.add(table);
     if (inside === null) this.direct.set(statement(quoteName(table)), table);
@@ -513,7 +519,7 @@ class Probe {
       return true;
     }
     const hint = name.endsWith("foreign_keys") ? foreignKeysHint : pragmaHint;
-    return this.#refuse(`PRAGMA ${name} is not for clients`, hint);
+    return this.#refuse(`PRAGMA ${name} is not allowed`, hint);
   }
 
   #refuse(why: string, hint: string | null): false {
@@ -523,8 +529,8 @@ class Probe {
 }
 
 const temporaryRefusal: StatementRefusal = {
-  why: "there are no temporary tables",
-  hint: "put the rows in front of the statement: WITH t AS MATERIALIZED (SELECT …) SELECT … FROM t; INSERT, UPDATE and DELETE take it as well",
+  why: "temporary tables are not supported",
+  hint: "use a common table expression: WITH t AS MATERIALIZED (SELECT …) SELECT … FROM t; this also works with INSERT, UPDATE and DELETE",
 };
 
 /** CREATE TEMP …, or TEMPORARY. */

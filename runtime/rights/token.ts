@@ -4,13 +4,13 @@
  */
 import { hash, randomBytes } from "node:crypto";
 
-/** Tells people and secret scanners what it is. */
+/** Lets people and secret scanners recognize a token. */
 const tokenPrefix = "patina_";
 /** Names the hash algorithm, so that others can be added. */
 const hashPrefix = "sha256:";
 
 export interface NewToken {
-  /** Shown once, to whoever is to use it. */
+  /** The secret itself. It is shown only once. */
   readonly token: string;
   /** For the configuration. */
   readonly hash: string;

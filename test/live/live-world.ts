@@ -11,7 +11,7 @@ import { actorId } from "../../core/base/ids.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { inThread } from "../support/live-in-thread.ts";
 import { LiveProcess } from "../../runtime/live/host/live-process.ts";
-import { type Pace, usualPace } from "../../runtime/live/process/limits.ts";
+import { type RunLimits, defaultLimits } from "../../runtime/live/process/limits.ts";
 import { cellsOf } from "../../runtime/live/process/scheduling/query-runner.ts";
 import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
 import type { LiveSubscription } from "../../runtime/service/live.ts";
@@ -47,7 +47,7 @@ interface Following {
 }
 
 /** Makes the few rows of these worlds take the paths of many: slices, several turns, readers. */
-export const slowPace: Pace = {
+export const lowLimits: RunLimits = {
   sliceMs: 0,
   keysOfTurn: 1,
   rowsOfRun: 6,
@@ -61,7 +61,7 @@ const nobody = { type: "failed" } as const;
 export class LiveWorld {
   readonly #draw: Draw;
   readonly #readers: number;
-  readonly #pace: Pace;
+  readonly #limits: RunLimits;
   readonly #changesSchema: boolean;
   readonly #folder = mkdtempSync(join(tmpdir(), "patina-live-"));
   readonly #path = join(this.#folder, "a.db");
@@ -98,8 +98,8 @@ export class LiveWorld {
   schemaChanges = 0;
 
   /** @param readers as of `inThread`. @param changesSchema whether the cluster's schema changes, which is costly. */
-  constructor(draw: Draw, readers = 0, changesSchema = true, pace = usualPace) {
-    this.#pace = pace;
+  constructor(draw: Draw, readers = 0, changesSchema = true, limits = defaultLimits) {
+    this.#limits = limits;
     this.#changesSchema = changesSchema;
     this.#draw = draw;
     this.#readers = readers;
@@ -140,7 +140,7 @@ export class LiveWorld {
       logPath: `${this.#path}-live`,
       keepMs: 600_000,
       logBytes: 1e9,
-      start: inThread(this.#readers, this.#pace),
+      start: inThread(this.#readers, this.#limits),
     });
     live.restore();
     return live;
@@ -326,7 +326,7 @@ export class LiveWorld {
   #slowDown(client: Subscriber): void {
     const draw = this.#draw;
     if (!draw.chance(30)) return;
-    client.pace = () => {
+    client.limits = () => {
       if (!draw.chance(50)) return;
       return new Promise<void>((resolve) => setImmediate(() => setImmediate(resolve)));
     };

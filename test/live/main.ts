@@ -2,11 +2,11 @@
  * Looks for live queries whose clients have other rows than the query gives: `npm run search:live -- [HOW MANY
  * STEPS] [SEED]`. With `--readers` queries run in processes of their own, as those do that take long.
  */
-import { usualPace } from "../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../runtime/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
-import { LiveWorld, slowPace } from "./live-world.ts";
+import { LiveWorld, lowLimits } from "./live-world.ts";
 
 const stepsOfWorld = 60;
 
@@ -25,7 +25,7 @@ for (let n = 0; n < worlds; n++) {
     new Draw(createRng(`${seed} ${n}`)),
     values.readers ? 2 : 0,
     true,
-    n % 2 === 0 ? usualPace : slowPace,
+    n % 2 === 0 ? defaultLimits : lowLimits,
   );
   try {
     for (let i = 0; i < stepsOfWorld; i++) await world.step();

@@ -1,10 +1,10 @@
 /** Random live queries over random schemas; `npm run search:live` looks for longer. */
 import { expect, onTestFinished, test } from "vitest";
-import { usualPace } from "../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../runtime/live/process/limits.ts";
 import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/rng.ts";
 import { deep } from "../depth.ts";
-import { LiveWorld, slowPace } from "../live/live-world.ts";
+import { LiveWorld, lowLimits } from "../live/live-world.ts";
 
 test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema changes, restarts and crashes", async () => {
   const worlds = deep(12);
@@ -15,7 +15,7 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
       new Draw(createRng(`live queries ${n}`)),
       0,
       n % 6 === 4,
-      n % 2 === 0 ? usualPace : slowPace,
+      n % 2 === 0 ? defaultLimits : lowLimits,
     );
     try {
       for (let i = 0; i < 60; i++) await world.step();
@@ -36,7 +36,7 @@ test.each([
   ["an order of texts that are no UTF-8", "a6 97", 0],
   ["a query that ends with its table, which an undo then brings back", "dec26r 151", 2],
 ])("LQ01, LQ06: the search once found %s", async (_, seed, readers) => {
-  const world = new LiveWorld(new Draw(createRng(seed)), readers, true, slowPace);
+  const world = new LiveWorld(new Draw(createRng(seed)), readers, true, lowLimits);
   onTestFinished(() => world.close());
   for (let i = 0; i < 60; i++) await world.step();
   expect(world.compared).toBeGreaterThan(0);

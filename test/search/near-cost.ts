@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ActorId } from "../../core/base/ids.ts";
 import { ParameterBinder } from "../../runtime/service/parameter-binder.ts";
-import { EasyStatements } from "../../runtime/rights/prepare-cost.ts";
+import { PrepareCost } from "../../runtime/rights/prepare-cost.ts";
 import { SqlInspector } from "../../runtime/rights/sql-inspector.ts";
 import { InlineReader } from "../../runtime/readers/inline-reader.ts";
 import { SqliteStore } from "../../runtime/store/sqlite-store.ts";
@@ -24,7 +24,7 @@ export class NearCost {
   readonly #store: SqliteStore;
   readonly #near: InlineReader;
   readonly #inspector = new SqlInspector(() => shapedSchema);
-  readonly #easy: EasyStatements;
+  readonly #easy: PrepareCost;
   readonly #binder = new ParameterBinder();
 
   constructor() {
@@ -41,7 +41,7 @@ export class NearCost {
       }
     });
     this.#near = new InlineReader(path);
-    this.#easy = new EasyStatements(this.#inspector.definitions());
+    this.#easy = new PrepareCost(this.#inspector.definitions());
     this.#workMs("SELECT count(*) FROM a JOIN b ON b.a = a.id WHERE b.id = 1");
   }
 
@@ -64,7 +64,7 @@ export class NearCost {
     const before = process.threadCpuUsage();
     const parameters = Array.from(sql.matchAll(/\?/g), () => 1);
     const statement = this.#binder.bind({ sql, parameters });
-    if (this.#easy.isEasy(sql)) {
+    if (this.#easy.isCheap(sql)) {
       const { type } = this.#inspector.inspect(sql);
       if (type === "statement") this.#near.query(statement);
     }

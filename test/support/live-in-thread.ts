@@ -2,17 +2,17 @@
 import { LiveEngine } from "../../runtime/live/process/live-engine.ts";
 import type { LiveAnswer } from "../../runtime/live/messages.ts";
 import type { StartLive } from "../../runtime/live/host/live-process.ts";
-import { usualPace } from "../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../runtime/live/process/limits.ts";
 
 /** @param readers the number of reader processes for slow queries; with 0, all run on this thread. */
-export function inThread(readers = 0, pace = usualPace): StartLive {
+export function inThread(readers = 0, limits = defaultLimits): StartLive {
   return (answer, ended) => {
     let engine: LiveEngine | null = null;
     return {
       send: (command) => {
         if (command.type === "open") {
           const tell = (told: LiveAnswer): void => queueMicrotask(() => answer(told));
-          engine = new LiveEngine(command.options, readers, tell, pace);
+          engine = new LiveEngine(command.options, readers, tell, limits);
         } else engine?.take(command);
       },
       kill: () => {

@@ -1,46 +1,46 @@
 /**
- * A query whose subscription has ended gets a new one, whose changes count from 1 again. A client that asks for the
- * query with `from`, instead of for its subscription by id, may mean the former one, and would put wrong rows together.
+ * A query whose subscription has ended gets a new one, whose changes count from 1 again. A client that resumes with
+ * the query and `from`, instead of the id, may mean the expired one, and would end up with wrong rows.
  */
 import { ServiceError } from "../../service/node-service.ts";
 
-const mostQueries = 20_000;
+const maxQueries = 20_000;
 
-interface Lives {
-  /** Of the latest subscription. */
+interface History {
+  /** The id of the latest subscription. */
   readonly id: string;
-  /** The highest change that a client left it at, and the same for all earlier ones. */
+  /** The highest change at which a client left it, and the highest over all earlier subscriptions. */
   readonly change: number;
   readonly formerChange: number;
 }
 
-export class FormerLives {
+export class ExpiredSubscriptions {
   /** By the hash of the query, the least recently left first. */
-  readonly #lives = new Map<string, Lives>();
+  readonly #byHash = new Map<string, History>();
 
   /** Call when a client stops following a subscription. @param change the last that it was sent. */
   left(hash: string, id: string, change: number): void {
     if (change === 0) return;
     const known = this.#of(hash, id);
-    this.#lives.delete(hash);
-    this.#lives.set(hash, { ...known, change: Math.max(known.change, change) });
-    for (const oldest of this.#lives.keys()) {
-      if (this.#lives.size <= mostQueries) break;
-      this.#lives.delete(oldest);
+    this.#byHash.delete(hash);
+    this.#byHash.set(hash, { ...known, change: Math.max(known.change, change) });
+    for (const oldest of this.#byHash.keys()) {
+      if (this.#byHash.size <= maxQueries) break;
+      this.#byHash.delete(oldest);
     }
   }
 
   /** Why a client may not continue the query's present subscription from this change; null if it may. */
   whyNot(hash: string, id: string, from: number): ServiceError | null {
     if (from > this.#of(hash, id).formerChange) return null;
-    const why = `change ${from} may be of an earlier subscription to this query`;
+    const why = `change ${from} may belong to an earlier subscription to this query`;
     return new ServiceError("bad_parameter", why, {
-      hint: "resume by GET /v1/subscriptions/ID, or leave from= out and read the rows again",
+      hint: "resume with GET /v1/subscriptions/ID, or subscribe again without from=",
     });
   }
 
-  #of(hash: string, id: string): Lives {
-    const known = this.#lives.get(hash);
+  #of(hash: string, id: string): History {
+    const known = this.#byHash.get(hash);
     if (known?.id === id) return known;
     return { id, change: 0, formerChange: Math.max(known?.change ?? 0, known?.formerChange ?? 0) };
   }

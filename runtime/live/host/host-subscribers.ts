@@ -1,14 +1,15 @@
 /** A live query's subscriber, on the main thread. It gets events in order, and none while it is behind. */
+import { assert } from "../../../core/base/assert.ts";
 import type { LiveEvent, LiveSink, LiveStart, ShownTables } from "../../service/live.ts";
 import type { ServiceError } from "../../service/node-service.ts";
 
 /** By subscription. */
-export type Followers = Map<number, Set<Follower>>;
+export type HostSubscribers = Map<number, Set<HostSubscriber>>;
 
-interface Ways {
+interface Callbacks {
   /** Requests the next page: of rows, or of the changes after `after`. */
   read(after: number | null): void;
-  /** Called when the follower has stopped. */
+  /** Called when the subscriber has stopped. */
   over(): void;
 }
 
@@ -17,7 +18,7 @@ export interface RunResult {
   readonly changes: LiveEvent | null;
   /** Null if no subscriber wants versions, or more changes of this run follow. */
   readonly applied: LiveEvent | null;
-  /** The number of the last change; null: there is none. */
+  /** The number of the last change; null if the run changed nothing. */
   readonly last: number | null;
 }
 
@@ -30,12 +31,12 @@ interface Joining {
   readonly start: LiveStart;
 }
 
-export class Follower {
+export class HostSubscriber {
   readonly number: number;
   readonly id: string;
   readonly start: LiveStart;
   readonly #sink: LiveSink;
-  readonly #callbacks: Ways;
+  readonly #callbacks: Callbacks;
   subscription: number;
   /** The last change sent to the sink; null until all initial rows are sent. */
   last: number | null = null;
@@ -43,24 +44,24 @@ export class Follower {
   #delivering = false;
   /** Whether a page has been requested and has not arrived. */
   #reading = true;
-  /** Whether a broadcast was skipped while the follower was busy. */
+  /** Whether a broadcast was skipped while the subscriber was busy. */
   #missed = false;
   /** The process that keeps the subscription has ended, and none has taken over yet. */
   #isCutOff = false;
   #over = false;
 
-  constructor({ number, subscription, id, sink, start }: Joining, ways: Ways) {
+  constructor({ number, subscription, id, sink, start }: Joining, callbacks: Callbacks) {
     this.number = number;
     this.subscription = subscription;
     this.id = id;
     this.start = start;
     this.#sink = sink;
-    this.#callbacks = ways;
+    this.#callbacks = callbacks;
   }
 
   /**
    * Delivers a requested page, which covers all broadcasts so far.
-   * @param joined if not null, the change that the follower has caught up to; it receives broadcasts from now on.
+   * @param joined if not null, the change that the subscriber has caught up to; it receives broadcasts from now on.
    */
   async page(events: readonly LiveEvent[], joined: number | null): Promise<void> {
     this.#reading = false;
@@ -83,11 +84,15 @@ export class Follower {
     this.#sink.announce?.(shown);
   }
 
-  /** Delivers a broadcast, which goes to all followers that have caught up. */
+  /** Delivers a broadcast, which goes to all subscribers that have caught up. */
   hear({ changes, applied, last }: RunResult): void {
     if (this.#delivering || this.#reading) {
       this.#missed = true;
       return;
+    }
+    if (changes?.type === "changes") {
+      const next = (this.last ?? 0) + 1;
+      assert(changes.changes[0]?.change === next, "a subscriber gets every change once, in order");
     }
     const taken = changes === null ? undefined : this.#sink.take(changes);
     this.last = last ?? this.last;

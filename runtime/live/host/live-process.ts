@@ -18,11 +18,11 @@ import type {
 import { type NodeService, ServiceError } from "../../service/node-service.ts";
 import { onAbortDuring } from "../../service/on-abort.ts";
 import { errorOf, type PlainError } from "../../service/result.ts";
-import { Blame, isStuck, type Ping } from "./stuck-query.ts";
-import { Follower, type Followers, type RunResult } from "./host-subscribers.ts";
-import { FormerLives } from "./expired-subscriptions.ts";
+import { StuckQueries, isStuck, type Ping } from "./stuck-query.ts";
+import { HostSubscriber, type HostSubscribers, type RunResult } from "./host-subscribers.ts";
+import { ExpiredSubscriptions } from "./expired-subscriptions.ts";
 import { removeLog } from "../live-log.ts";
-import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions, PageWish } from "../messages.ts";
+import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions, PageRequest } from "../messages.ts";
 import { TableUpdates } from "./table-updates.ts";
 import { WriteReports } from "./write-reports.ts";
 import { Calls } from "../../process/rpc.ts";
@@ -41,7 +41,7 @@ export type StartLive = (answer: (answer: LiveAnswer) => void, ended: () => void
 
 export interface LiveProcessOptions
   extends Pick<LiveOptions, "path" | "logPath" | "keepMs" | "logBytes"> {
-  /** Default: the most that any node allows. */
+  /** Default: the largest share that any node allows. */
   readonly room?: LiveRoom;
   readonly node: Pick<NodeService, "onChange" | "onSchema" | "schema">;
   /** Default: a process. */
@@ -70,10 +70,10 @@ export class LiveProcess implements LiveQueries {
     (call) => this.#ensureStarted()?.send(call),
     errorOf,
   );
-  readonly #followers = new Map<number, Follower>();
-  /** The followers that have caught up, by subscription. */
-  readonly #joined: Followers = new Map();
-  readonly #reads: PageWish[] = [];
+  readonly #subscribers = new Map<number, HostSubscriber>();
+  /** The subscribers that have caught up, by subscription. */
+  readonly #joined: HostSubscribers = new Map();
+  readonly #reads: PageRequest[] = [];
   readonly #updates: TableUpdates;
   /** The number of live queries, and of the changes that they have sent. */
   subscriptions = 0;
@@ -81,11 +81,11 @@ export class LiveProcess implements LiveQueries {
   #lastId = 0;
   readonly #reports: WriteReports;
   #forgetSchema: (() => void) | null = null;
-  readonly #formerLives = new FormerLives();
-  readonly #blame = new Blame();
-  /** Set from a kill for a stuck query that is now known, until the process has ended. */
+  readonly #expired = new ExpiredSubscriptions();
+  readonly #stuckQueries = new StuckQueries();
+  /** Whether the process is being killed for a stuck query that has been identified. */
   #hasCulprit = false;
-  /** Set from a kill for memory until the next process starts. */
+  /** Whether the process was killed for its memory. Cleared when the next one starts. */
   #wasTooLarge = false;
   readonly #exitTimes: number[] = [];
   #idleTimer: NodeJS.Timeout | null = null;
@@ -103,9 +103,9 @@ export class LiveProcess implements LiveQueries {
     this.#reports = new WriteReports(options.node, (report) => this.#host?.send(report));
   }
 
-  /** The number of followers. */
+  /** The number of subscribers. */
   get listeners(): number {
-    return this.#followers.size;
+    return this.#subscribers.size;
   }
 
   /** Resumes the subscriptions that a previous process left in the log. */
@@ -114,12 +114,12 @@ export class LiveProcess implements LiveQueries {
     if (logPath !== null && existsSync(logPath)) this.#ensureStarted();
   }
 
-  /** Ends all followers with `shutting_down`, then stops the process. */
+  /** Ends all subscribers with `shutting_down`, then stops the process. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    const why = new ServiceError("shutting_down", "the node is being stopped");
-    for (const follower of this.#followers.values()) follower.end(why);
+    const why = new ServiceError("shutting_down", "the node is stopping");
+    for (const subscriber of this.#subscribers.values()) subscriber.end(why);
     this.#updates.close(why);
     const host = this.#host;
     if (host !== null) {
@@ -153,7 +153,7 @@ export class LiveProcess implements LiveQueries {
     }
     if (this.#wasTooLarge) return true;
     this.#wasTooLarge = true;
-    this.#blame.tooLarge();
+    this.#stuckQueries.tooLarge();
     host.kill();
     return true;
   }
@@ -184,30 +184,30 @@ export class LiveProcess implements LiveQueries {
     const following = this.#call("follow", listener, asked, start);
     const { id, hash, subscription, change } = await onAbortDuring(following, signal, leave);
     const isByQuery = typeof asked !== "string" && start.from !== null;
-    const whyNot = isByQuery ? this.#formerLives.whyNot(hash, id, start.from) : null;
+    const whyNot = isByQuery ? this.#expired.whyNot(hash, id, start.from) : null;
     if (whyNot !== null) {
       leave();
       throw whyNot;
     }
-    const follower = new Follower(
+    const subscriber = new HostSubscriber(
       { number: listener, subscription, id, sink, start },
       {
         read: (after) => this.#read([listener, after]),
         over: () => {
-          this.#formerLives.left(hash, id, follower.last ?? 0);
-          this.#leave(follower);
+          this.#expired.left(hash, id, subscriber.last ?? 0);
+          this.#leave(subscriber);
         },
       },
     );
-    this.#followers.set(listener, follower);
+    this.#subscribers.set(listener, subscriber);
     // Deferred, so that the caller can send its headers first.
     setImmediate(() => this.#read([listener, null]));
-    return { id, hash, change, stop: () => follower.stop() };
+    return { id, hash, change, stop: () => subscriber.stop() };
   }
 
-  /** The clients that were sent one page ask for the next in one message. */
-  #read(wish: PageWish): void {
-    if (this.#reads.push(wish) > 1) return;
+  /** Batches the requests of all clients that received one page into one message. */
+  #read(request: PageRequest): void {
+    if (this.#reads.push(request) > 1) return;
     process.nextTick(() => {
       const reads = this.#reads.splice(0);
       this.#host?.send({ type: "read", reads });
@@ -229,15 +229,15 @@ export class LiveProcess implements LiveQueries {
   /** @throws ServiceError */
   readonly #call: Calls<LiveCalls>["call"] = (name, ...args) =>
     this.#closed
-      ? Promise.reject(new ServiceError("shutting_down", "the node is being stopped"))
+      ? Promise.reject(new ServiceError("shutting_down", "the node is stopping"))
       : this.#calls.call(name, ...args);
 
-  #leave(follower: Follower): void {
-    const { number, subscription } = follower;
+  #leave(subscriber: HostSubscriber): void {
+    const { number, subscription } = subscriber;
     const joined = this.#joined.get(subscription);
-    joined?.delete(follower);
+    joined?.delete(subscriber);
     if (joined?.size === 0) this.#joined.delete(subscription);
-    if (this.#followers.delete(number)) this.#host?.send({ type: "leave", listener: number });
+    if (this.#subscribers.delete(number)) this.#host?.send({ type: "leave", listener: number });
   }
 
   // Messages from the process
@@ -245,7 +245,7 @@ export class LiveProcess implements LiveQueries {
   #onMessage(answer: LiveAnswer): void {
     switch (answer.type) {
       case "begun":
-        this.#blame.last = answer;
+        this.#stuckQueries.last = answer;
         break;
       case "page":
         this.#page(answer);
@@ -259,17 +259,17 @@ export class LiveProcess implements LiveQueries {
           last: changes.at(-1)?.change ?? null,
         };
         const all = this.#joined.get(subscription);
-        if (all !== undefined) for (const follower of all) follower.hear(events);
+        if (all !== undefined) for (const subscriber of all) subscriber.hear(events);
         break;
       }
       case "shown": {
         const event = { type: "shown", tables: answer.shown } as const;
-        for (const follower of this.#joined.get(answer.subscription) ?? [])
-          follower.announce(event);
+        for (const subscriber of this.#joined.get(answer.subscription) ?? [])
+          subscriber.announce(event);
         break;
       }
       case "ended":
-        this.#followers.get(answer.listener)?.end(errorOf(answer.error));
+        this.#subscribers.get(answer.listener)?.end(errorOf(answer.error));
         break;
       case "over":
         this.#over(answer);
@@ -289,22 +289,26 @@ export class LiveProcess implements LiveQueries {
   #page({ listeners, shown, events, joined }: Extract<LiveAnswer, { type: "page" }>): void {
     const tables = { type: "shown", tables: shown } as const;
     for (const listener of listeners) {
-      this.#followers.get(listener)?.announce(tables);
+      this.#subscribers.get(listener)?.announce(tables);
       // That may have ended it.
-      const follower = this.#followers.get(listener);
-      if (follower === undefined) continue;
-      const { subscription } = follower;
+      const subscriber = this.#subscribers.get(listener);
+      if (subscriber === undefined) continue;
+      const { subscription } = subscriber;
       if (joined !== null)
-        this.#joined.set(subscription, (this.#joined.get(subscription) ?? new Set()).add(follower));
-      void follower.page(events, joined);
+        this.#joined.set(
+          subscription,
+          (this.#joined.get(subscription) ?? new Set()).add(subscriber),
+        );
+      void subscriber.page(events, joined);
     }
   }
 
   #over({ id, sql, error }: Extract<LiveAnswer, { type: "over" }>): void {
     const fields = { subscription: id, sql: sql.slice(0, loggedSqlLength), why: error.message };
-    this.#options.log?.("warn", "a live query cannot continue and is ended", fields);
+    this.#options.log?.("warn", "ended a live query after an error", fields);
     const why = errorOf(error);
-    for (const follower of this.#followers.values()) if (follower.id === id) follower.end(why);
+    for (const subscriber of this.#subscribers.values())
+      if (subscriber.id === id) subscriber.end(why);
   }
 
   // The process
@@ -322,9 +326,9 @@ export class LiveProcess implements LiveQueries {
       () => this.#onExit(host),
     );
     this.#host = host;
-    const { slow } = this.#blame;
+    const { slow } = this.#stuckQueries;
     const { room = fitLive(Infinity) } = this.#options;
-    const awaited = [...new Set(Array.from(this.#followers.values(), ({ id }) => id))];
+    const awaited = [...new Set(Array.from(this.#subscribers.values(), ({ id }) => id))];
     const past = { slow, awaited, wasTooLarge: this.#wasTooLarge } as const;
     this.#wasTooLarge = false;
     host.send({ type: "open", options: { path, logPath, keepMs, logBytes, room, ...past } });
@@ -351,7 +355,7 @@ export class LiveProcess implements LiveQueries {
     if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
     this.#idleTimer = setTimeout(() => {
       if (this.subscriptions > 0) return;
-      if (this.#calls.size + this.#followers.size > 0) {
+      if (this.#calls.size + this.#subscribers.size > 0) {
         this.#endWhenIdle();
         return;
       }
@@ -364,7 +368,7 @@ export class LiveProcess implements LiveQueries {
   #onExit(host: LiveHost): void {
     if (this.#host !== host) return;
     this.#host = null;
-    const isNeeded = this.subscriptions + this.#calls.size + this.#followers.size > 0;
+    const isNeeded = this.subscriptions + this.#calls.size + this.#subscribers.size > 0;
     this.#release();
     if (this.#closed) return;
     const { logPath } = this.#options;
@@ -373,21 +377,18 @@ export class LiveProcess implements LiveQueries {
       return;
     }
     const nowMs = performance.now();
-    // That cause is gone, so others must not be ended for it.
+    // A stuck query cannot cause another exit, so it does not count towards giving up.
     if (!this.#hasCulprit) this.#exitTimes.push(nowMs);
     this.#hasCulprit = false;
-    this.#options.log?.(
-      "warn",
-      "the process that keeps live queries has ended and is being restarted",
-    );
+    this.#options.log?.("warn", "the live query process exited; restarting it");
     if (this.#exitTimes.length > maxEnds && nowMs - (this.#exitTimes.shift() as number) < endsMs) {
       this.#giveUp();
       return;
     }
     this.#ensureStarted();
     this.#calls.resend();
-    for (const follower of this.#followers.values())
-      if (follower.cutOff()) void this.#rejoin(follower);
+    for (const subscriber of this.#subscribers.values())
+      if (subscriber.cutOff()) void this.#rejoin(subscriber);
   }
 
   /** Ends all subscriptions, because the process keeps crashing. */
@@ -396,29 +397,31 @@ export class LiveProcess implements LiveQueries {
     if (logPath !== null) removeLog(logPath);
     const error = {
       code: "store_failed",
-      message: "the process that keeps live queries fails again and again",
+      message: "the live query process keeps crashing",
       sqlite: null,
-      hint: "the node's log says more",
+      hint: "see the node's log for the cause",
     } as const;
     this.#calls.failAll(errorOf(error));
-    for (const follower of this.#followers.values()) follower.end(errorOf(error));
+    for (const subscriber of this.#subscribers.values()) subscriber.end(errorOf(error));
   }
 
-  /** Reattaches a follower after a restart. The new process has restored the subscription from the log. */
-  async #rejoin(follower: Follower): Promise<void> {
-    const { number: listener, id, last: from } = follower;
+  /** Reattaches a subscriber after a restart. The new process has restored the subscription from the log. */
+  async #rejoin(subscriber: HostSubscriber): Promise<void> {
+    const { number: listener, id, last: from } = subscriber;
     if (from === null) {
-      follower.end(lost());
+      subscriber.end(lost());
       return;
     }
-    const start = { ...follower.start, from, skipRows: false };
+    const start = { ...subscriber.start, from, skipRows: false };
     try {
       const reply = await this.#call("follow", listener, id, start);
-      if (this.#followers.has(listener)) follower.rejoin(reply.subscription);
-      // The follower left meanwhile, before the new process knew of it.
+      if (this.#subscribers.has(listener)) subscriber.rejoin(reply.subscription);
+      // The subscriber left meanwhile, before the new process knew of it.
       else this.#host?.send({ type: "leave", listener });
     } catch (error) {
-      follower.end((error as ServiceError).code === "not_found" ? lost() : (error as ServiceError));
+      subscriber.end(
+        (error as ServiceError).code === "not_found" ? lost() : (error as ServiceError),
+      );
     }
   }
 
@@ -440,17 +443,18 @@ export class LiveProcess implements LiveQueries {
     // The answer may be queued behind these.
     if (hasSpoken) this.#ping = { sinceMs: performance.now(), workedMs };
     if (!isStuck(this.#ping, workedMs)) return;
-    this.#hasCulprit = this.#blame.stuck();
-    const { id: subscription = "", sql = "" } = this.#blame.last ?? {};
-    const what = "a live query takes too long; it runs in a process of its own from now on";
+    this.#hasCulprit = this.#stuckQueries.stuck();
+    const { id: subscription = "", sql = "" } = this.#stuckQueries.last ?? {};
+    const what =
+      "a live query takes too long and blocks the others; it will run in a reader process from now on";
     this.#options.log?.("warn", what, { subscription, sql });
     host.kill();
   }
 }
 
 function lost(): ServiceError {
-  const why = "the process that keeps live queries was restarted, and this stream cannot go on";
+  const why = "the live query process was restarted, and this stream cannot be resumed";
   return new ServiceError("store_failed", why, {
-    hint: "subscribe again; the node's log says more",
+    hint: "subscribe again; see the node's log for the cause",
   });
 }

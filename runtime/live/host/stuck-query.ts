@@ -1,5 +1,5 @@
 /**
- * Finds the query at fault when the live process is stuck or too large, so that the next process leaves it to readers.
+ * Finds the query at fault when the live process is stuck or too large, so that the next process runs it in a reader.
  * Queries are known by their hash: a subscription that blocks its first run gets another id after the restart.
  */
 
@@ -15,7 +15,7 @@ export interface Begun {
 
 export interface Ping {
   readonly sinceMs: number;
-  /** The CPU time of the process then; null if the system does not report it. */
+  /** The CPU time of the process when the ping was sent; null if the system does not report it. */
   readonly workedMs: number | null;
 }
 
@@ -25,7 +25,7 @@ export function isStuck({ sinceMs, workedMs: before }: Ping, workedMs: number | 
     : workedMs - before > stuckWorkMs;
 }
 
-export class Blame {
+export class StuckQueries {
   /** The query that the process began last. */
   last: Begun | null = null;
   readonly #slow = new Set<string>();
@@ -38,7 +38,7 @@ export class Blame {
     return this.#areAllSlow ? "all" : [...this.#slow];
   }
 
-  /** @returns whether a query was found that had not been blamed before. */
+  /** @returns whether this identified a query that was not known to be slow. */
   stuck(): boolean {
     const { last } = this;
     if (last === null || this.#slow.has(last.hash)) {
@@ -49,7 +49,7 @@ export class Blame {
     return true;
   }
 
-  /** A query at work in two kills may need the memory inside SQLite. In a reader, it alone is ended. */
+  /** A query that was running at two kills in a row probably uses the memory inside SQLite. In a reader, only it fails. */
   tooLarge(): void {
     const hash = this.last?.hash ?? null;
     if (hash !== null && hash === this.#suspect) this.#slow.add(hash);

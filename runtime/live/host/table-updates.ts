@@ -11,8 +11,8 @@ import { splitSchema } from "../../store/sql/schema-source.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */
 const remembered = 20_000;
-const mostAtOnce = 1_000;
-const readAgain = "read the table, and follow it from now on";
+const maxAtOnce = 1_000;
+const readAgain = "read the table again, then request its updates without from=";
 
 type Node = Pick<NodeService, "onChange" | "onSchema" | "schema">;
 
@@ -29,7 +29,7 @@ interface Table {
   readonly followers: Set<Follower>;
   readonly unwatch: () => void;
   updates: RowUpdate[];
-  /** The pages that followers who are behind still hold, by their first update. */
+  /** The pages that lagging followers still hold, by their first update. */
   readonly pages: WeakMap<RowUpdate, WeakRef<readonly RowUpdate[]>>;
   /** The number of the last update so far. */
   last: number;
@@ -59,7 +59,7 @@ export class TableUpdates {
     const first = found.updates[0]?.change ?? found.last + 1;
     if (from !== null && (from + 1 < first || from > found.last)) {
       this.#forgetLater(found);
-      const why = `updates of ${name} after ${from} are not there any more, min change id: ${first}`;
+      const why = `updates of ${name} after ${from} are no longer available, min change id: ${first}`;
       throw new ServiceError("not_found", why, { hint: readAgain });
     }
     if (found.timer !== null) clearTimeout(found.timer);
@@ -166,7 +166,7 @@ export class TableUpdates {
   /** Followers that are equally far behind get the same object, which is then encoded once. */
   #pageAt({ updates, pages }: Table, at: number): readonly RowUpdate[] {
     const first = updates[at] as RowUpdate;
-    const page = pages.get(first)?.deref() ?? updates.slice(at, at + mostAtOnce);
+    const page = pages.get(first)?.deref() ?? updates.slice(at, at + maxAtOnce);
     pages.set(first, new WeakRef(page));
     return page;
   }
@@ -187,23 +187,23 @@ export class TableUpdates {
 }
 
 function tooSlow(): ServiceError {
-  const why = `more than ${remembered} updates were waiting`;
+  const why = `the client fell more than ${remembered} updates behind`;
   return new ServiceError("overloaded", why, { hint: readAgain });
 }
 
-/** As when another store process has taken over. */
+/** For example, after the writer process was restarted. */
 function missed(): ServiceError {
-  const why = "some updates may not have been told";
+  const why = "some updates may have been missed";
   return new ServiceError("store_failed", why, { hint: readAgain });
 }
 
 function reshaped(name: string): ServiceError {
-  const why = `table ${name} was renamed, dropped or changed as a whole, or another program wrote to the database, and its rows are not reported one by one`;
+  const why = `cannot report the changed rows of table ${name}: it was renamed, dropped or rewritten, or another program wrote to the database`;
   return new ServiceError("schema_changed", why, { hint: readAgain });
 }
 
 function noTable(name: string): ServiceError {
   return new ServiceError("sql", `table not found in schema: ${name}`, {
-    hint: "views, virtual tables and the node's own tables have no updates",
+    hint: "views, virtual tables and internal tables have no updates",
   });
 }

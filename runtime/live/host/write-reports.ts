@@ -1,6 +1,6 @@
-/** Reports the written rows of the tables that live queries read to the process that keeps them. */
+/** Reports written rows to the live query process, for the tables that its queries read. */
 import type { NodeService, TableChange } from "../../service/node-service.ts";
-import type { LiveCommand, Versions } from "../messages.ts";
+import type { LiveCommand, ActorVersions } from "../messages.ts";
 
 type Report = Extract<LiveCommand, { type: "changed" }>;
 
@@ -8,7 +8,7 @@ export class WriteReports {
   readonly #node: Pick<NodeService, "onChange">;
   readonly #send: (report: Report) => void;
   /** The versions last reported. */
-  #versions: Versions = {};
+  #versions: ActorVersions = {};
   #unwatch: (() => void) | null = null;
   #tables: ReadonlySet<string> | null = new Set();
 
@@ -17,7 +17,7 @@ export class WriteReports {
     this.#send = send;
   }
 
-  /** Call when the process has ended. The next one is told all versions. */
+  /** Call when the process has ended. The next one is sent all versions. */
   stop(): void {
     this.watch(new Set());
     this.#versions = {};
@@ -36,7 +36,7 @@ export class WriteReports {
     let began = false;
     const changed = (
       changes: readonly TableChange[] | null,
-      versions: Versions,
+      versions: ActorVersions,
       commit: number | null,
     ): void => {
       // Until the new watcher has started, the previous one reports changes to its tables.
@@ -61,7 +61,7 @@ export class WriteReports {
     };
   }
 
-  #changedVersions(versions: Versions): Versions {
+  #changedVersions(versions: ActorVersions): ActorVersions {
     const known = this.#versions;
     this.#versions = versions;
     return Object.fromEntries(

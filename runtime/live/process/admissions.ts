@@ -1,4 +1,4 @@
-/** Takes a client from its request to an up-to-date subscription, new or shared. It is a listener from then on. */
+/** Takes a client from its request to an up-to-date subscription, new or shared. The client is then a listener. */
 import type { LiveRequest, LiveStart } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { OnePerTurn } from "./scheduling/one-per-turn.ts";
@@ -18,14 +18,15 @@ interface Follow {
   readonly reject: (error: unknown) => void;
 }
 
-const otherTables = "under an earlier schema it read a table that the token may not read";
+const otherTables =
+  "under an earlier schema, the subscription read a table that the token may not read";
 
 export class Admissions {
   readonly #parts: EngineParts;
   readonly #lifecycle: Lifecycle;
   readonly #runs: Runs;
   /** Thousands of new subscriptions must not keep the reports of writes waiting behind them. */
-  readonly #newcomers = new OnePerTurn();
+  readonly #newSubscriptions = new OnePerTurn();
   /** The clients that wait for their answer, each with the subscription whose first run it waits for, if any. */
   readonly #waiting = new Map<number, Subscription | null>();
   #stopped = false;
@@ -38,18 +39,19 @@ export class Admissions {
 
   stop(): void {
     this.#stopped = true;
-    this.#newcomers.stop();
+    this.#newSubscriptions.stop();
   }
 
   follow(command: Follow): void {
     const { listener, asked, start } = command;
     this.#waiting.set(listener, null);
     const isNew = typeof asked !== "string" && this.#shared(asked, start) === undefined;
-    if (isNew) this.#newcomers.add(() => void this.#answer(command), asked.reads?.join() ?? "");
+    if (isNew)
+      this.#newSubscriptions.add(() => void this.#answer(command), asked.reads?.join() ?? "");
     else void this.#answer(command);
   }
 
-  /** Call when a client leaves. If it has had no answer yet, that will be a failure. */
+  /** Call when a client leaves. If its `follow` has not been answered yet, the answer will be an error. */
   leave(listener: number): void {
     this.#waiting.get(listener)?.listeners.delete(listener);
     this.#waiting.delete(listener);
@@ -74,7 +76,7 @@ export class Admissions {
       resolve({ subscription, id, hash, change });
     } catch (error) {
       live?.listeners.delete(listener);
-      // This client came just as the first run was given up.
+      // This client arrived just as the first run was cancelled.
       if (error === notWanted && this.#waiting.has(listener)) {
         this.follow(command);
         return;
@@ -93,9 +95,9 @@ export class Admissions {
     const why = await this.#catchUp(live, listener);
     if (why === null) return live;
     if (isId) throw notFound(asked, why);
-    const anew = this.#find(asked, start);
-    anew.listeners.add(listener);
-    return anew;
+    const created = this.#find(asked, start);
+    created.listeners.add(listener);
+    return created;
   }
 
   /**
@@ -109,14 +111,14 @@ export class Admissions {
     if (live.opening !== null) {
       this.#waiting.set(listener, live);
       // A write that came while it had no listeners has scheduled no run.
-      if (live.staleMs !== null) this.#parts.turns.mark(live);
+      if (live.staleMs !== null) this.#parts.scheduler.mark(live);
     }
     if (!isAsleep && live.waiting.length === 0) return null;
-    this.#parts.turns.hurry(live);
+    this.#parts.scheduler.hurry(live);
     return await new Promise<string | null>((resolve) => live.waiting.push(resolve));
   }
 
-  /** The subscription for an equal request, unless a view has shown it tables that this client may not read. */
+  /** The subscription for an equal request, unless it has read tables, through a view, that this client may not read. */
   #shared(request: LiveRequest, start: LiveStart): Subscription | undefined {
     const known = this.#parts.subscriptions.asking(request);
     return known !== undefined && isOpenTo(known, start) ? known : undefined;
@@ -129,7 +131,7 @@ export class Admissions {
       throw new ServiceError(
         "bad_parameter",
         "a `from` query param was supplied, but no existing subscription found",
-        { hint: "leave from= out, and read the rows again" },
+        { hint: "subscribe again without from=" },
       );
     }
     const live = this.#lifecycle.create(request);
@@ -142,6 +144,6 @@ export class Admissions {
 function notFound(id: string, why = ""): ServiceError {
   const because = why === "" ? "" : `: ${why}`;
   return new ServiceError("not_found", `could not find subscription with id ${id}${because}`, {
-    hint: "subscribe again by POST /v1/subscriptions",
+    hint: "subscribe again with POST /v1/subscriptions",
   });
 }

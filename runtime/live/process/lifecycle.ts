@@ -1,10 +1,10 @@
-/** Adds, restores, ends and removes subscriptions, and tells the node how many there are and which tables they read. */
+/** Adds, restores, ends and removes subscriptions, and reports their number and their tables to the main thread. */
 import { randomUUID } from "node:crypto";
 import type { LiveRequest } from "../../service/live.ts";
 import { plainError } from "../../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import { LiveMemory, type Stage } from "./live-memory.ts";
-import { LiveQuery } from "./queries/live-query.ts";
+import { SubscribedQuery } from "./queries/live-query.ts";
 import type { LiveOptions } from "../messages.ts";
 import { ResultList } from "./results/result-list.ts";
 import { resultTooLarge } from "./results/run-memory.ts";
@@ -31,7 +31,7 @@ export class Lifecycle {
 
   /** Adds the subscriptions that a previous process left in the log. */
   restore({ room, wasTooLarge, awaited: ids }: LiveOptions): void {
-    const { log, publisher, subscriptions, turns } = this.#parts;
+    const { log, publisher, subscriptions, scheduler } = this.#parts;
     const awaited = new Set(ids);
     const loaded = log.load(({ id, request }, bytes) => {
       if (wasTooLarge && !awaited.has(id)) return false;
@@ -50,16 +50,16 @@ export class Lifecycle {
       live.isAwaited = awaited.has(id);
       if (!this.fits(live)) continue;
       if (lastChange > live.keptChange) finish(publisher.keepRows(live));
-      turns.mark(live);
+      scheduler.mark(live);
     }
     if (wasTooLarge) this.memory.halve();
     publisher.flush();
-    if (subscriptions.size > 0) turns.lookAtSchema();
+    if (subscriptions.size > 0) scheduler.checkSchema();
     this.#reportCount();
     this.reportTables();
   }
 
-  /** A subscription that has not run yet. @throws ServiceError if there is no room even for that. */
+  /** Creates a subscription that has not run yet. @throws ServiceError if there is no memory for it. */
   create(request: LiveRequest): Subscription {
     const n = this.#parts.subscriptions.nextNumber;
     const live = this.#add(request, { n, id: randomUUID(), heardMs: Date.now() });
@@ -82,21 +82,21 @@ export class Lifecycle {
     known: Pick<Subscription, "n" | "id" | "heardMs">,
     list?: ResultList,
   ): Subscription {
-    const { runner, subscriptions, turns } = this.#parts;
-    const query: LiveQuery = new LiveQuery(
+    const { runner, subscriptions, scheduler } = this.#parts;
+    const query: SubscribedQuery = new SubscribedQuery(
       runner,
       request,
-      (table, key, holds) => turns.relevance.holds(query, table, key, holds),
+      (table, key, holds) => scheduler.relevance.holds(query, table, key, holds),
       list,
     );
     const live = subscriptions.add(query, known);
     query.isSlow = this.#slow === "all" || this.#slow.includes(live.hash);
     query.isWanted = () => live.listeners.size > 0;
-    turns.relevance.add(query);
+    scheduler.relevance.add(query);
     return live;
   }
 
-  /** Makes room for its rows, or else ends it. */
+  /** Makes room for the subscription's rows, or else ends it. */
   fits(live: Subscription): boolean {
     const why = this.memory.fit(live, "known");
     if (why !== null) this.end(live, why);
@@ -113,9 +113,9 @@ export class Lifecycle {
   }
 
   remove(live: Subscription): void {
-    const { background, log, subscriptions, turns } = this.#parts;
+    const { background, log, subscriptions, scheduler } = this.#parts;
     subscriptions.remove(live);
-    turns.remove(live);
+    scheduler.remove(live);
     background.drop(live);
     background.start({}, this.#forget(live));
     log.flush();
@@ -130,7 +130,7 @@ export class Lifecycle {
 
   /** Call when the tables that a query reads may have changed. */
   reportTables(): void {
-    const tables = this.#parts.turns.relevance.tables?.toSorted() ?? null;
+    const tables = this.#parts.scheduler.relevance.tables?.toSorted() ?? null;
     const text = JSON.stringify(tables);
     if (text === this.#watched) return;
     this.#watched = text;

@@ -1,20 +1,20 @@
-/** How much one subscription may do at a time in the process that all share. Tests lower these. */
-export interface Pace {
+/** How much work one subscription may do at a time in the shared process. Tests lower these. */
+export interface RunLimits {
   /** Work on rows pauses after this long. */
   readonly sliceMs: number;
   /** A re-run by key continues in the next turn after this many keys or rows. */
   readonly keysOfTurn: number;
-  /** A run that finds more rows at once is given up, and done by a reader. */
+  /** A run that returns more rows than this is stopped, and repeated in a reader. */
   readonly rowsOfRun: number;
-  /** The same for the table rows that a join visits. */
+  /** The same limit for the table rows that a run visits. */
   readonly visitsOfRun: number;
-  /** The same for the bytes of its values. */
+  /** The same limit for the bytes of its values. */
   readonly bytesOfRun: number;
-  /** The most changes in one message. */
+  /** The maximum number of changes in one message. */
   readonly changesOfMessage: number;
 }
 
-export const usualPace: Pace = {
+export const defaultLimits: RunLimits = {
   sliceMs: 1,
   keysOfTurn: 100,
   rowsOfRun: 2000,

@@ -7,10 +7,10 @@ import { Admissions } from "./admissions.ts";
 import { Background } from "./scheduling/background.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import { Lifecycle } from "./lifecycle.ts";
-import { Listeners } from "./delivery/engine-subscribers.ts";
+import { EngineSubscribers } from "./delivery/engine-subscribers.ts";
 import { LiveLog } from "../live-log.ts";
 import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions } from "../messages.ts";
-import { usualPace } from "./limits.ts";
+import { defaultLimits } from "./limits.ts";
 import { PageRate } from "./delivery/page-rate.ts";
 import { Publisher } from "./delivery/publisher.ts";
 import { QueryRunner } from "./scheduling/query-runner.ts";
@@ -18,7 +18,7 @@ import { dropOld } from "./retention.ts";
 import { Runs } from "./runs.ts";
 import { infoOf } from "./subscription.ts";
 import { Subscriptions } from "./subscriptions.ts";
-import { Turns } from "./scheduling/rerun-scheduler.ts";
+import { RerunScheduler } from "./scheduling/rerun-scheduler.ts";
 import { answerCall } from "../../process/rpc.ts";
 import { plainError } from "../../service/result.ts";
 
@@ -40,36 +40,36 @@ export class LiveEngine {
     list: () => Array.from(this.#parts.subscriptions, (live) => infoOf(live, performance.now())),
     ping: () => {
       // The node creates tables of its own, and statistics, without announcing a new schema.
-      if (!this.#closed && this.#followsSchema()) this.#parts.turns.lookAtSchema();
+      if (!this.#closed && this.#followsSchema()) this.#parts.scheduler.checkSchema();
       this.#parts.runner.readers?.dropGivenUp();
     },
     close: () => this.close(),
   };
 
   /**
-   * @param readers the most reader processes to use; with 0, every query runs here, however long it takes.
-   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: later changes of any query would
-   * wait behind all that it made.
+   * @param readers see `LiveReaders`; with 0, every query runs here, however long it takes.
+   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: otherwise later changes of other
+   * queries would queue behind its output.
    */
   constructor(
     options: LiveOptions,
     readers: number,
     send: (answer: LiveAnswer) => void,
-    pace = usualPace,
+    limits = defaultLimits,
     isBackedUp = (): boolean => false,
   ) {
     const { path, logPath, room } = options;
-    const runner = new QueryRunner(path, readers, room.oneBytes, pace);
+    const runner = new QueryRunner(path, readers, room.oneBytes, limits);
     const log = new LiveLog(logPath, path);
     const subscriptions = new Subscriptions();
-    const publisher = new Publisher(log, send, pace.changesOfMessage);
-    const background = new Background(pace.sliceMs, () => publisher.flush(), isBackedUp);
-    const listeners = new Listeners(
+    const publisher = new Publisher(log, send, limits.changesOfMessage);
+    const background = new Background(limits.sliceMs, () => publisher.flush(), isBackedUp);
+    const listeners = new EngineSubscribers(
       { background, log, send },
       room,
       new PageRate(room, isBackedUp),
     );
-    const turns = new Turns({
+    const scheduler = new RerunScheduler({
       runner,
       subscriptions,
       schemaChanged: () => this.#runs.schemaChanged(),
@@ -77,7 +77,7 @@ export class LiveEngine {
       ended: () => publisher.flush(),
       isBackedUp,
     });
-    const parts = { send, runner, log, subscriptions, listeners, turns, publisher, background };
+    const parts = { send, runner, log, subscriptions, listeners, scheduler, publisher, background };
     this.#parts = parts;
     this.#lifecycle = new Lifecycle(parts, options);
     this.#runs = new Runs(parts, this.#lifecycle);
@@ -88,10 +88,10 @@ export class LiveEngine {
   }
 
   take(command: Exclude<LiveCommand, { type: "open" }>): void {
-    const { listeners, runner, send, turns } = this.#parts;
+    const { listeners, runner, send, scheduler } = this.#parts;
     switch (command.type) {
       case "schema":
-        turns.lookAtSchema();
+        scheduler.checkSchema();
         break;
       case "changed":
         this.#changed(command);
@@ -113,11 +113,11 @@ export class LiveEngine {
   }
 
   #changed({ changes, commit, versions: news }: Extract<LiveCommand, { type: "changed" }>): void {
-    const { turns } = this.#parts;
+    const { scheduler } = this.#parts;
     const versions = { ...this.#runs.versions, ...news };
     // The report may start a waiting turn, whose snapshot lacks these versions if it is older.
-    if (!turns.waitsForEarlier(commit)) this.#runs.versions = versions;
-    turns.heard(changes, commit);
+    if (!scheduler.waitsForEarlier(commit)) this.#runs.versions = versions;
+    scheduler.heard(changes, commit);
     this.#runs.versions = versions;
   }
 
@@ -149,10 +149,10 @@ export class LiveEngine {
   }
 
   #stop(): void {
-    const { background, listeners, runner, turns } = this.#parts;
+    const { background, listeners, runner, scheduler } = this.#parts;
     this.#closed = true;
     clearInterval(this.#retention);
-    turns.stop();
+    scheduler.stop();
     background.stop();
     listeners.stop();
     this.#runs.stop();

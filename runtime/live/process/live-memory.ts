@@ -1,6 +1,6 @@
 /**
  * Keeps subscriptions within their share of the node's memory, so that the memory guard need not kill the process that
- * they all share. Those without clients go first, then the largest.
+ * they all share. Subscriptions without clients are dropped first, then the largest.
  */
 import type { LiveRoom } from "../../config/memory.ts";
 import { ServiceError } from "../../service/node-service.ts";
@@ -8,7 +8,7 @@ import { resultTooLarge } from "./results/run-memory.ts";
 import type { Subscription } from "./subscription.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
-/** This fraction of the share is too little to be worth ending anything for when the node is short of memory. */
+/** When the node is short of memory, subscriptions that use less than this fraction of their share are left alone. */
 const harmlessPart = 1 / 16;
 /** `waiting` for its first run, `new` after it, `known` from then on. */
 export type Stage = "waiting" | "new" | "known";
@@ -49,7 +49,7 @@ export class LiveMemory {
     while (subscriptions.bytes > limit) {
       const largest = this.#largest();
       if (largest === null || largest.bytes <= rank) return noRoom(isNew);
-      // A crowd of small ones gets half of the share this way, and no more.
+      // Many small subscriptions may displace large ones only until they use half of the share.
       if (isNew && this.#bytesUpTo(rank) > limit / 2) return noRoom(isNew);
       end(largest, noRoom());
     }
@@ -57,15 +57,15 @@ export class LiveMemory {
   }
 
   /** The memory of all subscriptions that are no larger than this. */
-  #bytesUpTo(most: number): number {
+  #bytesUpTo(max: number): number {
     let sum = 0;
-    for (const { bytes } of this.#options.subscriptions) if (bytes <= most) sum += bytes;
+    for (const { bytes } of this.#options.subscriptions) if (bytes <= max) sum += bytes;
     return sum;
   }
 
   /**
    * The node is near its limit: drops all but a few of the subscriptions without clients.
-   * @returns whether the others take so much that no large ones should be added.
+   * @returns whether the rest use so much memory that no large subscriptions should be added.
    */
   giveBack(): boolean {
     const { room, subscriptions } = this.#options;
@@ -75,7 +75,7 @@ export class LiveMemory {
     return subscriptions.bytes > room.allBytes / 3;
   }
 
-  /** The previous process was killed for its memory. Ends the largest subscriptions, or this one would be too. */
+  /** The previous process was killed for its memory. Ends the largest subscriptions, so that this process is not killed too. */
   halve(): void {
     const { room, subscriptions, end } = this.#options;
     const limit = Math.max(subscriptions.bytes / 2, room.allBytes * harmlessPart);
@@ -113,9 +113,9 @@ function isUnused({ listeners, opening, isAwaited }: Subscription): boolean {
 }
 
 function noRoom(isNew = false): ServiceError {
-  const which = isNew ? "there is no room for another" : "this one is among the largest";
-  const why = `live queries together take more memory than limits.memory leaves; ${which}`;
+  const which = isNew ? "cannot add another" : "this one is among the largest and was ended";
+  const why = `live queries have used up their share of limits.memory; ${which}`;
   return new ServiceError("overloaded", why, {
-    hint: "follow fewer rows or columns, or raise limits.memory",
+    hint: "select fewer rows or columns, or raise limits.memory",
   });
 }

@@ -4,10 +4,10 @@ import { ParentPipe } from "../../process/parent-pipe.ts";
 import { childHeapGrowsPercent, tuneOnceStarted } from "../../process/v8-options.ts";
 import { LiveEngine } from "./live-engine.ts";
 import type { LiveAnswer, LiveCommand } from "../messages.ts";
-import { usualPace } from "./limits.ts";
+import { defaultLimits } from "./limits.ts";
 
 const maxReaders = 2;
-const mostUnsentBytes = 64 * 1024;
+const maxUnsentBytes = 64 * 1024;
 let engine: LiveEngine | null = null;
 
 const pipe: ParentPipe<LiveCommand> = new ParentPipe((command) => {
@@ -16,8 +16,8 @@ const pipe: ParentPipe<LiveCommand> = new ParentPipe((command) => {
       command.options,
       maxReaders,
       send,
-      usualPace,
-      () => pipe.waiting > mostUnsentBytes,
+      defaultLimits,
+      () => pipe.waiting > maxUnsentBytes,
     );
   else engine?.take(command);
 });

@@ -1,7 +1,7 @@
-/** Drops subscriptions that nobody has listened to for long, and old changes from the log. */
+/** Drops subscriptions that have had no listener for `keepMs`, and deletes old changes from the log. */
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import { leastKept } from "../live-log.ts";
+import { minKept } from "../live-log.ts";
 import type { LiveOptions } from "../messages.ts";
 import type { Steps } from "../steps.ts";
 
@@ -10,7 +10,7 @@ export function dropOld(
   lifecycle: Lifecycle,
   { keepMs, logBytes }: Pick<LiveOptions, "keepMs" | "logBytes">,
 ): void {
-  const { background, log, publisher, subscriptions, turns } = parts;
+  const { background, log, publisher, subscriptions, scheduler } = parts;
   const nowMs = Date.now();
   for (const live of subscriptions) {
     if (live.listeners.size > 0) {
@@ -19,12 +19,12 @@ export function dropOld(
     } else if (live.opening === null && nowMs - live.heardMs > keepMs) lifecycle.remove(live);
   }
   for (const live of subscriptions) {
-    if (live.busy || live.lastChange - live.keptChange <= leastKept) continue;
+    if (live.busy || live.lastChange - live.keptChange <= minKept) continue;
     live.busy = true;
     background.start(live, publisher.keepRows(live));
     background.after(live, () => {
       live.busy = false;
-      turns.soon();
+      scheduler.soon();
     });
   }
   const beforeMs = log.bytes > logBytes ? Infinity : nowMs - keepMs;

@@ -1,11 +1,12 @@
 /** Runs a subscription's query, here or in a reader, and publishes what has changed. `scheduling/rerun-scheduler.ts` says when. */
+import { assert } from "../../../core/base/assert.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { plainError } from "../../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import type { LiveQuery } from "./queries/live-query.ts";
+import type { SubscribedQuery } from "./queries/live-query.ts";
 import { describesSchema } from "./queries/live-schema.ts";
-import type { Versions } from "../messages.ts";
+import type { ActorVersions } from "../messages.ts";
 import type { Replacing } from "./results/query-rows.ts";
 import type { Steps } from "../steps.ts";
 import { type Subscription, tablesOf, wake } from "./subscription.ts";
@@ -14,7 +15,7 @@ const loggedSqlLength = 200;
 
 export class Runs {
   /** For each actor, the version up to which all writes are visible to reads from now on. */
-  versions: Versions = {};
+  versions: ActorVersions = {};
   readonly #parts: EngineParts;
   readonly #lifecycle: Lifecycle;
   /** How often the schema has changed. */
@@ -34,7 +35,7 @@ export class Runs {
 
   /** Runs a new subscription for the first time, or removes it. @throws ServiceError */
   async first(live: Subscription): Promise<void> {
-    const { log, publisher, turns } = this.#parts;
+    const { log, publisher, scheduler } = this.#parts;
     const { n, id, query } = live;
     live.busy = true;
     live.running = { staleMs: performance.now() };
@@ -49,11 +50,11 @@ export class Runs {
       const isOutdated = this.#isOfFormerSchema(error, schemaChanges);
       if (!this.#stopped) this.#lifecycle.remove(live);
       throw isOutdated
-        ? new ServiceError("schema_changed", "the schema has changed meanwhile")
+        ? new ServiceError("schema_changed", "the schema changed during the query's first run")
         : error;
     }
     if (this.#stopped) return;
-    turns.ran(live);
+    scheduler.ran(live);
     live.shown = tablesOf(query.request);
     await this.#inBackground(live, replacing);
     this.#lifecycle.admit(live, "new");
@@ -62,19 +63,20 @@ export class Runs {
     await this.#inBackground(live, publisher.keepRows(live));
     log.flush();
     // The first run has worked out more exactly what the query depends on.
-    turns.relevance.add(query);
+    scheduler.relevance.add(query);
+    assert(live.lastChange === 0, "a first run publishes no changes");
     live.opening = null;
     live.running = null;
     live.busy = false;
     // The schema changed during the first run.
-    if (schemaChanges !== this.#schemaChanges) turns.outdate(live);
+    if (schemaChanges !== this.#schemaChanges) scheduler.outdate(live);
     else if (assumed !== null && query.sources?.isSubsetOf(assumed) !== true) {
       // Writes to the other tables, such as those that fill a virtual table, went unnoticed so far.
       query.forget();
-      turns.mark(live);
+      scheduler.mark(live);
     }
     this.#lifecycle.reportTables();
-    turns.soon();
+    scheduler.soon();
   }
 
   /** Never settles if the engine is closed meanwhile. */
@@ -97,7 +99,7 @@ export class Runs {
     }
   }
 
-  /** Tells the node whom to blame if this process stops answering. */
+  /** Reports the query that is about to run, so that the main thread knows the cause if this process hangs. */
   #announce({ id, hash, query }: Subscription): void {
     if (this.#lastStartedId === id) return;
     this.#lastStartedId = id;
@@ -106,15 +108,15 @@ export class Runs {
   }
 
   #runNow(live: Subscription, sinceMs: number | null): void {
-    const { background, turns } = this.#parts;
+    const { background, scheduler } = this.#parts;
     const { query } = live;
     if (!query.isSurelyShort) this.#announce(live);
     const replacing = query.runNow();
-    turns.ran(live);
+    scheduler.ran(live);
     if (replacing === null) {
       live.staleMs = sinceMs;
-      turns.relevance.setChanging(query, query.isUnderWay);
-      turns.mark(live);
+      scheduler.relevance.setChanging(query, query.isUnderWay);
+      scheduler.mark(live);
       return;
     }
     this.#begin(live, sinceMs);
@@ -122,7 +124,7 @@ export class Runs {
   }
 
   async #runLater(live: Subscription, sinceMs: number | null): Promise<void> {
-    const { background, publisher, subscriptions, turns } = this.#parts;
+    const { background, publisher, subscriptions, scheduler } = this.#parts;
     this.#begin(live, sinceMs);
     const { versions } = this;
     const schemaChanges = this.#schemaChanges;
@@ -135,7 +137,7 @@ export class Runs {
         this.#end(live);
         return;
       }
-      turns.ran(live);
+      scheduler.ran(live);
       background.start(live, this.#publish(live, replacing, versions), live.cost);
       publisher.flush();
     } catch (error) {
@@ -147,20 +149,21 @@ export class Runs {
   }
 
   #begin(live: Subscription, staleMs: number | null): void {
+    assert(!live.busy, "a subscription has one run at a time");
     live.busy = true;
     live.running = { staleMs };
-    this.#parts.turns.relevance.setChanging(live.query, true);
+    this.#parts.scheduler.relevance.setChanging(live.query, true);
   }
 
   #end(live: Subscription): void {
-    const { turns } = this.#parts;
+    const { scheduler } = this.#parts;
     live.busy = false;
     live.running = null;
-    turns.relevance.setChanging(live.query, false);
-    turns.soon();
+    scheduler.relevance.setChanging(live.query, false);
+    scheduler.soon();
   }
 
-  *#publish(live: Subscription, replacing: Replacing, versions: Versions): Steps {
+  *#publish(live: Subscription, replacing: Replacing, versions: ActorVersions): Steps {
     this.#noteTables(live);
     const changes = yield* replacing;
     if (!this.#lifecycle.fits(live)) return;
@@ -180,7 +183,7 @@ export class Runs {
   }
 
   /**
-   * Retries if another program has the file locked, the run was not wanted for a moment, or its reader met a newer
+   * Retries if another program has the file locked, the run briefly had no clients, or its reader found a newer
    * schema. Any other error ends only this subscription.
    */
   #failed(live: Subscription, error: unknown, sinceMs: number | null): void {
@@ -189,7 +192,7 @@ export class Runs {
     if (code === "overloaded" || code === "shutting_down" || code === "schema_changed") {
       live.query.forget();
       live.staleMs = sinceMs;
-      this.#parts.turns.again(live);
+      this.#parts.scheduler.again(live);
       return;
     }
     this.#lifecycle.end(live, error);
@@ -197,34 +200,34 @@ export class Runs {
 
   /** Each query adopts the new schema before its next run: thousands at once would block the process for seconds. */
   schemaChanged(): void {
-    const { runner, subscriptions, turns } = this.#parts;
+    const { runner, subscriptions, scheduler } = this.#parts;
     this.#schemaChanges++;
     const { text } = runner.schema;
     for (const live of subscriptions) {
       const { opening, query } = live;
       // New statistics count as a schema for SQLite, and follow every large write.
       if (opening === null && (query.schemaText !== text || readsSchema(query)))
-        turns.outdate(live);
+        scheduler.outdate(live);
     }
   }
 
-  #adopt(query: LiveQuery): void {
+  #adopt(query: SubscribedQuery): void {
     query.adopt(this.#parts.runner.schema);
-    this.#parts.turns.relevance.add(query);
+    this.#parts.scheduler.relevance.add(query);
     this.#lifecycle.reportTables();
   }
 
   /**
    * Whether a run may have failed only because the schema changed under it: a keyed query also selects the key columns.
-   * @param schemaChanges their number when the run began.
+   * @param schemaChanges the count of schema changes when the run began.
    */
   #isOfFormerSchema(error: unknown, schemaChanges: number): boolean {
     if (this.#stopped || plainError(error).code !== "sql") return false;
-    this.#parts.turns.lookAtSchema();
+    this.#parts.scheduler.checkSchema();
     return schemaChanges !== this.#schemaChanges;
   }
 }
 
-function readsSchema({ request: { reads } }: LiveQuery): boolean {
+function readsSchema({ request: { reads } }: SubscribedQuery): boolean {
   return reads?.some(describesSchema) ?? true;
 }

@@ -4,19 +4,19 @@ import { holds } from "../../rights/authenticator.ts";
 import type { LiveInfo, LiveRequest, LiveStart } from "../../service/live.ts";
 import { valueText } from "../../service/value-text.ts";
 import { CostMeter } from "./scheduling/cost-meter.ts";
-import type { LiveQuery } from "./queries/live-query.ts";
-import type { Versions } from "../messages.ts";
+import type { SubscribedQuery } from "./queries/live-query.ts";
+import type { ActorVersions } from "../messages.ts";
 
 export interface Subscription {
   readonly n: number;
   readonly id: string;
   readonly hash: string;
   readonly text: string;
-  readonly query: LiveQuery;
+  readonly query: SubscribedQuery;
   /** The tables that its rows and past changes may come from, under all schemas so far; "*" if some are unknown. */
   shown: readonly string[];
   readonly listeners: Set<number>;
-  /** How many of them have not caught up. */
+  /** The number of listeners that have not caught up. */
   paging: number;
   readonly cost: CostMeter;
   lastChange: number;
@@ -33,7 +33,7 @@ export interface Subscription {
   /** No full run starts before this time. */
   restsUntilMs: number;
   /** The versions reported to listeners as reflected in the rows. */
-  versions: Versions;
+  versions: ActorVersions;
   wantVersions: boolean;
   /** Whether a run is in progress in a reader, or its rows are still being worked on. */
   busy: boolean;
@@ -46,7 +46,7 @@ export interface Subscription {
 }
 
 export function subscriptionOf(
-  query: LiveQuery,
+  query: SubscribedQuery,
   n: number,
   id: string,
   heardMs: number,
@@ -83,7 +83,7 @@ export function tablesOf({ reads }: LiveRequest): readonly string[] {
   return reads ?? ["*"];
 }
 
-/** Whether a client may read all that the subscription has shown. */
+/** Whether a client may read every table that the subscription has ever read. */
 export function isOpenTo({ shown }: Subscription, { mayRead }: LiveStart): boolean {
   return mayRead === undefined || shown.every((table) => holds(mayRead, table));
 }

@@ -1,20 +1,21 @@
 /** All subscriptions of the process, indexed by number, id, request and query. */
+import { assert } from "../../../core/base/assert.ts";
 import type { LiveRequest } from "../../service/live.ts";
-import type { LiveQuery } from "./queries/live-query.ts";
+import type { SubscribedQuery } from "./queries/live-query.ts";
 import { type Subscription, subscriptionOf, textOf } from "./subscription.ts";
 
 /** The memory of a subscription without rows: mostly its prepared statements. */
 const emptyBytes = 20 * 1024;
-/** The same for each instruction of a long query. */
+/** The memory per bytecode instruction, which dominates for long queries. */
 const instructionBytes = 400;
-/** Its text and parameters are kept in several forms. */
+/** The SQL and parameters are kept in several forms. */
 const textCopies = 4;
 
 export class Subscriptions implements Iterable<Subscription> {
   readonly #byNumber = new Map<number, Subscription>();
   readonly #byId = new Map<string, Subscription>();
   readonly #byText = new Map<string, Subscription>();
-  readonly #byQuery = new Map<LiveQuery, Subscription>();
+  readonly #byQuery = new Map<SubscribedQuery, Subscription>();
   /** Numbers are never reused. */
   #lastNumber = 0;
   #bytes = 0;
@@ -27,12 +28,12 @@ export class Subscriptions implements Iterable<Subscription> {
     return this.#lastNumber + 1;
   }
 
-  /** The estimated memory of all, as last measured. */
+  /** The estimated memory of all subscriptions, as last measured. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Call when its rows have changed. */
+  /** Updates the memory estimate. Call when the subscription's rows have changed. */
   weigh(live: Subscription): void {
     const { text, query } = live;
     const prepared = Math.max(emptyBytes, instructionBytes * query.instructions);
@@ -58,14 +59,15 @@ export class Subscriptions implements Iterable<Subscription> {
     return this.#byText.get(textOf(request));
   }
 
-  of(query: LiveQuery): Subscription | undefined {
+  of(query: SubscribedQuery): Subscription | undefined {
     return this.#byQuery.get(query);
   }
 
   add(
-    query: LiveQuery,
+    query: SubscribedQuery,
     { n, id, heardMs }: Pick<Subscription, "n" | "id" | "heardMs">,
   ): Subscription {
+    assert(!this.#byNumber.has(n), "a subscription's number is unique");
     const live = subscriptionOf(query, n, id, heardMs);
     this.#lastNumber = Math.max(this.#lastNumber, n);
     this.#byNumber.set(n, live);

@@ -1,7 +1,7 @@
 /** Statements that keep SQLite busy before they run hold nobody up. */
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
-import { EasyStatements } from "../../../runtime/rights/prepare-cost.ts";
+import { PrepareCost } from "../../../runtime/rights/prepare-cost.ts";
 import { Inspections } from "../../../runtime/rights/inspections.ts";
 import { needsLinux } from "../../support/needs.ts";
 
@@ -75,7 +75,7 @@ describe("inspections", () => {
     const inspections = new Inspections(() => two("CREATE VIEW w AS SELECT id FROM a"));
     open = inspections;
     const many = times(7, (i) => `SELECT ${i} FROM w`, " UNION ALL ");
-    expect(new EasyStatements([]).isEasy(many)).toBe(false);
+    expect(new PrepareCost([]).isCheap(many)).toBe(false);
     const found = await inspections.inspect(many, null);
     expect(found).toMatchObject({
       inspection: { type: "statement", readonly: true, reads: ["a"] },

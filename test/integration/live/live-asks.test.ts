@@ -1,7 +1,7 @@
 /** Which live queries ask for written rows alone, which for all, and which are refused. */
 import { existsSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LiveQuery } from "../../../runtime/live/process/queries/live-query.ts";
+import { SubscribedQuery } from "../../../runtime/live/process/queries/live-query.ts";
 import type { LiveSubscription } from "../../../runtime/service/live.ts";
 import { SqlInspector } from "../../../runtime/rights/sql-inspector.ts";
 import type { Parameters } from "../../../runtime/service/node-service.ts";
@@ -104,10 +104,12 @@ test("a written row is looked at for those alone that ask for its values", async
     await expect.poll(() => clients.map(({ change }) => change)).toEqual(changes);
   };
   await settled(0, 0, 0, 0);
-  const runs = vi.spyOn(LiveQuery.prototype, "runNow");
+  const runs = vi.spyOn(SubscribedQuery.prototype, "runNow");
   onTestFinished(() => runs.mockRestore());
   const ran = (): string[] => {
-    const queries = runs.mock.contexts.map((query) => (query as LiveQuery).request.statement.sql);
+    const queries = runs.mock.contexts.map(
+      (query) => (query as SubscribedQuery).request.statement.sql,
+    );
     runs.mockClear();
     return queries.toSorted();
   };
@@ -158,7 +160,7 @@ test("a query that nobody follows is run when somebody comes back, who hears wha
   const left = await followed(node, sql);
   left.stop();
   const client = await follow(node, "SELECT name FROM users");
-  const runs = vi.spyOn(LiveQuery.prototype, "runNow");
+  const runs = vi.spyOn(SubscribedQuery.prototype, "runNow");
   onTestFinished(() => runs.mockRestore());
   for (const id of [1, 2, 3]) {
     await write(node, `INSERT INTO users (id) VALUES (${id})`);
@@ -166,7 +168,7 @@ test("a query that nobody follows is run when somebody comes back, who hears wha
   }
   await write(node, "DELETE FROM users WHERE id = 2");
   await expect.poll(() => client.change).toBe(4);
-  const ran = runs.mock.contexts.map((query) => (query as LiveQuery).request.statement.sql);
+  const ran = runs.mock.contexts.map((query) => (query as SubscribedQuery).request.statement.sql);
   expect(ran).not.toContain(sql);
   const fresh = new Subscriber(false);
   expect((await followed(node, sql, [], fresh)).id).toBe(left.id);
@@ -199,7 +201,7 @@ test("LQ01: texts that are no UTF-8 are in SQLite's order", async () => {
 test("a search is run again for the rows that it finds, and for no others", async () => {
   const node = small();
   const client = await follow(node, "SELECT name FROM found WHERE found MATCH 'ann'");
-  const runs = vi.spyOn(LiveQuery.prototype, "runNow");
+  const runs = vi.spyOn(SubscribedQuery.prototype, "runNow");
   onTestFinished(() => runs.mockRestore());
   await write(node, "INSERT INTO notes VALUES (1, 1, 'ann')");
   await write(node, "INSERT INTO users (id, name) VALUES (1, 'ann b')");
@@ -218,9 +220,9 @@ test("what nobody could keep up to date is refused with the reason", async () =>
       ({ message }: Error) => message,
     );
   expect(await refusal("SELECT 1")).toMatch(/reads no table/);
-  expect(await refusal("EXPLAIN SELECT * FROM users")).toMatch(/plan cannot be followed/);
+  expect(await refusal("EXPLAIN SELECT * FROM users")).toMatch(/cannot subscribe to EXPLAIN/);
   expect(await refusal("SELECT * FROM patina_conflicts")).toMatch(/patina_conflicts/);
-  expect(await refusal("SELECT * FROM own")).toMatch(/changes of own cannot be followed/);
+  expect(await refusal("SELECT * FROM own")).toMatch(/cannot subscribe to own/);
   expect(await refusal("SELECT random(), name FROM users")).toMatch(/random\(\)/);
   expect(await refusal("SELECT * FROM late")).toMatch(/datetime\('now'\)/);
   expect(await refusal("SELECT name FROM users WHERE name < CURRENT_TIMESTAMP")).toMatch(

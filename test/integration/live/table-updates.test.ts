@@ -101,5 +101,5 @@ test("go on behind what somebody has heard, also for the slow", async () => {
   again.wait = null;
   go();
   expect(await again.news(1)).toEqual(["delete [2]"]);
-  await expect(node.live.watch("seen", 5, new Heard())).rejects.toThrow(/not there any more/);
+  await expect(node.live.watch("seen", 5, new Heard())).rejects.toThrow(/no longer available/);
 });

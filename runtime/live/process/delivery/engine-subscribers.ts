@@ -1,8 +1,9 @@
 /**
  * Subscribers as the live query process sees them. Each reads page by page until it has caught up and can receive
- * broadcasts. Those that come together read as a group, so that one page in memory and one message serve them all. A
- * subscriber that is slower than its group drops out of it, and goes on at its own pace.
+ * broadcasts. Those that arrive together read as a group, so that one page in memory and one message serve them all. A
+ * subscriber that is slower than its group drops out of it, and continues alone.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import type { LiveRoom } from "../../../config/memory.ts";
 import type { LiveStart } from "../../../service/live.ts";
 import { ServiceError } from "../../../service/node-service.ts";
@@ -14,27 +15,27 @@ import { pageAt, type Position } from "./pages.ts";
 import { Snapshots } from "../results/snapshots.ts";
 import type { Subscription } from "../subscription.ts";
 
-/** In characters. Each group may have a page on its way, so pages shrink as the groups become more. */
-const pageLength = { most: 64 * 1024, least: 4096, ofAll: 4 * 1024 * 1024 };
-/** A newcomer waits for others: so long for each listener of its query that has not caught up. */
-const gatherMs = { each: 1, most: 250 };
-/** A group waits for its slower members. */
-const patienceMs = { least: 25, each: 0.2 };
-/** When snapshots take too much memory, one is given up that has not been read for this long. */
+/** In characters. Each group may have a page on its way, so pages get shorter when there are many groups. */
+const pageLength = { max: 64 * 1024, min: 4096, ofAll: 4 * 1024 * 1024 };
+/** How long a new listener waits for others to join its group, per listener of its query that has not caught up. */
+const gatherMs = { each: 1, max: 250 };
+/** How long a group waits for its slower members. */
+const patienceMs = { min: 25, each: 0.2 };
+/** When snapshots take too much memory, one that has not been read for this long is dropped. */
 const unreadMs = 1000;
-/** Or any, once newcomers have waited this long for room. */
+/** Once new listeners have waited this long for memory, any snapshot may be dropped. */
 const roomWaitMs = 5000;
 
 interface Group {
   readonly live: Subscription;
-  /** Null for newcomers, who get the rows as they are at their first page. */
+  /** Null for new listeners, which get the rows as they are at their first page. */
   readonly position: Position | null;
-  /** Among the open groups, if it is one. */
+  /** Its key in `#open`, if others may still join it. */
   readonly key?: string;
   readonly sinceMs: number;
   /** The members that have asked for the next page. */
   readonly asking: Set<number>;
-  /** How many have not. */
+  /** The number of members that have not asked yet. */
   missing: number;
   timer: NodeJS.Timeout | null;
   /** Whether its page is about to be made. */
@@ -51,7 +52,7 @@ interface Listener {
 
 type Parts = Pick<EngineParts, "background" | "log" | "send">;
 
-export class Listeners {
+export class EngineSubscribers {
   readonly #parts: Parts;
   readonly #snapshots: Snapshots;
   readonly #all = new Map<number, Listener>();
@@ -75,6 +76,7 @@ export class Listeners {
   }
 
   add(number: number, live: Subscription, { from, skipRows, versions }: LiveStart): void {
+    assert(!this.#all.has(number), "a listener is added once");
     this.#all.set(number, { live, from: from ?? (skipRows ? live.lastChange : null), group: null });
     if (versions) live.wantVersions = true;
   }
@@ -118,6 +120,7 @@ export class Listeners {
     const more = Number(to !== null) - Number(from !== null);
     this.#paging += more;
     listener.live.paging += more;
+    assert(listener.live.paging >= 0, "a listener leaves only a group that it has joined");
     if (to !== null) to.missing++;
     if (from !== null && !from.asking.delete(number)) from.missing--;
   }
@@ -136,10 +139,10 @@ export class Listeners {
     group.asking.add(number);
     group.missing--;
     if (group.position !== null) {
-      const { least, each } = patienceMs;
-      this.#serveIn(group, group.missing === 0 ? 0 : least + each * group.missing);
+      const { min, each } = patienceMs;
+      this.#serveIn(group, group.missing === 0 ? 0 : min + each * group.missing);
     } else if (group.timer === null)
-      this.#serveIn(group, Math.min(gatherMs.most, gatherMs.each * (live.paging - 1)));
+      this.#serveIn(group, Math.min(gatherMs.max, gatherMs.each * (live.paging - 1)));
   }
 
   /** @param after null for the rows. */
@@ -163,9 +166,9 @@ export class Listeners {
     group.timer = null;
     group.isDue = true;
     const { live } = group;
-    // A listener that joined amid a run's changes would take half of them for a whole state.
+    // Wait for the run to end: a listener that joined in the middle of its changes would see half a transaction.
     const serve = (): void => this.#parts.background.after(live, () => this.#serve(group));
-    // A crowd is either many clients of one query, or many queries of the same tables.
+    // Group by what causes bursts: many clients of one query, or many queries on the same tables.
     this.#due.add(serve, live.paging > 1 ? live.id : (live.query.request.reads?.join() ?? ""));
   }
 
@@ -174,16 +177,17 @@ export class Listeners {
     const { log, send } = this.#parts;
     group.isDue = false;
     if (group.position === null && asking.size > 0 && !this.#makeRoom(group)) {
-      this.#serveIn(group, patienceMs.least);
+      this.#serveIn(group, patienceMs.min);
       return;
     }
     if (group.key !== undefined) this.#open.delete(group.key);
     const listeners = [...asking];
     if (listeners.length === 0) return;
+    assert(!this.#parts.background.has(live), "pages are made between runs");
     const position = group.position ?? { snapshot: this.#snapshots.take(live, listeners), at: 0 };
     if ("snapshot" in position) position.snapshot.readMs = performance.now();
-    const { most, least, ofAll } = pageLength;
-    const length = Math.min(most, Math.max(least, (ofAll * listeners.length) / this.#paging));
+    const { max, min, ofAll } = pageLength;
+    const length = Math.min(max, Math.max(min, (ofAll * listeners.length) / this.#paging));
     const page = pageAt(log, live, position, length);
     if (page instanceof ServiceError) {
       for (const number of listeners) this.#end(number, page);
@@ -203,10 +207,10 @@ export class Listeners {
     send({ type: "page", listeners, shown: live.shown, events, joined });
   }
 
-  /** Ends slow listeners until there is room for the snapshot of these newcomers. @returns false if they must wait. */
+  /** Ends slow listeners until there is room for the snapshot of this new group. @returns false if they must wait. */
   #makeRoom({ live, sinceMs }: Group): boolean {
-    // It is sent at once, and not kept.
-    if (live.query.result.bytes <= pageLength.most) return true;
+    // A result this small is sent in one page, and not kept.
+    if (live.query.result.bytes <= pageLength.max) return true;
     const nowMs = performance.now();
     for (let old = this.#snapshots.surplus; old !== null; old = this.#snapshots.surplus) {
       if (nowMs - old.readMs < unreadMs && nowMs - sinceMs < roomWaitMs) return false;
@@ -233,15 +237,17 @@ function tooSlow(): ServiceError {
 /** @throws ServiceError if the start options do not fit the subscription. */
 export function checkStart(live: Subscription, { from, ordered }: LiveStart): void {
   if (ordered !== live.query.request.ordered) {
-    const why = `subscription ${live.id} was made ${ordered ? "without" : "with"} positions=true`;
+    const why = `subscription ${live.id} was created ${ordered ? "without" : "with"} positions=true`;
     throw new ServiceError("bad_parameter", why, {
-      hint: ordered ? "subscribe anew with positions=true" : "ask for it with positions=true",
+      hint: ordered
+        ? "create a new subscription with positions=true"
+        : "resume it with positions=true",
     });
   }
   if (from !== null && from > live.lastChange) {
-    const why = `change ${from} is not of subscription ${live.id}, which is at ${live.lastChange}`;
+    const why = `subscription ${live.id} has no change ${from}: its last change is ${live.lastChange}`;
     throw new ServiceError("bad_parameter", why, {
-      hint: "leave from= out, and read the rows again",
+      hint: "subscribe again without from=",
     });
   }
 }

@@ -1,22 +1,22 @@
-/** Cuts what a listener must read before it can receive broadcasts into pages: first rows, then past changes. */
+/** Builds the pages that a listener reads before it can receive broadcasts: first rows, then past changes. */
 import type { LiveEvent, LiveRow } from "../../../service/live.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import type { LiveLog } from "../../live-log.ts";
 import type { Snapshot } from "../results/snapshots.ts";
 import type { Subscription } from "../subscription.ts";
 
-/** The most rows or changes in a page. */
+/** The maximum number of rows or changes in a page. */
 const pageRows = 1000;
 
 export type Position =
   /** Before the row with this index. */
   | { readonly snapshot: Snapshot; readonly at: number }
-  /** It has everything up to this change. */
+  /** The listener has everything up to this change. */
   | { readonly after: number };
 
 export interface Page {
   readonly events: readonly LiveEvent[];
-  /** Of its rows, in characters. */
+  /** The length of its rows, in characters. */
   readonly length: number;
   readonly next: Position;
 }
@@ -37,7 +37,7 @@ export function pageAt(
   const first = log.firstChange(live.n) ?? live.lastChange + 1;
   if (first > after + 1) {
     const why = `subscription ${live.id} already deleted older changes, min change id: ${first}`;
-    return new ServiceError("not_found", why, { hint: "read the rows again, without from=" });
+    return new ServiceError("not_found", why, { hint: "subscribe again without from=" });
   }
   const changes = log.changes(live.n, after, pageRows, length);
   return {
@@ -48,14 +48,14 @@ export function pageAt(
 }
 
 /** The last page ends with `ready` and the change that the rows reflect. */
-function rowsAt(snapshot: Snapshot, from: number, mostLength: number): Page {
+function rowsAt(snapshot: Snapshot, from: number, maxLength: number): Page {
   const { rows, change, live } = snapshot;
   const { columns, tookMs } = live.query;
   const events: LiveEvent[] = from === 0 ? [{ type: "columns", columns }] : [];
   const end = Math.min(rows.length, from + pageRows);
   let at = from;
   let length = 0;
-  for (; at < end && length < mostLength; at++) length += (rows[at] as LiveRow).cells.length;
+  for (; at < end && length < maxLength; at++) length += (rows[at] as LiveRow).cells.length;
   if (at > from) events.push({ type: "rows", rows: rows.slice(from, at) });
   if (at < rows.length) return { events, length, next: { snapshot, at } };
   events.push({ type: "ready", seconds: tookMs / 1000, change });

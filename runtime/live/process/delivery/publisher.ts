@@ -1,8 +1,9 @@
 /** Numbers the changes of a subscription, writes them to the log, and then sends them. */
+import { assert } from "../../../../core/base/assert.ts";
 import type { LiveChange } from "../../../service/live.ts";
-import { leastKept, type LiveLog } from "../../live-log.ts";
-import type { LiveAnswer, Versions } from "../../messages.ts";
-import type { RowChange } from "../results/result-list.ts";
+import { minKept, type LiveLog } from "../../live-log.ts";
+import type { LiveAnswer, ActorVersions } from "../../messages.ts";
+import type { ResultChange } from "../results/result-list.ts";
 import { partsOf, type Steps } from "../../steps.ts";
 import type { Subscription } from "../subscription.ts";
 
@@ -20,13 +21,13 @@ export class Publisher {
   }
 
   /** @param versions those that the rows reflect after these changes. They are sent with the last change. */
-  *publish(live: Subscription, found: readonly RowChange[], versions: Versions): Steps {
+  *publish(live: Subscription, found: readonly ResultChange[], versions: ActorVersions): Steps {
     const { n: subscription } = live;
     let left = found.length;
     for (const part of left === 0 ? [[]] : partsOf(found, this.#changesOfMessage)) {
       if (left < found.length) yield;
       left -= part.length;
-      // Clients take them for the end of a run, so changes get them even if none is new, as for a local table.
+      // Versions mark the end of a run for clients, so they follow any changes, even if none is new (a local table).
       const news =
         left === 0 && live.wantVersions
           ? (changedVersions(live.versions, versions) ?? (part.length > 0 ? {} : null))
@@ -40,14 +41,14 @@ export class Publisher {
     live.versions = versions;
     // Keeps the replay at startup proportional to the number of rows.
     const since = live.lastChange - live.keptChange;
-    if (since > leastKept && since > leastKept + 2 * live.query.result.size)
-      yield* this.keepRows(live);
+    if (since > minKept && since > minKept + 2 * live.query.result.size) yield* this.keepRows(live);
   }
 
   /** Stores the rows, so that the changes so far are not needed to restore them. */
   *keepRows(live: Subscription): Steps {
     const { n, query, lastChange } = live;
     yield* this.#log.keepRows(n, query.result, lastChange);
+    assert(live.lastChange === lastChange, "no changes are published while the rows are stored");
     live.keptChange = lastChange;
   }
 
@@ -65,7 +66,7 @@ export class Publisher {
 }
 
 /** The versions that differ from `before`; null if none do. */
-function changedVersions(before: Versions, now: Versions): Versions | null {
+function changedVersions(before: ActorVersions, now: ActorVersions): ActorVersions | null {
   if (before === now) return null;
   const news = Object.entries(now).filter(([actor, version]) => before[actor] !== version);
   return news.length === 0 ? null : Object.fromEntries(news);

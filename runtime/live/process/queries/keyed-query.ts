@@ -126,8 +126,8 @@ export function keyedQuery(
   const at = clauses.fromAt;
   const full = `${sql.slice(0, at)}, ${[...sorted, ...keys].join(", ")} ${sql.slice(at)}`;
   const used = callsFunctions(program) ? tokens : [];
-  const cteOf = (table: LiveTable, isAsked: boolean): string =>
-    shadowCte(table, [isAsked ? keyTerm(table) : visitTerm(table), ...widthTerms(table, used)]);
+  const cteOf = (table: LiveTable, isWritten: boolean): string =>
+    shadowCte(table, [isWritten ? keyTerm(table) : visitTerm(table), ...widthTerms(table, used)]);
   const shadowed = (written: LiveTable | null): string =>
     `WITH ${found.map(({ known }) => cteOf(known, known === written)).join(", ")} ${full}`;
   return {
@@ -176,12 +176,12 @@ function shadowCte({ name }: LiveTable, terms: readonly string[]): string {
   return `${table} AS (SELECT * FROM main.${table} WHERE ${terms.join(" AND ")})`;
 }
 
-/** Holds for the one row that is asked for. */
+/** The condition that selects the one written row. */
 function keyTerm({ keyColumns }: LiveTable): string {
   return keyColumns.map((column, i) => `${quoteName(column)} = @patina_${i}`).join(" AND ");
 }
 
-/** Counts the rows that the join visits. It names what every index has. */
+/** Counts the rows visited. Its argument is in every index, so SQLite calls it before it reads the table's row. */
 function visitTerm({ keyColumns, hasRowid }: LiveTable): string {
   return `${visitFunction}(${hasRowid ? "_rowid_" : quoteName(keyColumns[0] ?? "")})`;
 }

@@ -25,13 +25,13 @@ import {
   areSortable,
   freshRow,
   type Holds,
-  QueryRows,
+  CurrentRows,
   type Replacing,
 } from "../results/query-rows.ts";
 import type { QueryDependencies, Written } from "./relevance.ts";
 import { ResultList } from "../results/result-list.ts";
 import { bytesOfRow } from "../results/row-bytes.ts";
-import type { Run } from "../results/run-memory.ts";
+import type { RunUsage } from "../results/run-memory.ts";
 import { mapped, type Steps } from "../../steps.ts";
 import { findNondeterminism } from "../../../analysis/nondeterminism.ts";
 import { refuseUnreported, refuseUnwatchable } from "./unwatchable.ts";
@@ -46,17 +46,20 @@ const againMs = 60_000;
 /** A query whose inline run takes more CPU time than this moves to readers. Its limits should keep it far below. */
 const blockingMs = 200;
 /** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
-const mostInstructions = 2000;
+const maxInstructions = 2000;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
 
 /** Ends a run that waits for a reader although its clients have left. */
-export const notWanted = new ServiceError("overloaded", "nobody waits for the answer any more");
+export const notWanted = new ServiceError(
+  "overloaded",
+  "the query was cancelled because its clients have left",
+);
 
-export class LiveQuery implements QueryDependencies {
+export class SubscribedQuery implements QueryDependencies {
   readonly #runner: QueryRunner;
-  readonly result: QueryRows;
+  readonly result: CurrentRows;
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
@@ -68,7 +71,7 @@ export class LiveQuery implements QueryDependencies {
   /** A re-run by key that continues in the next turn. */
   #keyedRun: KeyedRun | null = null;
   /** The last run in a reader. Its rows take memory until they have replaced the former ones. */
-  #readRows: Run | null = null;
+  #readRows: RunUsage | null = null;
   /** The CPU time of the last run. */
   tookMs = 0;
   /** Whether the last run was a full run. */
@@ -77,7 +80,7 @@ export class LiveQuery implements QueryDependencies {
   #fullRunMs: number | null = null;
   /** Where its last run was, or its current one is. */
   place: LiveInfo["runs"] = "shared";
-  /** Since when a reader has been on its current run; null if none is. */
+  /** When a reader started its current run; null if no reader is running it. */
   readingSinceMs: number | null = null;
   /** The SQL for a full run in this process; null if a full run needs a reader. */
   #inlineSql: string | null = null;
@@ -86,12 +89,12 @@ export class LiveQuery implements QueryDependencies {
   #callsFunctions = true;
   /** The length of its bytecode, if this process prepares it. */
   instructions = 0;
-  /** The schema version that these were worked out for. */
+  /** The schema version for which `#boundWork` last ran. */
   #boundUnder = -1;
   /** Counts schemas, so that the rows of a run under an earlier one are not used. */
   #schemas = 0;
   #isRecursive = false;
-  /** Whether anybody waits for its runs. */
+  /** Whether any client is waiting for its runs. */
   isWanted = (): boolean => true;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
@@ -101,7 +104,7 @@ export class LiveQuery implements QueryDependencies {
   /** @param list the result of its last run. */
   constructor(runner: QueryRunner, request: LiveRequest, holds: Holds, list = new ResultList()) {
     this.#runner = runner;
-    this.result = new QueryRows(request.ordered, holds, list);
+    this.result = new CurrentRows(request.ordered, holds, list);
     this.request = request;
     this.sources = request.reads === null ? null : new Set(request.reads);
   }
@@ -119,10 +122,10 @@ export class LiveQuery implements QueryDependencies {
       const { schema } = this.#runner;
       const texts = schema.textsOf(statement.sql);
       const why = findNondeterminism(program, statement.parameters, texts);
-      if (why !== null) throw unsteady(why);
+      if (why !== null) throw nondeterministic(why);
       const isSame = schemaDigest === undefined || schemaDigest === schema.digest;
       this.#setReads(isSame ? this.request.reads : schema.readsOf(statement.sql), schema);
-      const isShort = program.length <= mostInstructions || this.#runner.readers === null;
+      const isShort = program.length <= maxInstructions || this.#runner.readers === null;
       if (!isShort) this.request = { ...this.request, prompt: false };
       this.#analyze(prompt && isShort ? program : null, schema);
       const replacing = this.mayRunInline() ? this.runNow() : null;
@@ -232,7 +235,7 @@ export class LiveQuery implements QueryDependencies {
     return this.#written === null;
   }
 
-  /** Whether written rows are asked for by their keys. */
+  /** Whether it is re-run by key. */
   get asksKeys(): boolean {
     return this.#areKeysSafe;
   }
@@ -292,7 +295,7 @@ export class LiveQuery implements QueryDependencies {
     this.#keyedRun = null;
   }
 
-  #runAll(run: Run): Replacing {
+  #runAll(run: RunUsage): Replacing {
     const { statement } = this.request;
     const before = this.#ready;
     this.#ready = this.#runner.prepare(this.#inlineSql ?? this.#fullSql, before);
@@ -316,7 +319,7 @@ export class LiveQuery implements QueryDependencies {
   }
 
   /** @throws ServiceError if the run has read too much. */
-  #counted(run: Run, row: FreshRow): FreshRow {
+  #counted(run: RunUsage, row: FreshRow): FreshRow {
     this.#runner.memory.add(run, bytesOfRow(row));
     return row;
   }
@@ -325,10 +328,10 @@ export class LiveQuery implements QueryDependencies {
     { sources, sort }: KeyedQuery,
     byKey: KeyedRows,
     written: WrittenRows,
-    run: Run,
+    run: RunUsage,
   ): Replacing | null {
     const keyedRun = (this.#keyedRun ??= new KeyedRun(sources));
-    const isDone = keyedRun.advance(written, this.#runner.pace.keysOfTurn, (i, key) => {
+    const isDone = keyedRun.advance(written, this.#runner.limits.keysOfTurn, (i, key) => {
       const { byKey: sql } = sources[i] as KeyedSource;
       const ready = (this.#readyByKey[i] = this.#runner.prepare(sql, this.#readyByKey[i] ?? null));
       const rows: FreshRow[] = [];
@@ -374,7 +377,7 @@ export class LiveQuery implements QueryDependencies {
     this.#keyedRun = null;
     this.place = "queued";
     const run = (this.#readRows = memory.begin(untilMs < Infinity));
-    const mostRows = this.#isRecursive ? maxRecursiveRows : Infinity;
+    const maxRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
       statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
       // Under another schema a view may read other tables than clients were permitted.
@@ -393,7 +396,7 @@ export class LiveQuery implements QueryDependencies {
         let count = 0;
         memory.add(run, -run.bytes);
         return (row) => {
-          if (++count > mostRows) throw runaway("refused", `returns more than ${mostRows} rows`);
+          if (++count > maxRows) throw runaway("refused", `returns more than ${maxRows} rows`);
           return this.#counted(run, freshRow(keyed, row as readonly Value[]));
         };
       },
@@ -417,7 +420,7 @@ export class LiveQuery implements QueryDependencies {
     return this.#replaceRead(rows, run);
   }
 
-  *#replaceRead(rows: readonly FreshRow[], run: Run): Replacing {
+  *#replaceRead(rows: readonly FreshRow[], run: RunUsage): Replacing {
     const changes = yield* this.#replaceAll(rows);
     this.#runner.memory.end(run);
     return changes;
@@ -435,7 +438,7 @@ export class LiveQuery implements QueryDependencies {
     if (columns.join("\n") === this.columns.join("\n")) return;
     throw new ServiceError(
       "refused",
-      `the columns of the query have changed with the schema: ${columns.join(", ")}`,
+      `a schema change has changed the columns of the query to: ${columns.join(", ")}`,
       { hint: "subscribe again" },
     );
   }
@@ -447,25 +450,29 @@ function unchanged(): Replacing {
 
 function tooSlow(why: string): ServiceError {
   return new ServiceError("timeout", `the live query ${why}`, {
-    hint: "add an index, or follow fewer rows",
+    hint: "add an index, or select fewer rows",
   });
 }
 
 function noReader(): ServiceError {
-  const why = `the query has waited ${firstWaitMs / 1000} s for its first run, behind other costly ones`;
+  const why = `the query has waited ${firstWaitMs / 1000} s for its first run: all readers are busy with other live queries`;
   return new ServiceError("overloaded", why, {
     hint: "try again later; `patina subs` shows which live queries are costly",
   });
 }
 
 function plan(): ServiceError {
-  return new ServiceError("refused", "changes of a query's plan cannot be followed", {
-    hint: "ask for it once, by /v1/queries",
+  return new ServiceError("refused", "cannot subscribe to EXPLAIN", {
+    hint: "send it to /v1/queries instead",
   });
 }
 
-function unsteady(why: string): ServiceError {
-  return new ServiceError("refused", `the answer changes by itself: it depends on ${why}`, {
-    hint: "select the column and compare it in the program, or write the time into a table",
-  });
+function nondeterministic(why: string): ServiceError {
+  return new ServiceError(
+    "refused",
+    `cannot subscribe to a non-deterministic query: it depends on ${why}`,
+    {
+      hint: "select the column and compare it in the program, or write the time into a table",
+    },
+  );
 }

@@ -1,4 +1,4 @@
-/** What live queries need to know of the schema of a snapshot. */
+/** The schema of a snapshot, as far as live queries need it. */
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
@@ -34,7 +34,7 @@ export function describesSchema(table: string): boolean {
 }
 
 export class LiveSchema {
-  /** Of the users' tables, indexes, views and triggers. Statistics and internal tables are not in it. */
+  /** The SQL of the user's tables, indexes, views and triggers. Statistics and internal tables are not in it. */
   readonly text: string;
   readonly #db: { prepare(sql: string): Statement };
   readonly #statements: readonly string[];
@@ -130,7 +130,7 @@ export class LiveSchema {
   }
 
   /** Whether this is a local virtual table. Writes to those are not reported. */
-  isUntold(name: string): boolean {
+  isLocalVirtual(name: string): boolean {
     const object = this.#objects.get(name);
     return object?.kind === "virtual" && object.local;
   }
@@ -156,7 +156,7 @@ export class LiveSchema {
     return found.type === "statement" ? found.reads : null;
   }
 
-  /** Frees what `readsOf` keeps. */
+  /** Closes the inspector that `readsOf` opened. */
   close(): void {
     this.#inspector?.close();
   }

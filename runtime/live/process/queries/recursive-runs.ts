@@ -4,7 +4,7 @@
  */
 import { ServiceError } from "../../../service/node-service.ts";
 
-/** An endless query is stopped before its rows fill the process that all subscriptions share. */
+/** An endless query is stopped before its rows fill the memory of the shared process. */
 export const maxRecursiveRows = 250_000;
 
 /** Far longer than the last run, but short enough that the client soon learns of a cycle. */

@@ -47,7 +47,7 @@ export class Relevance<T extends QueryDependencies> {
   readonly #byTable = new Map<string, Interest<T>>();
   /** For each query, the steps that unregister it. */
   readonly #undo = new Map<T, (() => void)[]>();
-  /** Queries whose rows are being replaced, so that `holds` has not been told of all of them yet. */
+  /** Queries whose rows are being replaced, so that `holds` has not been called for all of them yet. */
   readonly #changing = new Set<T>();
   readonly #mark: Mark<T>;
 
@@ -105,7 +105,7 @@ export class Relevance<T extends QueryDependencies> {
     return interest;
   }
 
-  /** Tables that are of interest, in lower case; null: all. */
+  /** The tables that any query reads, in lower case; null for all tables. */
   get tables(): readonly string[] | null {
     if (this.#any.size > 0) return null;
     return [...this.#byTable].flatMap(([table, { asking }]) => (asking > 0 ? [table] : []));
@@ -160,7 +160,7 @@ export class Relevance<T extends QueryDependencies> {
       try {
         if (columns.length > 0) this.#lookUp(runner, table, interest, columns);
       } catch {
-        // The rows may date from another schema. Each query runs in full, and fails on its own if it must.
+        // The rows may date from another schema. Each query runs in full, and reports its own error if it has one.
         for (const { byValue } of columns) this.#markAll(byValue, table);
       }
       interest.pending.clear();

@@ -9,11 +9,9 @@ import type { LiveSchema } from "./live-schema.ts";
 /** @param reads the tables that the query reads; null if unknown. @throws ServiceError */
 export function refuseUnwatchable(sql: string, reads: readonly string[] | null): void {
   if (reads?.length === 0) {
-    throw new ServiceError(
-      "refused",
-      "the query reads no table, so there are no writes to follow",
-      { hint: "ask it once, by /v1/queries" },
-    );
+    throw new ServiceError("refused", "cannot subscribe to a query that reads no table", {
+      hint: "send it to /v1/queries instead",
+    });
   }
   if (firstWord(sql) === "PRAGMA") {
     const name = pragmaName(sql);
@@ -30,16 +28,18 @@ export function refuseUnreported(reads: readonly string[] | null, schema: LiveSc
     table.startsWith("pragma_")
       ? pragmaTellsOfRows(table.slice("pragma_".length))
       : /^(?:dbstat|sqlite_stat\d)$/.test(table);
-  const table = reads?.find((name) => (schema.has(name) ? schema.isUntold(name) : isOfFile(name)));
+  const table = reads?.find((name) =>
+    schema.has(name) ? schema.isLocalVirtual(name) : isOfFile(name),
+  );
   if (table !== undefined) throw cannotFollow(table);
 }
 
 function refuseOwn(reads: readonly string[] | null): void {
   const own = reads?.find((table) => table.startsWith(ownPrefix));
-  if (own !== undefined) throw cannotFollow(own === ownPrefix ? "a table of the node's own" : own);
+  if (own !== undefined) throw cannotFollow(own === ownPrefix ? "an internal table" : own);
 }
 
-/** Such as `table_info` and `index_list`. The others tell of the file, the connection or the build. */
+/** Such as `table_info` and `index_list`. The other pragmas describe the file, the connection or the build. */
 function describesTables(pragma: string): boolean {
   return pragmaTells(pragma, true) && !pragmaTellsOfRows(pragma);
 }
@@ -52,7 +52,7 @@ function pragmaName(sql: string): string {
 }
 
 function cannotFollow(table: string): ServiceError {
-  return new ServiceError("refused", `changes of ${table} cannot be followed`, {
-    hint: "it can be read by /v1/queries; subscribe to tables that are replicated, or local",
+  return new ServiceError("refused", `cannot subscribe to ${table}: its changes are not tracked`, {
+    hint: "poll it with /v1/queries; only replicated and local tables can be subscribed to",
   });
 }

@@ -2,9 +2,10 @@
  * A query's result rows, indexed by the keys of the table rows that they come from (`../queries/keyed-query.ts`). They are kept in
  * the query's order. Among rows that sort equal, existing rows keep their position and new ones come last.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import type { LiveRow } from "../../../service/live.ts";
 import { placedChanges } from "./list-diff.ts";
-import { matchRows, plainChanges, type RowChange } from "./result-list.ts";
+import { matchRows, plainChanges, type ResultChange } from "./result-list.ts";
 import { bytesOfRow } from "./row-bytes.ts";
 import { mapped, type Steps } from "../../steps.ts";
 
@@ -26,7 +27,7 @@ export type Holding = (table: number, key: string, holds: boolean) => void;
 export interface KeyedRowsOptions {
   /** The number of tables that the query reads. */
   readonly tables: number;
-  /** For each value that rows are sorted by. */
+  /** The direction of each sort value. */
   readonly descending: readonly boolean[];
   /** Whether changes include row positions. */
   readonly ordered: boolean;
@@ -87,7 +88,7 @@ export class KeyedRows {
   }
 
   /** @param before the rows sent so far, without keys. @returns the changes that turn them into `fresh`. */
-  *begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+  *begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly ResultChange[]> {
     const match = yield* matchRows(
       before,
       fresh.map(({ cells }) => cells),
@@ -120,18 +121,18 @@ export class KeyedRows {
     }
   }
 
-  /** Reports that the rows of this table contribute no longer. Quicker than `clear`, for rows that are dropped. */
+  /** Reports that the rows of this table no longer contribute. Quicker than `clear`, for rows that are dropped. */
   release(table: number): void {
     for (const key of this.#byKey[table]?.keys() ?? []) this.#options.holding(table, key, false);
   }
 
   /** @param fresh the whole current result. */
-  replaceAll(fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+  replaceAll(fresh: readonly FreshRow[]): Steps<readonly ResultChange[]> {
     return this.#replace(this.rows, fresh);
   }
 
   /** @param fresh all current result rows that come from the written rows. */
-  *replace(written: WrittenKeys, fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+  *replace(written: WrittenKeys, fresh: readonly FreshRow[]): Steps<readonly ResultChange[]> {
     const before = new Map<number, LiveRow>();
     for (const [table, keys] of written.entries()) {
       for (const key of keys) {
@@ -144,7 +145,10 @@ export class KeyedRows {
     return yield* this.#replace([...before.values()], fresh);
   }
 
-  *#replace(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly RowChange[]> {
+  *#replace(
+    before: readonly LiveRow[],
+    fresh: readonly FreshRow[],
+  ): Steps<readonly ResultChange[]> {
     const { ordered } = this.#options;
     const known = yield* mapped(before, ({ row }) => this.#known.get(row) as Known);
     const identity = ({ keys }: Known): string => keys.join("\0,");
@@ -163,8 +167,8 @@ export class KeyedRows {
     this.#snapshot = null;
     const stays = new Uint8Array(before.length);
     for (const place of from) if (place >= 0) stays[place] = 1;
-    const changes: RowChange[] = [];
-    const tell = (type: RowChange["type"], row: LiveRow, place: number): void => {
+    const changes: ResultChange[] = [];
+    const record = (type: ResultChange["type"], row: LiveRow, place: number): void => {
       changes.push({ type, ...row, place: ordered ? place : null });
     };
     yield* mapped(before, (gone, i) => {
@@ -172,13 +176,13 @@ export class KeyedRows {
       const place = this.#positionOf(gone.row);
       this.#rows.splice(place, 1);
       this.#forget(gone.row);
-      tell("delete", gone, place);
+      record("delete", gone, place);
     });
     yield* mapped(fresh, (one, i) => {
       const was = before[from[i] as number];
       if (was === undefined) {
         const row = { row: ++this.#lastRow, cells: one.cells };
-        tell("insert", row, this.#insert(row, one));
+        record("insert", row, this.#insert(row, one));
         return;
       }
       const { sort } = this.#known.get(was.row) as Known;
@@ -190,13 +194,14 @@ export class KeyedRows {
       if (keepsPlace) {
         this.#rows[old] = row;
         this.#remember(row.row, one);
-        tell("update", row, old);
+        record("update", row, old);
         return;
       }
       this.#rows.splice(old, 1);
       const place = this.#insert(row, one);
-      if (!isSame || (ordered && place !== old)) tell("update", row, place);
+      if (!isSame || (ordered && place !== old)) record("update", row, place);
     });
+    assert(this.#rows.length === this.#known.size, "every result row is indexed once");
     return changes;
   }
 

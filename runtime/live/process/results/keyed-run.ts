@@ -1,7 +1,7 @@
 /**
  * A re-run of a keyed query for the rows that were written. Many keys take several turns, each in a newer snapshot.
- * That is sound, because a row that is written meanwhile is asked for again: when no key is left, all that was found
- * holds in the last snapshot.
+ * That is sound, because a row that is written meanwhile is queried again: when no key is left, all rows found
+ * are valid in the last snapshot.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { KeyedSource } from "../queries/keyed-query.ts";
@@ -24,7 +24,7 @@ export class KeyedRun {
     this.#asked = sources.map(() => new Set());
   }
 
-  /** The keys asked for so far. */
+  /** The keys queried so far. */
   get asked(): WrittenKeys {
     return this.#asked;
   }
@@ -35,14 +35,14 @@ export class KeyedRun {
   }
 
   /**
-   * Asks for written rows, and takes them out of `written`.
-   * @param most stops after this many keys or result rows.
+   * Queries the written rows, and removes them from `written`.
+   * @param max stops after this many keys or result rows.
    * @param rowsOf the result rows that come from one row of the source with this index.
    * @returns whether no key is left.
    */
   advance(
     written: WrittenRows,
-    most: number,
+    max: number,
     rowsOf: (source: number, key: readonly Value[]) => readonly FreshRow[],
   ): boolean {
     const asked = this.#sources.map(() => new Set<string>());
@@ -51,7 +51,7 @@ export class KeyedRun {
     for (const [i, { table }] of this.#sources.entries()) {
       const left = written.get(table);
       for (const [text, key] of left ?? []) {
-        if (Math.max(keys++, found.length) >= most) break;
+        if (Math.max(keys++, found.length) >= max) break;
         left?.delete(text);
         asked[i]?.add(text);
         this.#asked[i]?.add(text);

@@ -3,7 +3,7 @@
  * of rows that keep their relative order stays in place, so that as few rows as possible move.
  */
 import type { LiveRow } from "../../../service/live.ts";
-import type { RowChange } from "./result-list.ts";
+import type { ResultChange } from "./result-list.ts";
 import type { Steps } from "../../steps.ts";
 
 /** @param from for each current row, its previous index; -1 if it is new. */
@@ -11,10 +11,10 @@ export function* placedChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],
   from: Int32Array,
-): Steps<RowChange[]> {
+): Steps<ResultChange[]> {
   const isGone = new Uint8Array(before.length).fill(1);
   for (const place of from) if (place >= 0) isGone[place] = 0;
-  const changes: RowChange[] = [];
+  const changes: ResultChange[] = [];
   // Delete from the end, so that earlier rows keep their positions.
   for (let i = before.length - 1; i >= 0; i--) {
     if (isGone[i] === 0) continue;

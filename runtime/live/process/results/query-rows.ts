@@ -5,23 +5,23 @@ import type { LiveRow } from "../../../service/live.ts";
 import { rowText } from "../../../service/value-text.ts";
 import type { KeyedQuery } from "../queries/keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
-import { ResultList, type RowChange } from "./result-list.ts";
+import { ResultList, type ResultChange } from "./result-list.ts";
 import type { Steps } from "../../steps.ts";
 
 /** Called when a table row starts or stops contributing to the result. */
 export type Holds = (table: string, key: string, holds: boolean) => void;
 
 /** Adopts the rows of a run, and returns the changes. */
-export type Replacing = Steps<readonly RowChange[]>;
+export type Replacing = Steps<readonly ResultChange[]>;
 
-export class QueryRows {
+export class CurrentRows {
   readonly #ordered: boolean;
   readonly #holds: Holds;
   /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
   #list: ResultList;
   /** Holds the rows otherwise. For any keyed query it also tracks which table rows contribute. */
   #byKey: KeyedRows | null = null;
-  /** What `#byKey` was made for. */
+  /** The query for which `#byKey` was built. */
   #keyed: KeyedQuery | null = null;
 
   /** @param ordered whether changes include positions. @param list the result of the last run. */
@@ -102,7 +102,7 @@ export class QueryRows {
   }
 }
 
-/** Stands for a text that may not have been valid UTF-8. SQLite sorts its bytes, which are lost in reading it. */
+/** Marks a text that may not have been valid UTF-8. SQLite sorts by its bytes, which decoding has lost. */
 const unknownOrder = "\uFFFD";
 
 /** Whether these rows can be sorted without SQLite. */

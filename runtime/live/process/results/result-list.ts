@@ -8,7 +8,7 @@ import { bytesOfRow, bytesOfRows } from "./row-bytes.ts";
 import { finish, type Steps } from "../../steps.ts";
 
 /** A change before it has its number. */
-export type RowChange = Omit<LiveChange, "change">;
+export type ResultChange = Omit<LiveChange, "change">;
 
 /** With more rows than this, no attempt is made to guess key columns. */
 const maxLookedThrough = 20_000;
@@ -53,7 +53,7 @@ export class ResultList {
     fresh: readonly string[],
     ordered: boolean,
     identities: Identities | null = null,
-  ): RowChange[] {
+  ): ResultChange[] {
     return finish(this.replacing(fresh, ordered, identities));
   }
 
@@ -62,7 +62,7 @@ export class ResultList {
     fresh: readonly string[],
     ordered: boolean,
     identities: Identities | null = null,
-  ): Steps<RowChange[]> {
+  ): Steps<ResultChange[]> {
     const before = this.#rows;
     const from = yield* matchRows(before, fresh, identities);
     if (from === null) return [];
@@ -90,12 +90,12 @@ export function* matchRows(
   fresh: readonly string[],
   identities: Identities | null,
 ): Steps<Int32Array | null> {
-  const least = Math.min(before.length, fresh.length);
+  const min = Math.min(before.length, fresh.length);
   let head = 0;
-  for (; head < least && before[head]?.cells === fresh[head]; head++) yield;
+  for (; head < min && before[head]?.cells === fresh[head]; head++) yield;
   if (head === before.length && head === fresh.length) return null;
   let tail = 0;
-  const rest = least - head;
+  const rest = min - head;
   for (; tail < rest && before.at(-1 - tail)?.cells === fresh.at(-1 - tail); tail++) yield;
   const from = new Int32Array(fresh.length).fill(-1);
   for (let i = 0; i < head; i++) from[i] = i;
@@ -221,8 +221,8 @@ export function* plainChanges(
   before: readonly LiveRow[],
   now: readonly LiveRow[],
   from: Int32Array,
-): Steps<RowChange[]> {
-  const changes: RowChange[] = [];
+): Steps<ResultChange[]> {
+  const changes: ResultChange[] = [];
   const stays = new Uint8Array(before.length);
   for (const place of from) if (place >= 0) stays[place] = 1;
   for (const [i, row] of before.entries()) {

@@ -1,6 +1,6 @@
 /**
- * The rows that new clients read, as they were when these began. Once the result has changed they take memory of their
- * own, which clients that do not read would hold for a minute.
+ * Snapshots of a result, from which new clients read their first rows. Once the result has changed, a snapshot takes
+ * memory of its own, which a stalled client would hold for a minute.
  */
 import type { LiveRow } from "../../../service/live.ts";
 import type { Subscription } from "../subscription.ts";
@@ -21,12 +21,12 @@ export interface Snapshot {
 const slotBytes = 8;
 
 export class Snapshots {
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   /** The oldest first. */
   readonly #all = new Set<Snapshot>();
 
-  constructor(mostBytes: number) {
-    this.#mostBytes = mostBytes;
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
   /** Call between the subscription's runs. */
@@ -49,7 +49,7 @@ export class Snapshots {
     if (snapshot.listeners.size === 0) this.#all.delete(snapshot);
   }
 
-  /** The one to give up, because all together take too much memory: the one unread for longest. Null if they fit. */
+  /** If the snapshots take too much memory, the least recently read one, which should be dropped. Otherwise null. */
   get surplus(): Snapshot | null {
     let bytes = 0;
     let idlest: Snapshot | null = null;
@@ -65,6 +65,6 @@ export class Snapshots {
       if (change < live.lastChange && snapshot.readMs <= (idlest?.readMs ?? Infinity))
         idlest = snapshot;
     }
-    return bytes > this.#mostBytes ? idlest : null;
+    return bytes > this.#maxBytes ? idlest : null;
   }
 }

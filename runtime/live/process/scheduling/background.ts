@@ -1,4 +1,5 @@
-/** Runs long work in slices, taking turns, so that the process answers everybody else between them. */
+/** Runs long jobs in slices, round robin, so that the process can handle messages between them. */
+import { assert } from "../../../../core/base/assert.ts";
 import type { Steps } from "../../steps.ts";
 
 interface Meter {
@@ -22,7 +23,7 @@ export class Background {
 
   /**
    * @param paused called after each slice but a job's first, which runs within `start`.
-   * @param isBackedUp no further slice runs while this holds.
+   * @param isBackedUp no further slice runs while this returns true.
    */
   constructor(sliceMs: number, paused: () => void, isBackedUp: () => boolean) {
     this.#isBackedUp = isBackedUp;
@@ -32,6 +33,7 @@ export class Background {
 
   /** Runs the first slice at once; most jobs need no other. An owner has one job at a time. */
   start(owner: object, steps: Steps<unknown>, meter: Meter | null = null): void {
+    assert(!this.#jobs.has(owner), "an owner has one job at a time");
     const job = { steps, waiting: [], meter };
     this.#jobs.set(owner, job);
     this.#runSlice(owner, job);

@@ -31,7 +31,7 @@ export interface ReadRows<T> {
   readonly tookMs: number;
 }
 
-export interface Reading<T> {
+export interface ReaderRun<T> {
   readonly statement: Statement;
   /** Called each time the run begins. Under another schema version it fails with `schema_changed`. */
   readonly schemaVersion?: () => number;
@@ -93,7 +93,7 @@ export class LiveReaders {
   }
 
   /** @throws ServiceError */
-  async read<T>(reading: Reading<T>): Promise<ReadRows<T>> {
+  async read<T>(reading: ReaderRun<T>): Promise<ReadRows<T>> {
     const { isScan, lastMs, tables, givesUp } = reading;
     const { scans, quick, slow } = this.#lanes;
     // A flood of new queries takes turns with those that already have clients.
@@ -129,7 +129,7 @@ function lowPriorityHost(): ReaderHost {
   return { ...thisMachine, start };
 }
 
-async function readFrom<T>(readers: ReaderPool, reading: Reading<T>): Promise<ReadRows<T>> {
+async function readFrom<T>(readers: ReaderPool, reading: ReaderRun<T>): Promise<ReadRows<T>> {
   // Starting a reader must not count against the query's timeout.
   if (readers.size === 0)
     await readers.query({ sql: "SELECT 1", parameters: [], timeoutMs: startMs });
@@ -151,7 +151,7 @@ async function readFrom<T>(readers: ReaderPool, reading: Reading<T>): Promise<Re
 
 async function readRows<T>(
   readers: ReaderPool,
-  { statement, schemaVersion, timeoutMs, maxRowBytes, begin }: Reading<T>,
+  { statement, schemaVersion, timeoutMs, maxRowBytes, begin }: ReaderRun<T>,
 ): Promise<ReadRows<T>> {
   const take = begin();
   const request = {

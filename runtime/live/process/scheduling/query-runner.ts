@@ -2,6 +2,7 @@
  * Runs queries for subscriptions. Quick ones run inline, in the snapshot that all queries of the turn share. The rest
  * run in reader processes, which can be killed if they take too long.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import { ReadConnection } from "../../../readers/read-connection.ts";
 import { type Parameters, ServiceError, type Statement } from "../../../service/node-service.ts";
 import { bound, refuseWrites, textSizeOf } from "../../../service/query-rules.ts";
@@ -15,14 +16,14 @@ import { visitFunction, widthFunction } from "../queries/keyed-query.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "../queries/live-schema.ts";
 import { explain, explainSql, instructionOf, type Program } from "../../../analysis/bytecode.ts";
-import { type Pace, usualPace } from "../limits.ts";
+import { type RunLimits, defaultLimits } from "../limits.ts";
 import { RunMemory } from "../results/run-memory.ts";
 
 const cacheKiB = 8192;
-/** A byte that is passed to a function counts as this many that are only returned. */
+/** A byte that is passed to a function counts as this many bytes that are only returned. */
 const functionCost = 8;
 
-/** Stops an inline run that does more than `Pace` allows. */
+/** Stops an inline run that does more than `RunLimits` allows. */
 export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
 
 /** A prepared statement, with the schema version that it is valid for. */
@@ -41,7 +42,7 @@ export type NamedValues = Readonly<Record<string, SqlValue>>;
 
 export class QueryRunner {
   readonly memory: RunMemory;
-  readonly pace: Pace;
+  readonly limits: RunLimits;
   /** Null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
   readonly #connection: ReadConnection;
@@ -53,9 +54,9 @@ export class QueryRunner {
   #bytesLeft = Infinity;
 
   /** @param readers see `LiveReaders`; 0 for none. @param resultBytes the memory that one result may take. */
-  constructor(path: string, readers: number, resultBytes = Infinity, pace = usualPace) {
+  constructor(path: string, readers: number, resultBytes = Infinity, limits = defaultLimits) {
     this.memory = new RunMemory(resultBytes);
-    this.pace = pace;
+    this.limits = limits;
     this.readers = readers === 0 ? null : new LiveReaders(path, readers);
     this.#connection = new ReadConnection(path, cacheKiB, (db) => {
       db.function(visitFunction, (_row: unknown) => {
@@ -78,6 +79,7 @@ export class QueryRunner {
   }
 
   end(): void {
+    assert(this.#depth > 0, "only an open snapshot is ended");
     if (--this.#depth > 0) return;
     this.#connection.end();
   }
@@ -116,8 +118,8 @@ export class QueryRunner {
   /** Call before an inline run. */
   beginRun(): void {
     if (this.readers === null) return;
-    this.#visitsLeft = this.pace.visitsOfRun;
-    this.#bytesLeft = this.pace.bytesOfRun;
+    this.#visitsLeft = this.limits.visitsOfRun;
+    this.#bytesLeft = this.limits.bytesOfRun;
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
@@ -132,7 +134,7 @@ export class QueryRunner {
     }
   }
 
-  /** Within a snapshot. */
+  /** The names of the result columns. Call within a snapshot. */
   columns(statement: Statement): readonly string[] {
     // An unnamed column takes its name from the original SQL text.
     const { sql, original = sql } = statement;
@@ -162,7 +164,7 @@ export class QueryRunner {
     named: NamedValues,
     take: (row: readonly Value[]) => void,
   ): void {
-    let left = this.readers === null ? Infinity : this.pace.rowsOfRun;
+    let left = this.readers === null ? Infinity : this.limits.rowsOfRun;
     try {
       for (const row of statement.iterate(...boundWith(parameters, named))) {
         if (--left < 0) throw tooMuch;
@@ -176,7 +178,7 @@ export class QueryRunner {
     }
   }
 
-  /** SQLite's bytecode for the query. @param givesUp see `Reading`. */
+  /** SQLite's bytecode for the query. @param givesUp see `ReaderRun`. */
   async explain(
     { sql, parameters }: Statement,
     isPrompt: boolean,
@@ -215,7 +217,7 @@ export class QueryRunner {
     }
   }
 
-  /** Within a snapshot. @param isPrompt false: preparing it may take long, so its text decides. */
+  /** Call within a snapshot. @param isPrompt if false, preparing it may take long, so only its text is checked. */
   isRecursive({ sql, parameters }: Statement, isPrompt: boolean): boolean {
     if (!isPrompt) return this.schema.textsOf(sql).some((text) => /\brecursive\b/i.test(text));
     try {
@@ -240,7 +242,7 @@ export function keyValues(key: readonly Value[]): NamedValues {
   return Object.fromEntries(key.map((value, i) => [`patina_${i}`, toSqlExact(value)]));
 }
 
-/** A row that SQLite gave, as a JSON list. */
+/** A result row as a JSON array. */
 export function cellsOf(row: readonly unknown[]): string {
   return rowText(row.map((raw) => fromSqlExact(raw as SqlValue)));
 }

@@ -1,10 +1,11 @@
 /**
  * Schedules the re-runs of queries. All stale queries run in one turn, from one snapshot, once the rows changed by its
- * commits have been reported. Slow queries pause between runs, and crowds of queries take turns with the others.
+ * commits have been reported. Slow queries pause between runs, and queries on different tables take turns.
  */
+import { assert } from "../../../../core/base/assert.ts";
 import type { TableChange } from "../../../service/node-service.ts";
 import { RoundRobin } from "../../../process/round-robin.ts";
-import type { LiveQuery } from "../queries/live-query.ts";
+import type { SubscribedQuery } from "../queries/live-query.ts";
 import type { QueryRunner } from "./query-runner.ts";
 import { Relevance } from "../queries/relevance.ts";
 import type { Subscription } from "../subscription.ts";
@@ -21,7 +22,7 @@ const reportMs = 1000;
 
 type Changes = readonly TableChange[] | null;
 
-export interface TurnsOptions {
+export interface RerunSchedulerOptions {
   readonly runner: QueryRunner;
   readonly subscriptions: Subscriptions;
   /** Called when the schema has changed, within the first snapshot that has the new one. */
@@ -29,18 +30,18 @@ export interface TurnsOptions {
   readonly run: (live: Subscription) => void;
   /** Called at the end of each turn. */
   readonly ended: () => void;
-  /** No turn begins while this holds. */
+  /** No turn begins while this returns true. */
   readonly isBackedUp: () => boolean;
 }
 
-export class Turns {
+export class RerunScheduler {
   /** Which rows matter to which queries. */
-  readonly relevance = new Relevance<LiveQuery>((query, table, rows) => {
+  readonly relevance = new Relevance<SubscribedQuery>((query, table, rows) => {
     query.note(table, rows);
     const live = this.#options.subscriptions.of(query);
     if (live !== undefined) this.mark(live);
   });
-  readonly #options: TurnsOptions;
+  readonly #options: RerunSchedulerOptions;
   readonly #stale = new Set<Subscription>();
   /** The order in which stale queries run. Entries that are no longer stale are skipped. */
   readonly #queue = new RoundRobin<Subscription>();
@@ -57,7 +58,7 @@ export class Turns {
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
 
-  constructor(options: TurnsOptions) {
+  constructor(options: RerunSchedulerOptions) {
     this.#options = options;
   }
 
@@ -147,7 +148,7 @@ export class Turns {
   }
 
   /** Checks whether tables or views have changed. */
-  lookAtSchema(): void {
+  checkSchema(): void {
     // A waiting turn holds a snapshot open, and checks again when it ends.
     if (this.#awaited !== null) return;
     this.#begin();
@@ -155,7 +156,7 @@ export class Turns {
     this.soon();
   }
 
-  /** Opens a snapshot, which lasts until the runner's `end`, and looks at its schema. */
+  /** Opens a snapshot, which lasts until the runner's `end`, and checks for a schema change. */
   #begin(): void {
     const { runner, subscriptions, schemaChanged } = this.#options;
     runner.begin();
@@ -190,6 +191,7 @@ export class Turns {
    * changed rows would miss them, so the turn waits for the report. If none comes, every query runs in full.
    */
   #turn(): void {
+    assert(this.#awaited === null, "no turn begins while another waits for its report");
     this.#begin();
     const byKeys =
       this.relevance.isPending ||
@@ -209,7 +211,7 @@ export class Turns {
       this.#commit = Math.max(this.#commit, commit);
       this.#run();
       for (const changes of later) this.#changed(changes);
-      this.lookAtSchema();
+      this.checkSchema();
     };
     const timer = setTimeout(() => {
       this.#changed(null);

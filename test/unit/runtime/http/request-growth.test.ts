@@ -9,7 +9,7 @@ import { textToNumber } from "../../../../core/crdt/sqlite-number.ts";
 import { tokenize } from "../../../../core/crdt/sql-tokens.ts";
 import { ParameterBinder } from "../../../../runtime/service/parameter-binder.ts";
 import { parseStatement } from "../../../../runtime/http/body/statement-text.ts";
-import { EasyStatements } from "../../../../runtime/rights/prepare-cost.ts";
+import { PrepareCost } from "../../../../runtime/rights/prepare-cost.ts";
 import { withoutTargets } from "../../../../runtime/rights/upsert-targets.ts";
 import { shownLine } from "../../../../runtime/observe/terminal-escape.ts";
 import { classify } from "../../../../runtime/store/local/local-statement.ts";
@@ -82,7 +82,7 @@ function repeated(pieces: readonly string[]) {
 const readers: readonly (readonly [what: string, read: (sql: string) => void])[] = [
   ["the first word", (sql) => void firstWord(sql)],
   ["its parts", (sql) => void eachPart(sql, () => {})],
-  ["whether it is easy", (sql) => void new EasyStatements([]).isEasy(sql.slice(0, 4096))],
+  ["whether it is easy", (sql) => void new PrepareCost([]).isCheap(sql.slice(0, 4096))],
   ["the targets of upserts", (sql) => void withoutTargets(sql.slice(0, 16_000))],
   ["its variables", (sql) => void new ParameterBinder().bind({ sql, parameters: {} })],
   ["its tokens", (sql) => void tokenize(sql)],

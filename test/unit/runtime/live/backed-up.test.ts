@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { LiveEngine } from "../../../../runtime/live/process/live-engine.ts";
 import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
-import { usualPace } from "../../../../runtime/live/process/limits.ts";
+import { defaultLimits } from "../../../../runtime/live/process/limits.ts";
 import { SmallNode } from "../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../live/subscriber.ts";
 
@@ -15,7 +15,7 @@ test("LQ07: runs, and the sending of their changes, pause while messages pile up
   const node = new SmallNode(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]);
   let isBackedUp = false;
   let engine: LiveEngine | null = null;
-  const pace = { ...usualPace, sliceMs: 0, changesOfMessage: 1 };
+  const limits = { ...defaultLimits, sliceMs: 0, changesOfMessage: 1 };
   const live = new LiveProcess({
     node,
     path: node.path,
@@ -29,7 +29,7 @@ test("LQ07: runs, and the sending of their changes, pause while messages pile up
           queueMicrotask(() => answer(told));
         };
         if (command.type !== "open") engine?.take(command);
-        else engine = new LiveEngine(command.options, 0, tell, pace, () => isBackedUp);
+        else engine = new LiveEngine(command.options, 0, tell, limits, () => isBackedUp);
       },
       kill: () => engine?.abandon(),
       workedMs: () => null,

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { inThread } from "../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
-import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
+import { SubscribedQuery } from "../../../../runtime/live/process/queries/live-query.ts";
 import { LiveSchema } from "../../../../runtime/live/process/queries/live-schema.ts";
 import { WriteReports } from "../../../../runtime/live/host/write-reports.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
@@ -138,7 +138,7 @@ test("LQ01: queries on the schema follow it, and those on the state of the file 
     "SELECT * FROM pragma_freelist_count",
     "SELECT count(*) FROM dbstat",
   ]) {
-    await expect(subscribe(sql)).rejects.toThrow("cannot be followed");
+    await expect(subscribe(sql)).rejects.toThrow("cannot subscribe to");
   }
 });
 
@@ -159,8 +159,8 @@ test("LQ01: a write to the rows of a virtual table during the first run is not m
   // As when another query of this table is being opened: no newly watched table causes a second run.
   const watch = vi.spyOn(WriteReports.prototype, "watch").mockReturnValue();
   onTestFinished(() => watch.mockRestore());
-  const open = vi.spyOn(LiveQuery.prototype, "open");
-  open.mockImplementation(async function (this: LiveQuery) {
+  const open = vi.spyOn(SubscribedQuery.prototype, "open");
+  open.mockImplementation(async function (this: SubscribedQuery) {
     open.mockRestore();
     const rows = await this.open();
     write("INSERT INTO b VALUES (1, 1, 'x')");

@@ -1,6 +1,6 @@
 /** Where live queries run, and what the list of subscriptions shows meanwhile. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
+import { SubscribedQuery } from "../../../../runtime/live/process/queries/live-query.ts";
 import { QueryRunner } from "../../../../runtime/live/process/scheduling/query-runner.ts";
 import { infoOf, subscriptionOf } from "../../../../runtime/live/process/subscription.ts";
 import { storeFiles } from "../store/files.ts";
@@ -12,7 +12,7 @@ describe("a live query", () => {
     "CREATE TABLE e (id INTEGER PRIMARY KEY, p INT)",
     `CREATE VIEW v AS ${walk}`,
   ]);
-  const queryOf = (sql: string): LiveQuery => {
+  const queryOf = (sql: string): SubscribedQuery => {
     files.open("a", { synchronous: "off" });
     const runner = new QueryRunner(files.path("state.db"), 1);
     onTestFinished(() => runner.close());
@@ -23,7 +23,7 @@ describe("a live query", () => {
       prompt: true,
       ordered: false,
     };
-    const query = new LiveQuery(runner, request, () => {});
+    const query = new SubscribedQuery(runner, request, () => {});
     runner.begin();
     query.adopt(runner.schema);
     return query;

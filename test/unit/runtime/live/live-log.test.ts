@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { leastKept, LiveLog } from "../../../../runtime/live/live-log.ts";
+import { minKept, LiveLog } from "../../../../runtime/live/live-log.ts";
 import { finish } from "../../../../runtime/live/steps.ts";
 import type { LiveChange, LiveRequest } from "../../../../runtime/service/live.ts";
 
@@ -80,14 +80,14 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
 test("LQ03: of old changes the newest are kept, and all that the rows do not have yet", () => {
   const log = new LiveLog(null);
   log.begin(live);
-  const all = Array.from({ length: 2 * leastKept }, (_, i) => change(i + 1, {}));
+  const all = Array.from({ length: 2 * minKept }, (_, i) => change(i + 1, {}));
   log.add(3, all, 100);
   finish(log.purge(3, 0, Infinity));
   expect(log.firstChange(3)).toBe(1);
   finish(log.purge(3, all.length, 100));
   expect(log.firstChange(3)).toBe(1);
   finish(log.purge(3, all.length, Infinity));
-  expect(log.firstChange(3)).toBe(leastKept + 1);
+  expect(log.firstChange(3)).toBe(minKept + 1);
   finish(log.forget(3));
   expect([[...log.load()], log.firstChange(3)]).toEqual([[], null]);
   log.close();

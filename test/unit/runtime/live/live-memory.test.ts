@@ -186,7 +186,9 @@ test("LQ05: near the node's limit, only the first runs of large results are stop
   memory.refuseNew();
   memory.add(memory.begin(), 2 * kib * kib);
   memory.add(memory.begin(true), 100 * kib);
-  expect(() => memory.add(memory.begin(true), 2 * kib * kib)).toThrow("no more large live queries");
+  expect(() => memory.add(memory.begin(true), 2 * kib * kib)).toThrow(
+    "refusing large live queries",
+  );
 });
 
 test("LQ05: after a kill for memory, the largest and those without clients are not restored", async () => {

@@ -2,8 +2,8 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../runtime/live/host/live-process.ts";
-import { LiveQuery } from "../../../../runtime/live/process/queries/live-query.ts";
-import { type Pace, usualPace } from "../../../../runtime/live/process/limits.ts";
+import { SubscribedQuery } from "../../../../runtime/live/process/queries/live-query.ts";
+import { type RunLimits, defaultLimits } from "../../../../runtime/live/process/limits.ts";
 import { PooledReader } from "../../../../runtime/readers/pooled-reader.ts";
 import { ReaderPool } from "../../../../runtime/readers/reader-pool.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
@@ -30,7 +30,7 @@ describe("live queries", () => {
   // Before the store is closed.
   afterEach(() => running?.abandon());
 
-  function started(pace: Pace = usualPace) {
+  function started(limits: RunLimits = defaultLimits) {
     const store = files.open("a", { synchronous: "off" });
     const listeners: ChangeListeners = new ChangeListeners((order) =>
       listenTo(store, order, listeners),
@@ -45,7 +45,7 @@ describe("live queries", () => {
       logPath: files.path("live"),
       keepMs: 600_000,
       logBytes: 1e9,
-      start: inThread(2, pace),
+      start: inThread(2, limits),
     });
     running = live;
     const write = (sql: string): void => {
@@ -209,14 +209,14 @@ describe("live queries", () => {
     const sql = "SELECT n FROM probe, json_each('[1]')";
     const other = await follow("SELECT n FROM probe");
     const [read, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
-      this: LiveQuery,
-    ) {
-      const replacing = await this.runLater();
-      read.resolve();
-      await go.promise;
-      return replacing;
-    });
+    const runs = vi
+      .spyOn(SubscribedQuery.prototype, "runLater")
+      .mockImplementationOnce(async function (this: SubscribedQuery) {
+        const replacing = await this.runLater();
+        read.resolve();
+        await go.promise;
+        return replacing;
+      });
     onTestFinished(() => runs.mockRestore());
     const leaving = new AbortController();
     const first = follow(sql, false, leaving.signal).catch(() => null);
@@ -247,7 +247,7 @@ describe("live queries", () => {
   });
 
   test("LQ07: are told of a write while another one's many new rows are being sent", async () => {
-    const { write, follow } = started({ ...usualPace, sliceMs: 0 });
+    const { write, follow } = started({ ...defaultLimits, sliceMs: 0 });
     write(`INSERT INTO big ${upTo(3000)} SELECT x, 1, x FROM c`);
     const many = await follow("SELECT big.id FROM knob JOIN big ON knob = n");
     const cheap = await follow("SELECT n FROM probe");
@@ -280,14 +280,14 @@ describe("live queries", () => {
       if (event.type === "applied") rowsAtVersions.push(client.rows.length);
       return take(event);
     };
-    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
-      this: LiveQuery,
-    ) {
-      const running = this.runLater();
-      store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
-      await follow("SELECT n FROM probe");
-      return await running;
-    });
+    const runs = vi
+      .spyOn(SubscribedQuery.prototype, "runLater")
+      .mockImplementationOnce(async function (this: SubscribedQuery) {
+        const running = this.runLater();
+        store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
+        await follow("SELECT n FROM probe");
+        return await running;
+      });
     onTestFinished(() => runs.mockRestore());
     write(`INSERT INTO big ${upTo(2500)} SELECT x, 1, x FROM c`);
     await expect.poll(() => rowsAtVersions.length).toBeGreaterThan(0);
@@ -298,7 +298,7 @@ describe("live queries", () => {
     const { write, follow, store } = started();
     for (let i = 0; i < 200; i++) await follow(`SELECT v FROM big WHERE id = ${i}`);
     const client = await follow("SELECT n FROM probe");
-    const adoptions = vi.spyOn(LiveQuery.prototype, "adopt");
+    const adoptions = vi.spyOn(SubscribedQuery.prototype, "adopt");
     onTestFinished(() => adoptions.mockRestore());
     store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
     write("INSERT INTO probe VALUES (1, 1)");
@@ -322,7 +322,7 @@ describe("live queries", () => {
   test("LQ07: are not run again for new statistics", async () => {
     const { write, follow, store } = started();
     const [, other] = [await follow("SELECT id FROM big"), await follow("SELECT n FROM probe")];
-    const adoptions = vi.spyOn(LiveQuery.prototype, "adopt");
+    const adoptions = vi.spyOn(SubscribedQuery.prototype, "adopt");
     onTestFinished(() => adoptions.mockRestore());
     store.engine.db.exec("CREATE TABLE patina_other (x); ANALYZE");
     write("INSERT INTO probe VALUES (1, 1)");
@@ -335,7 +335,7 @@ describe("live queries", () => {
     async (sql) => {
       const { write, follow } = started();
       const client = await follow(sql);
-      const runs = vi.spyOn(LiveQuery.prototype, "runLater");
+      const runs = vi.spyOn(SubscribedQuery.prototype, "runLater");
       onTestFinished(() => runs.mockRestore());
       write(`INSERT INTO named ${upTo(4)} SELECT x, 1, 'a' || hex(zeroblob(2500000)) FROM c`);
       await expect.poll(() => client.change).toBeGreaterThan(0);
@@ -392,14 +392,14 @@ describe("live queries", () => {
   test("LQ01: drop a row that left while a reader was finding it", async () => {
     const { write, follow } = started();
     const client = await follow("SELECT id FROM big WHERE knob = 1");
-    const runs = vi.spyOn(LiveQuery.prototype, "runLater").mockImplementationOnce(async function (
-      this: LiveQuery,
-    ) {
-      const replacing = await this.runLater();
-      write("UPDATE big SET knob = 2 WHERE id = 7");
-      await new Promise((resolve) => setTimeout(resolve, 20));
-      return replacing;
-    });
+    const runs = vi
+      .spyOn(SubscribedQuery.prototype, "runLater")
+      .mockImplementationOnce(async function (this: SubscribedQuery) {
+        const replacing = await this.runLater();
+        write("UPDATE big SET knob = 2 WHERE id = 7");
+        await new Promise((resolve) => setTimeout(resolve, 20));
+        return replacing;
+      });
     onTestFinished(() => runs.mockRestore());
     write(`INSERT INTO big ${upTo(2500)} SELECT x, 1, x FROM c`);
     await expect.poll(() => client.change).toBe(2501);

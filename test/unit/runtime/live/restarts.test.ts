@@ -1,7 +1,7 @@
 /** The process that keeps live queries ends while somebody follows one. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../support/live-in-thread.ts";
-import { Follower } from "../../../../runtime/live/host/host-subscribers.ts";
+import { HostSubscriber } from "../../../../runtime/live/host/host-subscribers.ts";
 import { removeLog } from "../../../../runtime/live/live-log.ts";
 import { type LiveHost, LiveProcess } from "../../../../runtime/live/host/live-process.ts";
 import type { LiveOptions } from "../../../../runtime/live/messages.ts";
@@ -85,7 +85,7 @@ test("a follower asks once for what it missed, however long it took over what it
     end: (why: Error): void => expect.fail(why.message),
   };
   const ways = { read: (after: number | null) => void asked.push(after), over: () => {} };
-  const follower = new Follower({ number: 1, subscription: 1, id: "a", sink, start }, ways);
+  const follower = new HostSubscriber({ number: 1, subscription: 1, id: "a", sink, start }, ways);
   const change = { type: "insert", row: 1, cells: "[1]", change: 1, place: null } as const;
   const page = follower.page([{ type: "changes", changes: [change] }], null);
   follower.cutOff();

@@ -3,13 +3,13 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   ResultList,
-  type RowChange,
+  type ResultChange,
 } from "../../../../runtime/live/process/results/result-list.ts";
 import type { LiveRow } from "../../../../runtime/service/live.ts";
 import { deep } from "../../../depth.ts";
 
 /** What somebody has who follows. */
-function apply(rows: readonly LiveRow[], changes: readonly RowChange[]): LiveRow[] {
+function apply(rows: readonly LiveRow[], changes: readonly ResultChange[]): LiveRow[] {
   const list = [...rows];
   for (const { type, row, cells, place } of changes) {
     const at = list.findIndex((one) => one.row === row);

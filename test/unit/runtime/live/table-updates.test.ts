@@ -5,8 +5,8 @@ import type { NodeService } from "../../../../runtime/service/node-service.ts";
 
 type Changed = Parameters<NodeService["onChange"]>[0];
 
-/** @param pace what the follower returns for each batch. */
-function play(pace?: Promise<void>) {
+/** @param limits what the follower returns for each batch. */
+function play(limits?: Promise<void>) {
   let say: Changed | null = null;
   let announce = (): void => {};
   let statements = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY)"];
@@ -29,7 +29,7 @@ function play(pace?: Promise<void>) {
     updates.watch("kv", null, {
       take: (all) => {
         told.push(...all.map(({ type, key }) => `${type} ${key}`));
-        return pace;
+        return limits;
       },
       end: ({ code }) => void told.push(code),
     });

@@ -1,7 +1,7 @@
 /** A small search of each run; `npm run search:sql` looks for longer. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { EasyStatements } from "../../../../runtime/rights/prepare-cost.ts";
+import { PrepareCost } from "../../../../runtime/rights/prepare-cost.ts";
 import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { NearCost, shapeOf, tooLongMs } from "../../../search/near-cost.ts";
 import { shapedSchema } from "../../../search/sql-shapes.ts";
@@ -20,7 +20,7 @@ test("no statement keeps the thread busy that answers everybody", () => {
 
 test("whatever stands between its words, a statement with many tables is not taken for an easy one", () => {
   const inspector = new SqlInspector(() => shapedSchema);
-  const easy = new EasyStatements(inspector.definitions());
+  const easy = new PrepareCost(inspector.definitions());
   const hidden =
     "/* ' */|-- '\n|\ufeff|\n\f|/*/ ' */|'',|\"'\",|`'`,|['],|$a('),|:a::b('),|#a('),|x'00',|1,|?1,|''''||''',";
   const piece = fc.constantFrom(...hidden.split("|").filter((text) => text !== ""));
@@ -42,7 +42,7 @@ test("whatever stands between its words, a statement with many tables is not tak
       // With a mark within, the words are one name.
       if (inspection.type !== "statement" || inspection.reads.length === 0) return;
       understood++;
-      expect(easy.isEasy(sql), JSON.stringify(sql)).toBe(false);
+      expect(easy.isCheap(sql), JSON.stringify(sql)).toBe(false);
     }),
     { numRuns: 1500 },
   );
