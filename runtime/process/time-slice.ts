@@ -2,7 +2,7 @@
  * The one way to share a thread's time: work that can wait runs in slices, and the event loop serves other clients
  * between them. `TaskQueue` is for many small tasks, `TimeSlice` for one long loop.
  */
-import { RoundRobin } from "./round-robin.ts";
+import { FairQueue } from "./fair-queue.ts";
 
 /** How long all of a thread's queues together may run in one turn of the event loop. */
 const sliceMs = 4;
@@ -40,7 +40,7 @@ export interface TaskQueueOptions {
 
 /** Runs tasks for a slice of each turn of the event loop. Groups take turns; within a group, the oldest task is first. */
 export class TaskQueue {
-  readonly #waiting = new RoundRobin<() => void>();
+  readonly #waiting = new FairQueue<() => void>();
   readonly #onePerTurn: boolean;
   readonly #delayMs: () => number;
   readonly #areConnectionsArriving = watchConnections();

@@ -5,7 +5,7 @@
  */
 import { type CalledChild, callChild } from "../process/child.ts";
 import { machineMs } from "../process/clock.ts";
-import { RoundRobin } from "../process/round-robin.ts";
+import { FairQueue } from "../process/fair-queue.ts";
 import { PrepareCost } from "./prepare-cost.ts";
 import type { Inspected, InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
@@ -68,7 +68,7 @@ export class Inspections {
   /** Built on first use after each schema change. */
   #prepareCost: PrepareCost | null = null;
   readonly #cache = new Map<string, Inspected>();
-  readonly #queue = new RoundRobin<Waiting>();
+  readonly #queue = new FairQueue<Waiting>();
   /** The statement that the process is working on, and since when. */
   #head: Head | null = null;
   #process: Process | null = null;

@@ -1,7 +1,7 @@
 /** Takes a client from its request to an up-to-date subscription, new or shared. The client is then a listener. */
 import type { LiveRequest, LiveStart } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
-import { OnePerTurn } from "./scheduling/one-per-turn.ts";
+import { TaskQueue } from "../../process/time-slice.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { checkStart } from "./delivery/engine-subscribers.ts";
@@ -26,7 +26,7 @@ export class Admissions {
   readonly #lifecycle: Lifecycle;
   readonly #runs: Runs;
   /** Thousands of new subscriptions must not keep the reports of writes waiting behind them. */
-  readonly #newSubscriptions = new OnePerTurn();
+  readonly #newSubscriptions = new TaskQueue({ onePerTurn: true });
   /** The clients that wait for their answer, each with the subscription whose first run it waits for, if any. */
   readonly #waiting = new Map<number, Subscription | null>();
   #stopped = false;
@@ -39,7 +39,7 @@ export class Admissions {
 
   stop(): void {
     this.#stopped = true;
-    this.#newSubscriptions.stop();
+    this.#newSubscriptions.clear();
   }
 
   follow(command: Follow): void {
@@ -47,7 +47,7 @@ export class Admissions {
     this.#waiting.set(listener, null);
     const isNew = typeof asked !== "string" && this.#shared(asked, start) === undefined;
     if (isNew)
-      this.#newSubscriptions.add(() => void this.#answer(command), asked.reads?.join() ?? "");
+      this.#newSubscriptions.run(() => void this.#answer(command), asked.reads?.join() ?? "");
     else void this.#answer(command);
   }
 

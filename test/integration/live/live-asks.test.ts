@@ -83,7 +83,7 @@ const all = [
   "SELECT name, value FROM users, json_each('[1]')",
 ];
 
-test("rows that come straight from tables are asked for by their keys", async () => {
+test("rows that come straight from tables are re-run by key", async () => {
   const node = small();
   for (const sql of [...byKeys, ...all]) await follow(node, sql);
   const asks = new Map((await node.live.list()).map((info) => [info.sql, info.asks]));
@@ -91,7 +91,7 @@ test("rows that come straight from tables are asked for by their keys", async ()
   expect(all.filter((sql) => asks.get(sql) !== "all")).toEqual([]);
 });
 
-test("a written row is looked at for those alone that ask for its values", async () => {
+test("a written row re-runs only the queries that select its values", async () => {
   const node = small();
   await write(node, "INSERT INTO users VALUES (1, 'ann', 1, 'a'), (2, 'bob', 2, 'b')");
   const clients = await Promise.all([
@@ -154,7 +154,7 @@ test("parameters are those of the query, however they are written", async () => 
   await expect.poll(rows).toEqual(all);
 });
 
-test("a query that nobody follows is run when somebody comes back, who hears what is new", async () => {
+test("a query without clients is re-run when one returns, and that client gets the changes", async () => {
   const node = small();
   const sql = "SELECT id FROM users";
   const left = await followed(node, sql);
@@ -177,7 +177,7 @@ test("a query that nobody follows is run when somebody comes back, who hears wha
   expect(fresh.change).toBe(2);
 });
 
-test("LQ01: texts that are no UTF-8 are in SQLite's order", async () => {
+test("LQ01: texts that are not valid UTF-8 are in SQLite's order", async () => {
   const node = small();
   await write(node, "INSERT INTO users (id, name) VALUES (1, 'a')");
   const client = new Subscriber(true);
@@ -212,7 +212,7 @@ test("a search is run again for the rows that it finds, and for no others", asyn
   expect(runs.mock.calls.length).toBeLessThanOrEqual(3);
 });
 
-test("what nobody could keep up to date is refused with the reason", async () => {
+test("queries that cannot be kept up to date are refused with the reason", async () => {
   const node = small();
   const refusal = (sql: string, parameters: Parameters = []): Promise<string> =>
     follow(node, sql, parameters).then(
@@ -245,7 +245,7 @@ test("what nobody could keep up to date is refused with the reason", async () =>
   expect(await refusal("SELECT date(name) FROM users WHERE nick = 'now'")).toBe("followed");
 });
 
-test("a query that nobody follows is forgotten after ten minutes, and leaves nothing behind", async () => {
+test("a query without clients is dropped after ten minutes, and leaves nothing behind", async () => {
   vi.useFakeTimers({
     toFake: ["setInterval", "clearInterval", "setTimeout", "clearTimeout", "Date"],
   });

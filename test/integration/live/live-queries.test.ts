@@ -58,7 +58,7 @@ function liveProcess(node: NodeProcess): number {
   throw new Error("no process keeps live queries");
 }
 
-test("LQ03: a subscription goes on where it was after its process, and after the node, was killed", async () => {
+test("LQ03: a subscription resumes after its process or the node was killed", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   expect(() => liveProcess(node)).toThrow("no process");
@@ -82,7 +82,7 @@ test("LQ03: a subscription goes on where it was after its process, and after the
   second.leave();
 }, 120_000);
 
-test("what another node writes is told", async () => {
+test("writes on another node reach subscribers", async () => {
   const cluster = await startedCluster({ nodes: 2 });
   const sql = "SELECT count(*) FROM kv";
   const there = await follow(`${cluster.node(1).api}/v1/subscriptions`, sql);
@@ -92,7 +92,7 @@ test("what another node writes is told", async () => {
   there.leave();
 }, 120_000);
 
-test("LQ04: nobody hears half of a transaction", async () => {
+test("LQ04: no client sees half of a transaction", async () => {
   const cluster = await startedCluster({
     nodes: 2,
     schema: "CREATE TABLE account (id INTEGER PRIMARY KEY, amount INTEGER NOT NULL);",
@@ -138,7 +138,7 @@ test("LQ04: nobody hears half of a transaction", async () => {
   expect(found).toEqual([new Set([4000]), new Set([4000])]);
 }, 120_000);
 
-test("a query that takes for ever ends, and holds up no other", async () => {
+test("an endless query does not delay other subscriptions", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   await write(node, "INSERT INTO kv VALUES ('most', '10')");

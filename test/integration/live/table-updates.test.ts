@@ -43,7 +43,7 @@ async function write(node: SmallNode, ...sql: readonly string[]): Promise<void> 
   expect(done.type).toBe("committed");
 }
 
-test("tell what became of each row, once for each commit", async () => {
+test("report what happened to each row, once per commit", async () => {
   const node = small();
   await write(node, "INSERT INTO kv VALUES ('a', 1, 'x'), ('b', 1, 'x')");
   const heard = new Heard();
@@ -65,7 +65,7 @@ test("tell what became of each row, once for each commit", async () => {
   expect((await heard.news(2)).toSorted()).toEqual(['delete ["a",1]', 'insert ["a",2]']);
 });
 
-test("tell every row of a large transaction, and those of local tables", async () => {
+test("report every row of a large transaction, and those of local tables", async () => {
   const node = small();
   const [many, seen, odd] = [new Heard(), new Heard(), new Heard()];
   await node.live.watch("kv", null, many);
@@ -82,7 +82,7 @@ test("tell every row of a large transaction, and those of local tables", async (
   expect(await odd.news(1)).toEqual(["delete [1]"]);
 });
 
-test("go on behind what somebody has heard, also for the slow", async () => {
+test("resume after a given update, also for slow clients", async () => {
   const node = small();
   const first = new Heard();
   const following = await node.live.watch("seen", null, first);

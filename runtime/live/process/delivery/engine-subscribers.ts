@@ -7,7 +7,7 @@ import { assert } from "../../../../core/base/assert.ts";
 import type { LiveRoom } from "../../../config/memory.ts";
 import type { LiveStart } from "../../../service/live.ts";
 import { ServiceError } from "../../../service/node-service.ts";
-import { OnePerTurn } from "../scheduling/one-per-turn.ts";
+import { TaskQueue } from "../../../process/time-slice.ts";
 import { plainError } from "../../../service/result.ts";
 import type { EngineParts } from "../engine-parts.ts";
 import type { PageRate } from "./page-rate.ts";
@@ -61,7 +61,7 @@ export class EngineSubscribers {
   /** The groups that wait for their first page, and that others may still join. */
   readonly #open = new Map<string, Group>();
   readonly #rate: PageRate;
-  readonly #due = new OnePerTurn(() => this.#rate.restMs);
+  readonly #due = new TaskQueue({ onePerTurn: true, delayMs: () => this.#rate.restMs });
   #stopped = false;
 
   constructor(parts: Parts, room: LiveRoom, rate: PageRate) {
@@ -72,7 +72,7 @@ export class EngineSubscribers {
 
   stop(): void {
     this.#stopped = true;
-    this.#due.stop();
+    this.#due.clear();
   }
 
   add(number: number, live: Subscription, { from, skipRows, versions }: LiveStart): void {
@@ -169,7 +169,7 @@ export class EngineSubscribers {
     // Wait for the run to end: a listener that joined in the middle of its changes would see half a transaction.
     const serve = (): void => this.#parts.background.after(live, () => this.#serve(group));
     // Group by what causes bursts: many clients of one query, or many queries on the same tables.
-    this.#due.add(serve, live.paging > 1 ? live.id : (live.query.request.reads?.join() ?? ""));
+    this.#due.run(serve, live.paging > 1 ? live.id : (live.query.request.reads?.join() ?? ""));
   }
 
   #serve(group: Group): void {

@@ -1,5 +1,6 @@
 /** Runs long jobs in slices, round robin, so that the process can handle messages between them. */
 import { assert } from "../../../../core/base/assert.ts";
+import { TaskQueue } from "../../../process/time-slice.ts";
 import type { Steps } from "../../steps.ts";
 
 interface Meter {
@@ -16,17 +17,16 @@ interface Job {
 export class Background {
   readonly #sliceMs: number;
   readonly #paused: () => void;
-  /** By owner, in the order of their next slices. */
+  /** By owner. */
   readonly #jobs = new Map<object, Job>();
-  readonly #isBackedUp: () => boolean;
-  #isScheduled = false;
+  readonly #slices: TaskQueue;
 
   /**
    * @param paused called after each slice but a job's first, which runs within `start`.
    * @param isBackedUp no further slice runs while this returns true.
    */
   constructor(sliceMs: number, paused: () => void, isBackedUp: () => boolean) {
-    this.#isBackedUp = isBackedUp;
+    this.#slices = new TaskQueue({ onePerTurn: true, delayMs: () => (isBackedUp() ? 1 : 0) });
     this.#sliceMs = sliceMs;
     this.#paused = paused;
   }
@@ -36,8 +36,12 @@ export class Background {
     assert(!this.#jobs.has(owner), "an owner has one job at a time");
     const job = { steps, waiting: [], meter };
     this.#jobs.set(owner, job);
-    this.#runSlice(owner, job);
-    this.#schedule();
+    try {
+      this.#runSlice(owner, job);
+    } catch (error) {
+      this.drop(owner);
+      throw error;
+    }
   }
 
   has(owner: object): boolean {
@@ -63,6 +67,7 @@ export class Background {
 
   stop(): void {
     this.#jobs.clear();
+    this.#slices.clear();
   }
 
   #runSlice(owner: object, job: Job): void {
@@ -73,29 +78,13 @@ export class Background {
         if (job.waiting.length > 0) this.#paused();
         this.drop(owner);
       } else if (performance.now() - beganMs >= this.#sliceMs) {
-        if (this.#jobs.delete(owner)) this.#jobs.set(owner, job);
+        this.#slices.defer(() => {
+          this.#runSlice(owner, job);
+          this.#paused();
+        });
         break;
       }
     }
     job.meter?.add(performance.now() - beganMs);
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled || this.#jobs.size === 0) return;
-    this.#isScheduled = true;
-    setImmediate(() => this.#next());
-  }
-
-  #next(): void {
-    const [first] = this.#jobs;
-    if (first !== undefined && this.#isBackedUp()) {
-      setTimeout(() => this.#next(), 1);
-      return;
-    }
-    this.#isScheduled = false;
-    if (first === undefined) return;
-    this.#runSlice(...first);
-    this.#paused();
-    this.#schedule();
   }
 }

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { TableChange } from "../../../service/node-service.ts";
-import { RoundRobin } from "../../../process/round-robin.ts";
+import { FairQueue } from "../../../process/fair-queue.ts";
 import type { SubscribedQuery } from "../queries/live-query.ts";
 import type { QueryRunner } from "./query-runner.ts";
 import { Relevance } from "../queries/relevance.ts";
@@ -44,7 +44,7 @@ export class RerunScheduler {
   readonly #options: RerunSchedulerOptions;
   readonly #stale = new Set<Subscription>();
   /** The order in which stale queries run. Entries that are no longer stale are skipped. */
-  readonly #queue = new RoundRobin<Subscription>();
+  readonly #queue = new FairQueue<Subscription>();
   /** Stale only because the schema has changed. Their rows are probably the same, so they run last. */
   readonly #outdated = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */

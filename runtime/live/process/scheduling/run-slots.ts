@@ -1,5 +1,5 @@
 /** Limits the runs that are in a pool at a time, so that waiting for a reader does not count against a run's timeout. */
-import { RoundRobin } from "../../../process/round-robin.ts";
+import { FairQueue } from "../../../process/fair-queue.ts";
 import type { ServiceError } from "../../../service/node-service.ts";
 
 export interface SlotRequest {
@@ -16,7 +16,7 @@ interface Waiting extends SlotRequest {
 
 export class RunSlots {
   #free: number;
-  readonly #waiting = new RoundRobin<Waiting>();
+  readonly #waiting = new FairQueue<Waiting>();
 
   constructor(slots: number) {
     this.#free = slots;

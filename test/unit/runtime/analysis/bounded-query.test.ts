@@ -74,7 +74,7 @@ test("an opcode that is not known makes a program long", () => {
   expect(lengthOf([...known, step("NextWeek", 0)])).toBe("long");
 });
 
-test("no program of which a walk finds a circle without a row counts as short", () => {
+test("no program with a loop that yields no row counts as short", () => {
   const opcodes = ["Column", "Goto", "Next", "ResultRow", "Halt", "If"];
   const instruction = fc.record({ opcode: fc.constantFrom(...opcodes), p2: fc.nat({ max: 9 }) });
   fc.assert(

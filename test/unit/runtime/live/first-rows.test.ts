@@ -1,4 +1,4 @@
-/** Crowds that read the first rows of a query: together, at any limits, or not at all. */
+/** Crowds that read the first rows of a query: together, at any pace, or not at all. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { inThread } from "../../../support/live-in-thread.ts";
@@ -64,7 +64,7 @@ test("LQ09: clients that come together share their pages", async () => {
   expect(sentBytes()).toBeLessThan(30 * 500_000);
 });
 
-test("LQ09: clients that do not read keep nobody waiting who came with them", async () => {
+test("LQ09: clients that do not read do not delay the rest of their group", async () => {
   const { follow } = started();
   const [reading] = await Promise.all([follow(), follow(never), follow(), follow(never)]);
   await expect.poll(() => reading.rows.length, soon).toBe(1000);
@@ -94,7 +94,7 @@ test("LQ09: the pages for a crowd of different queries are smaller", async () =>
   expect(sentBytes()).toBeLessThan(12e6);
 });
 
-test("LQ09: clients that do not read are ended when the former rows that they hold take too much", async () => {
+test("LQ09: clients that do not read are ended when their old rows take too much memory", async () => {
   const { write, follow } = started(4 * mib);
   const reading = await follow();
   const stalled: Subscriber[] = [];

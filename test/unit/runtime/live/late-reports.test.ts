@@ -105,7 +105,7 @@ const move = (from: number, to: number): [string, string] => [
   `UPDATE account SET amount = amount + 1 WHERE id = ${to}`,
 ];
 
-test("LQ04: half of a commit is never told, however late its rows are reported", async () => {
+test("LQ04: half of a commit is never sent, however late its rows are reported", async () => {
   const { write, report, next, sums, amounts } = await followed();
   // The first run after a start asks for all rows in any case.
   write(...move(1, 2));
@@ -141,7 +141,7 @@ test("LQ04: a view that changes while a report is awaited is followed as it is t
   await expect.poll(() => sums.at(-1)).toBe(60);
 });
 
-test("LQ04: a version is told as applied only with its changes, though a report was lost before it", async () => {
+test("LQ04: a version is reported as applied only with its changes, though a report was lost before it", async () => {
   const { write, report, reports, next, applied } = await followed(undefined, true);
   write(...move(1, 2));
   report();

@@ -27,7 +27,7 @@ const change = (n: number, more: Partial<LiveChange>): LiveChange => {
   return { type: "insert", row: n, cells: `[${n}]`, change: n, place: 0, ...more };
 };
 
-test("LQ03: rows, changes and numbers are there after a crash", () => {
+test("LQ03: rows, changes and numbers survive a crash", () => {
   const path = logPath();
   const log = new LiveLog(path);
   log.begin(live);
@@ -53,7 +53,7 @@ test("LQ03: rows, changes and numbers are there after a crash", () => {
   again.close();
 });
 
-test("LQ03: changes that may be lacking after a loss of power end all subscriptions", () => {
+test("LQ03: all subscriptions end after a power loss, since changes may be missing", () => {
   const path = logPath();
   const log = new LiveLog(path);
   log.begin(live);
@@ -77,7 +77,7 @@ test("LQ03: changes that may be lacking after a loss of power end all subscripti
   after.close();
 });
 
-test("LQ03: of old changes the newest are kept, and all that the rows do not have yet", () => {
+test("LQ03: a purge keeps the newest changes, and all that the stored rows lack", () => {
   const log = new LiveLog(null);
   log.begin(live);
   const all = Array.from({ length: 2 * minKept }, (_, i) => change(i + 1, {}));
@@ -93,7 +93,7 @@ test("LQ03: of old changes the newest are kept, and all that the rows do not hav
   log.close();
 });
 
-test("LQ03: what the disk does not take is kept in memory, and found by nobody later", () => {
+test("LQ03: after a failed write the log continues in memory, and is not restored", () => {
   const path = logPath();
   const log = new LiveLog(path);
   log.begin(live);

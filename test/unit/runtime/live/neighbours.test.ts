@@ -108,7 +108,7 @@ describe("live queries", () => {
     `SELECT count(*) + ${i} FROM knob CROSS JOIN big a CROSS JOIN big b CROSS JOIN big c WHERE a.v + b.v + c.v < knob.n`;
 
   // The endless runs never end, so anything that waited for one would wait until the test fails.
-  test("LQ08: by key, writes and plain queries go on while endless queries fill their readers", async () => {
+  test("LQ08: by key, writes and plain queries continue while endless queries fill their readers", async () => {
     const { live, write, follow } = started();
     write(`INSERT INTO big ${upTo(30_000)} SELECT x, x, x FROM c`);
     const byKey = await follow("SELECT n FROM probe WHERE id = 1");
@@ -150,32 +150,27 @@ describe("live queries", () => {
   test.each([
     ["in the shared process", "id, v + # FROM big LIMIT 1500", "SELECT n FROM probe"],
     ["in readers", "sum(v) + # FROM big", "SELECT n FROM probe, json_each('[1]')"],
-  ])(
-    "LQ08: are told of a write before a crowd on another table has run %s",
-    async (_, select, sql) => {
-      const { write, follow } = started();
-      write(`INSERT INTO big ${upTo(3000)} SELECT x, x, x FROM c`);
-      const client = await follow(sql);
-      const crowd = await Promise.all(
-        Array.from({ length: 100 }, (_none, i) =>
-          follow(`SELECT ${select.replace("#", String(i))}`),
-        ),
-      );
-      const told = () => crowd.filter(({ change }) => change !== 0).length;
-      let before = 0;
-      const take = client.take.bind(client);
-      client.take = (event) => {
-        before = told();
-        return take(event);
-      };
-      write("UPDATE big SET v = 0 WHERE id = 1");
-      while (told() === 0) await new Promise((resolve) => setImmediate(resolve));
-      const first = told();
-      write("INSERT INTO probe VALUES (1, 1)");
-      await expect.poll(() => [told(), client.change], { interval: 5 }).toEqual([100, 1]);
-      expect(before).toBeLessThan(Math.min(100, first + 60));
-    },
-  );
+  ])("LQ08: deliver a write before a crowd on another table has run %s", async (_, select, sql) => {
+    const { write, follow } = started();
+    write(`INSERT INTO big ${upTo(3000)} SELECT x, x, x FROM c`);
+    const client = await follow(sql);
+    const crowd = await Promise.all(
+      Array.from({ length: 100 }, (_none, i) => follow(`SELECT ${select.replace("#", String(i))}`)),
+    );
+    const told = () => crowd.filter(({ change }) => change !== 0).length;
+    let before = 0;
+    const take = client.take.bind(client);
+    client.take = (event) => {
+      before = told();
+      return take(event);
+    };
+    write("UPDATE big SET v = 0 WHERE id = 1");
+    while (told() === 0) await new Promise((resolve) => setImmediate(resolve));
+    const first = told();
+    write("INSERT INTO probe VALUES (1, 1)");
+    await expect.poll(() => [told(), client.change], { interval: 5 }).toEqual([100, 1]);
+    expect(before).toBeLessThan(Math.min(100, first + 60));
+  });
 
   test("LQ08: give up their first run when their clients leave, or when it has waited too long", async () => {
     const { live, write, follow } = started();
@@ -204,7 +199,7 @@ describe("live queries", () => {
     expect(refusals).toContainEqual(expect.stringContaining("has waited 30 s for its first run"));
   });
 
-  test("LQ01: tell a newcomer of a write that came while their first run had no client", async () => {
+  test("LQ01: send a new client a write that came while their first run had no client", async () => {
     const { live, write, follow } = started();
     const sql = "SELECT n FROM probe, json_each('[1]')";
     const other = await follow("SELECT n FROM probe");
@@ -246,7 +241,7 @@ describe("live queries", () => {
     await expect.poll(() => live.list()).toMatchObject([{ runs: "reader" }]);
   });
 
-  test("LQ07: are told of a write while another one's many new rows are being sent", async () => {
+  test("LQ07: deliver a write while another one's many new rows are being sent", async () => {
     const { write, follow } = started({ ...defaultLimits, sliceMs: 0 });
     write(`INSERT INTO big ${upTo(3000)} SELECT x, 1, x FROM c`);
     const many = await follow("SELECT big.id FROM knob JOIN big ON knob = n");
@@ -265,13 +260,13 @@ describe("live queries", () => {
     "SELECT name FROM big JOIN named ON big = big.id WHERE up = 1 AND knob IN (1, 2) ORDER BY name",
     "SELECT name FROM knob JOIN big ON knob = n JOIN bare ON big = big.id WHERE up > v",
     "SELECT printf('%s:%d', name, up) FROM named WHERE big = 7",
-  ])("LQ07: %s is asked by keys, since it can be stopped", async (sql) => {
+  ])("LQ07: %s is re-run by key, since it can be stopped", async (sql) => {
     const { live, follow } = started();
     await follow(sql);
     expect(await live.list()).toMatchObject([{ asks: "keys" }]);
   });
 
-  test("LQ01: tell no version whose changes a run under a former schema has not brought", async () => {
+  test("LQ01: report no version until a run under the new schema has delivered its changes", async () => {
     const { write, follow, store } = started();
     const client = await follow("SELECT id FROM big", true);
     const rowsAtVersions: number[] = [];
@@ -294,7 +289,7 @@ describe("live queries", () => {
     expect(rowsAtVersions[0]).toBe(2500);
   });
 
-  test("LQ07: are told of a write before the others have adopted a new schema", async () => {
+  test("LQ07: deliver a write before the others have adopted a new schema", async () => {
     const { write, follow, store } = started();
     for (let i = 0; i < 200; i++) await follow(`SELECT v FROM big WHERE id = ${i}`);
     const client = await follow("SELECT n FROM probe");
@@ -307,7 +302,7 @@ describe("live queries", () => {
     await expect.poll(() => adoptions.mock.calls.length).toBe(201);
   });
 
-  test("LQ07: are told of a write before a crowd of new subscriptions has begun", async () => {
+  test("LQ07: deliver a write before a crowd of new subscriptions has begun", async () => {
     const { live, write, follow } = started();
     const client = await follow("SELECT n FROM probe");
     const crowd = Array.from({ length: 100 }, (_, i) =>

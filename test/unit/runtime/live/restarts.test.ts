@@ -37,7 +37,7 @@ function started() {
   return { node, live, hosts };
 }
 
-test("who leaves before another process knows it is not followed for by that", async () => {
+test("a client that leaves during a restart is not kept by the new process", async () => {
   const { live, hosts } = started();
   const events: LiveEvent["type"][] = [];
   const sink = {
@@ -53,7 +53,7 @@ test("who leaves before another process knows it is not followed for by that", a
   await expect.poll(async () => (await live.list()).map(({ listeners }) => listeners)).toEqual([0]);
 });
 
-test("who follows while the process ends twice is told each change once", async () => {
+test("a client gets each change once although the process exits twice", async () => {
   const { node, live, hosts } = started();
   const told: number[] = [];
   const sink = {
@@ -77,7 +77,7 @@ test("who follows while the process ends twice is told each change once", async 
   following.stop();
 });
 
-test("a follower asks once for what it missed, however long it took over what it had", async () => {
+test("a slow subscriber requests its missed changes only once", async () => {
   const asked: (number | null)[] = [];
   let taken = (): void => {};
   const sink = {

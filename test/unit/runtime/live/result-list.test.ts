@@ -25,7 +25,7 @@ const cell = fc.oneof(fc.constantFrom("null", "1", "2", "3.5", "[1,2]", "[]", '"
 const row = fc.array(cell, { minLength: 3, maxLength: 3 }).map((cells) => `[${cells.join(",")}]`);
 
 describe("a list of rows", () => {
-  test("LQ01: becomes the next one by the changes that are told, places included", () => {
+  test("LQ01: becomes the next one through the reported changes, including positions", () => {
     const lists = fc.array(fc.array(row, { maxLength: 9 }), { minLength: 2, maxLength: 5 });
     fc.assert(
       fc.property(lists, fc.boolean(), (runs, ordered) => {
@@ -70,7 +70,7 @@ describe("a list of rows", () => {
     ]);
   });
 
-  test("LQ02: a row that has changed is told as such where it can be known again", () => {
+  test("LQ02: a row that has changed is reported as an update if it can be recognized", () => {
     expect(told(["[0]"], ["[1]"])).toEqual([["update", 1, null]]);
     expect(told(['["a",1,2]', '["b",1,3]'], ['["a",1,3]', '["c",1,3]'])).toEqual([
       ["delete", 2, null],

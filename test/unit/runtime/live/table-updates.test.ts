@@ -5,7 +5,7 @@ import type { NodeService } from "../../../../runtime/service/node-service.ts";
 
 type Changed = Parameters<NodeService["onChange"]>[0];
 
-/** @param limits what the follower returns for each batch. */
+/** @param pace what the follower returns for each batch. */
 function play(limits?: Promise<void>) {
   let say: Changed | null = null;
   let announce = (): void => {};
@@ -46,7 +46,7 @@ function play(limits?: Promise<void>) {
   };
 }
 
-test("writes from before a table was followed are not told, nor do they end it", async () => {
+test("writes from before a table was followed are not reported, and do not end the stream", async () => {
   const { told, say } = play();
   await new Promise((resolve) => setImmediate(resolve));
   say([{ table: "kv", keys: [["a"]] }]);

@@ -116,7 +116,7 @@ describe.each([
     rmSync(folder, { recursive: true });
   });
 
-  test("what is answered at once is short for these values, and right", () => {
+  test("queries answered inline are short for their parameters, and correct", () => {
     let answered = 0;
     fc.assert(
       fc.property(asked, ({ sql, sets }) => {

@@ -132,6 +132,6 @@ test.each<[string, Weather]>([
   ["with readers that end by themselves", { slow: 0.05, crash: 0.03, changes: 0 }],
   ["on a calm machine", { slow: 0.002, crash: 0, changes: 0 }],
   ["while views change", { slow: 0.1, crash: 0.01, changes: 1 }],
-])("every answer is whole, or ends with an error, %s", async (name, weather) => {
+])("every answer is complete, or ends with an error, %s", async (name, weather) => {
   for (let i = 0; i < 25; i++) await run(`${name} ${i}`, weather);
 });

@@ -60,7 +60,7 @@ describe("in place of a temporary table", () => {
     },
   );
 
-  test("the rows stand in front of what reads, inserts, updates and deletes", () => {
+  test("a common table expression works with SELECT, INSERT, UPDATE and DELETE", () => {
     const rows = `WITH t (id, v) AS MATERIALIZED (SELECT value ->> 0, value ->> 1 FROM json_each('[[1,"x"],[2,"y"]]'))`;
     const database = new Database(":memory:");
     for (const sql of schema) database.exec(sql);
@@ -79,7 +79,7 @@ describe("in place of a temporary table", () => {
   });
 });
 
-describe("virtual tables are indexes to who writes, and tables to who reads", () => {
+describe("virtual tables count as indexes for writers, and as tables for readers", () => {
   const statements = [
     ...schema,
     "CREATE VIRTUAL TABLE a_fts USING fts5(v, content='a', content_rowid='id')",

@@ -6,7 +6,7 @@ import { SqlInspector } from "../../../../runtime/rights/sql-inspector.ts";
 import { NearCost, shapeOf, tooLongMs } from "../../../search/near-cost.ts";
 import { shapedSchema } from "../../../search/sql-shapes.ts";
 
-test("no statement keeps the thread busy that answers everybody", () => {
+test("no statement blocks the main thread", () => {
   const cost = new NearCost();
   try {
     for (let n = 0; n < 1500; n++) {
@@ -18,7 +18,7 @@ test("no statement keeps the thread busy that answers everybody", () => {
   }
 });
 
-test("whatever stands between its words, a statement with many tables is not taken for an easy one", () => {
+test("a statement with many tables never counts as cheap, whatever separates its words", () => {
   const inspector = new SqlInspector(() => shapedSchema);
   const easy = new PrepareCost(inspector.definitions());
   const hidden =

@@ -1,13 +1,13 @@
-/** A queue whose groups take turns, so that an item never waits for a crowd of another group. */
+/** A queue whose groups take turns, so that an item never waits for the whole backlog of another group. */
 
 interface Group<T> {
-  /** The oldest last. */
+  /** The oldest item is last. */
   front: T[];
-  /** Those that came after `front` was filled, the oldest first. */
+  /** The items pushed since `front` was filled, oldest first. */
   back: T[];
 }
 
-export class RoundRobin<T> {
+export class FairQueue<T> {
   /** The group that has waited longest comes first. */
   readonly #groups = new Map<string, Group<T>>();
   #size = 0;
@@ -35,7 +35,7 @@ export class RoundRobin<T> {
     return undefined;
   }
 
-  /** Lets all other groups go before this one. */
+  /** Moves the group behind all others. */
   moveLast(name: string): void {
     const group = this.#groups.size > 1 ? this.#groups.get(name) : undefined;
     if (group !== undefined && this.#groups.delete(name)) this.#groups.set(name, group);
