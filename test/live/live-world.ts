@@ -326,7 +326,7 @@ export class LiveWorld {
   #slowDown(client: Subscriber): void {
     const draw = this.#draw;
     if (!draw.chance(30)) return;
-    client.limits = () => {
+    client.pace = () => {
       if (!draw.chance(50)) return;
       return new Promise<void>((resolve) => setImmediate(() => setImmediate(resolve)));
     };

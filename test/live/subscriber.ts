@@ -10,7 +10,7 @@ export class Subscriber implements LiveSink {
   columns: readonly string[] | null = null;
   ended: ServiceError | null = null;
   /** It takes its time; returns what is to be awaited. */
-  limits: () => Promise<void> | void = () => {};
+  pace: () => Promise<void> | void = () => {};
   problem: string | null = null;
 
   constructor(ordered: boolean) {
@@ -20,7 +20,7 @@ export class Subscriber implements LiveSink {
   take(event: LiveEvent): void | Promise<void> {
     const { problem } = this;
     if (problem === null) this.problem = this.#take(event);
-    return this.limits();
+    return this.pace();
   }
 
   end(why: ServiceError): void {

@@ -37,7 +37,7 @@ function started(oneBytes = 64 * mib) {
   /** Every page that was delivered, once however many clients got it. */
   const pages = new Set<Extract<LiveEvent, { type: "rows" }>>();
   const changes = new Set<LiveEvent>();
-  const follow = async (limits: Subscriber["limits"] = () => {}, more = "") => {
+  const follow = async (pace: Subscriber["pace"] = () => {}, more = "") => {
     const sql = `SELECT printf('%500d', id), n FROM t ${more} ORDER BY id`;
     const statement = { sql, parameters: [] };
     const request = { statement, reads: ["t"], schemaVersion: 0, prompt: true, ordered: true };
@@ -48,7 +48,7 @@ function started(oneBytes = 64 * mib) {
       if (event.type === "changes") changes.add(event);
       return take(event);
     };
-    client.limits = () => (client.rows.length > 0 ? limits() : undefined);
+    client.pace = () => (client.rows.length > 0 ? pace() : undefined);
     const following = await live.subscribe(request, start, client);
     return Object.assign(client, { stop: () => following.stop() });
   };
@@ -76,7 +76,7 @@ test("LQ09: clients that fall behind together share the changes that they have m
   const reading = await follow();
   await expect.poll(() => [...crowd, reading].every(({ change }) => change === 0), soon).toBe(true);
   const { promise, resolve } = Promise.withResolvers<void>();
-  for (const client of crowd) client.limits = () => promise;
+  for (const client of crowd) client.pace = () => promise;
   for (const n of [1, 2, 3]) {
     write(`UPDATE t SET n = ${n} WHERE id = 1`);
     await expect.poll(() => reading.change, soon).toBe(n);
@@ -122,8 +122,8 @@ test.each(Array.from({ length: deep(5) }, (_, seed) => seed))(
     for (let step = 0; step < 80; step++) {
       const id = rng.below(1100);
       const odds = 1 + rng.below(20);
-      const limits = () => (rng.below(odds) === 0 ? sleep(rng.below(40)) : undefined);
-      for (let n = rng.below(3); n > 0; n--) clients.push(await follow(limits));
+      const pace = () => (rng.below(odds) === 0 ? sleep(rng.below(40)) : undefined);
+      for (let n = rng.below(3); n > 0; n--) clients.push(await follow(pace));
       if (rng.below(6) === 0) clients.splice(rng.below(clients.length + 1), 1)[0]?.stop();
       if (rng.below(3) === 0) write(`DELETE FROM t WHERE id = ${id}`);
       else write(`INSERT OR REPLACE INTO t VALUES (${id}, ${step})`);

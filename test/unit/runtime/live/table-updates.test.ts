@@ -6,7 +6,7 @@ import type { NodeService } from "../../../../runtime/service/node-service.ts";
 type Changed = Parameters<NodeService["onChange"]>[0];
 
 /** @param pace what the follower returns for each batch. */
-function play(limits?: Promise<void>) {
+function play(pace?: Promise<void>) {
   let say: Changed | null = null;
   let announce = (): void => {};
   let statements = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY)"];
@@ -29,7 +29,7 @@ function play(limits?: Promise<void>) {
     updates.watch("kv", null, {
       take: (all) => {
         told.push(...all.map(({ type, key }) => `${type} ${key}`));
-        return limits;
+        return pace;
       },
       end: ({ code }) => void told.push(code),
     });
