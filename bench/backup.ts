@@ -54,14 +54,14 @@ export async function run(args: readonly string[]): Promise<void> {
     };
     const during = (what: string, work: () => Promise<unknown>): Promise<void> =>
       writeDuring(what, work, rate, write);
-    // Upkeep after the fill is over by then.
+    // Maintenance after the fill has finished by then.
     await sleep(settleMs);
     const kept = join(dir, "kept");
     mkdirSync(kept);
     const parts: Readonly<Record<string, () => Promise<unknown>>> = {
       "patina backup FILE": () => node.post("/v1/backup", { path: join(dir, "copy.db") }),
-      "first one in a folder": () => keep(dbPath, kept),
-      "next one in a folder": () => keep(dbPath, kept),
+      "first backup to a folder": () => keep(dbPath, kept),
+      "next backup to a folder": () => keep(dbPath, kept),
     };
     const wanted = values.part.toLowerCase().split(",");
     for (const [what, work] of Object.entries(parts)) {
@@ -75,7 +75,7 @@ export async function run(args: readonly string[]): Promise<void> {
   }
 }
 
-/** As a node does it. */
+/** Makes a backup the way a node does. */
 async function keep(path: string, target: string): Promise<void> {
   const script = new URL("../runtime/backup/main.ts", import.meta.url);
   const exit = Promise.withResolvers<void>();

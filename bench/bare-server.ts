@@ -1,6 +1,6 @@
 /**
- * What an HTTP server on Node.js does at the least with a small request: it reads the body and answers with a text
- * of the length of a small query's answer. Prints its port; ends when its input does.
+ * A minimal Node.js HTTP server, as a baseline: it reads the body and answers with a text as long
+ * as a small query's answer. Prints its port, and exits when its input closes.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

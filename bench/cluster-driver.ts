@@ -1,4 +1,4 @@
-/** Measures how much one node of any cluster that speaks Corrosion's API takes, and knows nothing else of it. */
+/** Measures the throughput of one node of any cluster with Corrosion's API, using only that API. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -14,26 +14,26 @@ export interface Figure {
   readonly label: string;
   readonly value: number;
   readonly unit: "µs" | "ms" | "a second" | "s" | "%";
-  /** What was asked for: at most (ms) or at least (a second). */
+  /** The goal: a maximum for times in ms, a minimum for rates per second. */
   readonly goal?: number;
 }
 
 const value = "x".repeat(64);
-/** Programs that compile as they run get so much time before anything is counted, whoever they are. */
+/** Every system gets this much warm-up time before measurement, for JIT compilation. */
 export const warmUpSeconds = 3;
 
-/** Ids of different runs and phases do not meet. */
+/** Keeps the ids of different runs and phases from colliding. */
 let nextId = Date.now() * 1000;
-/** Room between phases. */
+/** The gap between the ids of two phases. */
 const idsApart = 1_000_000;
 
-/** The first of ids that nobody else uses. */
+/** The first of a range of unused ids. */
 export function freshIds(): number {
   nextId += idsApart;
   return nextId;
 }
 
-/** @param id a number, or a word that stands for one. */
+/** @param id a number, or a placeholder for one. */
 export function insert(id: number | string): string {
   return `[["INSERT INTO bench (id, v) VALUES (?, ?)", [${id}, "${value}"]]]`;
 }
@@ -42,8 +42,8 @@ const query = '["SELECT id, v FROM bench WHERE id = ?", [ID]]';
 const anyId = 1e9;
 
 /**
- * One-row transactions and small queries from so many connections, each as fast as it can.
- * @param cpuSeconds what the node has taken so far, where that can be told.
+ * Sends one-row transactions and small queries from this many connections, each as fast as it can.
+ * @param cpuSeconds the node's CPU time so far, if it can be measured.
  * @param mainSeconds the same for its main process, which does the part that workers cannot.
  */
 export async function measureThroughput(
@@ -85,7 +85,7 @@ export async function measureThroughput(
   ];
 }
 
-/** The same from a server that does nothing with them: what this machine gives at the most. */
+/** The same load against a server that does no work: the upper bound for this machine. */
 export async function measureBareServer(connections: number, seconds: number): Promise<Figure[]> {
   const script = fileURLToPath(new URL("./bare-server.ts", import.meta.url));
   const child = spawn(process.execPath, [...mainOptions, script], {

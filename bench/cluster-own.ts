@@ -1,4 +1,4 @@
-/** What needs nodes of one's own to start and stop: clusters on loopback, catching up, joining. */
+/** Benchmarks that start and stop their own nodes: clusters on loopback, catching up, joining. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { removeDatabase } from "../runtime/writer/rebuild/database-files.ts";
 import { benchSchema } from "./cluster-driver.ts";
 import { cpuOfTree, useOf } from "./process-use.ts";
 
-/** Starting all at once would only make them wait for one another's start. */
+/** Starting all nodes at once would only make them compete for the CPU. */
 const startsAtOnce = 4;
 const joinTimeoutMs = 120_000;
 const patienceMs = 600_000;
@@ -19,9 +19,9 @@ export class OwnCluster {
   readonly #plans: readonly NodePlan[];
   readonly nodes: (NodeProcess | null)[];
   readonly transport: TransportKind;
-  /** What nodes are started from; undefined: the sources. */
+  /** The built program to start nodes from; undefined for the sources. */
   program: string | undefined;
-  /** Further words for the command line of node `i`. */
+  /** Extra command-line arguments for node `i`. */
   argsOf: (i: number) => readonly string[] = () => [];
 
   private constructor(dir: string, plans: readonly NodePlan[], transport: TransportKind) {
@@ -64,7 +64,7 @@ export class OwnCluster {
     return node;
   }
 
-  /** What node `i` is to others: its address, and the certificate for it. */
+  /** The address of node `i`, and its certificate. */
   identity(i: number): { readonly gossip: string; readonly tls: TransportTls } {
     const { name, gossip } = this.#plans[i] as NodePlan;
     const file = (of: string): string => readFileSync(join(this.dir, of), "utf8");
@@ -80,14 +80,14 @@ export class OwnCluster {
       configFile,
       logFile,
       args: this.argsOf(i),
-      // Compiled code is kept for sources alone, and would count as memory.
+      // The compile cache is only for running from sources, and would count as memory.
       ...(this.program && { program: this.program, env: { NODE_DISABLE_COMPILE_CACHE: "1" } }),
     });
     this.nodes[i] = node;
     return node;
   }
 
-  /** Nodes `from` to `to` − 1, until each knows so many members. */
+  /** Starts nodes `from` to `to` − 1, and waits until each knows the expected number of members. */
   async startAll(from = 0, to = this.#plans.length): Promise<void> {
     for (let i = from; i < to; i += startsAtOnce) {
       const batch = Array.from({ length: Math.min(startsAtOnce, to - i) }, (_, n) => i + n);
@@ -116,7 +116,7 @@ export class OwnCluster {
     removeDatabase((this.#plans[i] as NodePlan).dbPath);
   }
 
-  /** Seconds of CPU that all nodes have taken so far. */
+  /** Seconds of CPU that all nodes have used so far. */
   cpu(): number {
     return this.nodes.reduce((sum, node) => sum + (node === null ? 0 : cpuOfTree(node.pid)), 0);
   }
@@ -148,11 +148,11 @@ export async function untilStatus(
   holds: (status: Status) => boolean,
 ): Promise<void> {
   for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(50)) {
-    // A node that is rebuilt is away for a moment.
+    // A node is briefly unavailable while it is rebuilt.
     const status = await node.get<Status>("/v1/status").catch(() => null);
     if (status?.db !== undefined && holds(status)) return;
   }
-  throw new Error(`${node.name} did not get there within ${patienceMs / 1000} s`);
+  throw new Error(`timed out after ${patienceMs / 1000} s waiting for ${node.name}`);
 }
 
 export interface Caught {
@@ -184,7 +184,7 @@ async function startAndCount(cluster: OwnCluster, i: number, rows: number): Prom
   };
 }
 
-/** A node that was there misses so many one-row versions, and comes back. */
+/** A member misses this many one-row versions, then comes back. */
 export async function measureCatchUp(cluster: OwnCluster, versions: number): Promise<Caught> {
   await cluster.startAll(0, 3);
   await cluster.stop(2);
@@ -196,12 +196,12 @@ export async function measureCatchUp(cluster: OwnCluster, versions: number): Pro
       await writer.transact([["INSERT INTO bench (id, v) VALUES (?, 'some text')", [mine]]]);
     }
   };
-  // Many in flight share a commit; each is a version all the same.
+  // Concurrent requests share a commit, but each is still a version of its own.
   await Promise.all(Array.from({ length: 64 }, write));
   return await startAndCount(cluster, 2, versions);
 }
 
-/** A node that has nothing joins a cluster that holds so many rows. */
+/** An empty node joins a cluster that holds this many rows. */
 export async function measureJoin(cluster: OwnCluster, rows: number): Promise<Caught> {
   await cluster.startAll(0, 2);
   await fill(cluster.node(0), 0, rows);

@@ -1,6 +1,6 @@
 /**
- * Whether anything that a node is at keeps its membership from answering: pings from outside while
- * statements run for seconds, a client takes its rows slowly, and a million cells are merged.
+ * Measures whether other work delays a node's membership responses. Pings it from outside while
+ * statements run for seconds, a client reads its rows slowly, and a million cells are merged.
  */
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,27 +16,30 @@ export interface SwimPhase {
 export interface SwimSizes {
   /** How long statements run, and the slow client reads, in seconds. */
   readonly seconds: number;
-  /** Rows that are merged: as many cells. */
+  /** The number of rows merged, with one cell each. */
   readonly rows: number;
   readonly perTransaction: number;
 }
 
-/** What never ends by itself. */
+/** A query that never ends by itself. */
 const endless =
   "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT max(x) FROM c";
 const clusterId = 0;
 const quietMs = 3000;
 const mergeTimeoutMs = 300_000;
-/** A client that takes some tens of rows at a time. */
+/** The slow client reads a few dozen rows at a time. */
 const slowPieceBytes = 4096;
 const slowEveryMs = 50;
 
-/** Node 0 is pinged, node 1 writes what it merges; node 2 does not run: the pinger is in its place. */
+/**
+ * Node 0 is pinged, and merges what node 1 writes. Node 2 does not run: the pinger uses its
+ * address.
+ */
 export async function measureSwim(
   cluster: OwnCluster,
   { seconds, rows, perTransaction }: SwimSizes,
 ): Promise<SwimPhase[]> {
-  // The pinger does not wait until a helper for the garbage gets a core.
+  // Keeps the pinger from waiting for a garbage collector thread to get a core.
   setFlagsFromString("--single-threaded-gc");
   await cluster.startAll(0, 2);
   const node = cluster.node(0);
@@ -85,7 +88,7 @@ async function merge(cluster: OwnCluster, rows: number, perTransaction: number):
   }
 }
 
-/** Asks for every row, and takes them a little at a time. */
+/** Queries all rows, and reads them a little at a time. */
 async function readSlowly(api: string, seconds: number): Promise<void> {
   const { hostname, port, host } = new URL(api);
   const body = JSON.stringify("SELECT id, v FROM bench ORDER BY v, id");

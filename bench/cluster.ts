@@ -1,6 +1,6 @@
 /**
- * `npm run bench cluster`: real nodes on loopback under load, beside any other cluster that speaks
- * the same API. Parts that start and stop nodes are measured for our own alone.
+ * `npm run bench cluster`: real nodes on loopback under load, compared with any other cluster that
+ * has the same API. Parts that start and stop nodes are measured only for Patina.
  */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,22 +28,22 @@ const kinds: readonly TransportKind[] = ["auto", "quic", "tcp"];
 const usage = `usage: npm run bench cluster -- [PART…] [--against URL,URL…] [--seconds N] [--nodes N] [--no-sign] [--transport KIND]
        [--synchronous normal] [--workers N] [--dir DIR]
 
-  three           three nodes, 200 one-row transactions a second: when others can read them
-  http            one node, 32 connections: transactions and queries a second, by wrk where that is installed
+  three           three nodes, 200 one-row transactions a second: time until other nodes can read them
+  http            one node, 32 connections: transactions and queries a second, using wrk if it is installed
   thirty          thirty nodes (or --nodes N) on this machine, 50 a second
-  idle            what one of thirty nodes takes while nothing happens
+  idle            CPU and memory of one of thirty idle nodes
   catch-up        a node that missed 100,000 one-row versions
   join            an empty node joins a million rows
-  swim            how long a node takes to answer pings while it is busy with other things
+  swim            how long a node takes to answer pings under load
   --against URLS  nodes of another system with this API: three, to run three and http on as well, or
                   more for thirty; they need the table: ${benchSchema}
   --nodes N       how many nodes thirty starts (default 30)
   --seconds N     how long each load lasts (default 10)
   --no-sign       nodes that do not sign their versions
-  --transport KIND how the nodes talk: ${kinds.join(", ")} (default auto)
-  --synchronous X full (default) or normal, which waits for the disk at checkpoints alone
+  --transport KIND the transport: ${kinds.join(", ")} (default auto)
+  --synchronous X full (default) or normal, which waits for the disk only at checkpoints
   --workers N     API workers of each node (default auto)
-  --dir DIR       where the databases stand meanwhile (default: ${tmpdir()})
+  --dir DIR       folder for the databases (default: ${tmpdir()})
 `;
 
 interface Plan {
@@ -167,7 +167,7 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
         ];
         return [
           row("CPU of a node", `${(idle.cpuPart * 100).toFixed(2)} %`, "< 1 %"),
-          row("how often its threads begin to run", `${idle.wakes.toFixed(0)}/s`),
+          row("thread wake-ups", `${idle.wakes.toFixed(0)}/s`),
           row(
             "memory of a node (PSS: shared pages divided)",
             formatBytes(idle.pssBytes),
@@ -203,7 +203,7 @@ async function propagationRows(
 ): Promise<readonly Row[]> {
   const { urls } = cluster;
   const own = await measurePropagation({ urls, perSecond, seconds, nodesCpu: () => cluster.cpu() });
-  // They would take turns with the others on the same cores.
+  // Running nodes would compete with the other system for the cores.
   await cluster.stopAll();
   if (against.length < 2) return sideBySide(own, []);
   return sideBySide(own, await measurePropagation({ urls: against, perSecond, seconds }));
@@ -235,7 +235,7 @@ function caughtRows(what: string, caught: Caught, goal: string): Row[] {
   return [
     [`${what}: from ready`, `${readySeconds.toFixed(1)} s`, "", "", goal],
     [`${what}: from the start of the process`, `${seconds.toFixed(1)} s`, "", "", ""],
-    [`${what}: most memory (PSS)`, formatBytes(peakPssBytes), "", "", ""],
+    [`${what}: peak memory (PSS)`, formatBytes(peakPssBytes), "", "", ""],
   ];
 }
 

@@ -12,7 +12,7 @@ const lastChunk = Buffer.from("0\r\n\r\n");
 
 export interface LoadAnswer {
   readonly status: number;
-  /** As it came, chunk sizes between. */
+  /** The raw body, including chunk sizes. */
   readonly body: string;
 }
 
@@ -53,7 +53,7 @@ export class LoadConnection {
     return new LoadConnection(await connected(url), url);
   }
 
-  /** One at a time. @param headers further ones, each with its line end */
+  /** One request at a time. @param headers extra headers, each with its line ending */
   async post(path: string, body: string, headers = ""): Promise<LoadAnswer> {
     assert(this.#waiting === null, "a connection carries one request at a time");
     if (this.#isOver) {
@@ -111,7 +111,10 @@ export interface Throughput {
   readonly latencies: readonly number[];
 }
 
-/** As many requests as `connections` can make one after the other. @throws Error on an answer that is no 200 */
+/**
+ * As many requests as `connections` can make one after the other. @throws Error on an answer other
+ * than 200
+ */
 export async function throughput(
   url: string,
   path: string,
@@ -141,7 +144,10 @@ export async function throughput(
   return { perSecond: latencies.length / seconds, latencies: latencies.sort((a, b) => a - b) };
 }
 
-/** Calls `work` at a steady rate whatever it takes; ends when all calls have. */
+/**
+ * Calls `work` at a steady rate, however long each call takes. Resolves when all calls have
+ * finished.
+ */
 export async function steadily(
   perSecond: number,
   ms: number,

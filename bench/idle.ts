@@ -1,6 +1,7 @@
 /**
- * What one of many idle nodes takes: the program as it is installed, which is smaller than the sources. Beside it what
- * Node.js takes for processes and threads of the same number that only sleep: less is not to be had with it.
+ * Measures the resources of one of many idle nodes, using the built program, which is smaller than
+ * the sources. For comparison it measures the same number of sleeping Node.js processes and
+ * threads, which is the lower bound.
  */
 import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
@@ -13,22 +14,22 @@ import type { OwnCluster } from "./cluster-own.ts";
 import { descendants, memoryOf, type ProcessUse, useOf } from "./process-use.ts";
 
 export interface Idle {
-  /** Of one core, a node. */
+  /** The fraction of one core per node. */
   readonly cpuPart: number;
-  /** How often a thread of a node begins to run, a second. */
+  /** Thread wake-ups per node per second. */
   readonly wakes: number;
   readonly pssBytes: number;
-  /** Of all its processes together, and of the main one alone. */
+  /** RSS of all its processes together, and of the main one alone. */
   readonly rssBytes: number;
   readonly mainRssBytes: number;
   readonly processes: number;
 }
 
-/** What a start took is given back once it is over for some seconds. */
+/** Memory used during startup is released after a few seconds. */
 const settleMs = 20_000;
 const bareSettleMs = 3000;
 
-/** Laid out as the package is installed. @returns its first file */
+/** Laid out as the package is installed. @returns its entry point */
 export async function buildProgram(folder: string): Promise<string> {
   const root = fileURLToPath(new URL("..", import.meta.url));
   mkdirSync(folder, { recursive: true });
@@ -38,7 +39,7 @@ export async function buildProgram(folder: string): Promise<string> {
   return join(folder, "dist/runtime/cli/main.js");
 }
 
-/** What a node takes while nothing happens, on average over all. */
+/** The resources of an idle node, averaged over all nodes. */
 export async function measureIdle(cluster: OwnCluster, seconds: number): Promise<Idle> {
   const pids = cluster.nodes.flatMap((node) => node?.pid ?? []);
   await sleep(settleMs);
@@ -63,7 +64,10 @@ export async function measureIdle(cluster: OwnCluster, seconds: number): Promise
 
 const untilInputEnds = "process.stdin.on('end', () => process.exit()).resume();";
 
-/** A process with a thread and a child, as a node is, but without any program. @returns bytes of each, shared pages divided */
+/**
+ * A process with a thread and a child, like a node, but running no code. @returns the PSS of each,
+ * in bytes
+ */
 export async function measureBareProcesses(count: number): Promise<number> {
   const childWords = JSON.stringify([...childOptions, "-e", untilInputEnds]);
   const script = `

@@ -1,6 +1,7 @@
 /**
- * `npm run bench join`: how long an empty node takes to hold all rows, from the start of its process, and how long writes
- * take on a giver meanwhile. First by versions; then, when deleted rows are forgotten, by a snapshot.
+ * `npm run bench join`: how long an empty node takes to hold all rows, from the start of its
+ * process, and how long writes take on the source node meanwhile. First by versions; then, when
+ * deleted rows have been purged, by a snapshot.
  */
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,8 +12,8 @@ import { writeDuring } from "./steady-writes.ts";
 
 const usage = `npm run bench join -- [--rows N] [--rate N] [--no-sign]
   --rows     default 1,000,000
-  --rate     writes a second on the giver (default 200)
-  --no-sign  nodes that do not sign their versions, and so believe a snapshot
+  --rate     writes a second on the source node (default 200)
+  --no-sign  nodes that do not sign their versions, and so trust a snapshot
 `;
 const aloneMs = 8000;
 

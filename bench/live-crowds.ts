@@ -41,7 +41,7 @@ export interface CrowdFigures extends CrowdResult {
 
 export const probeNames = ["new connection", "write", "line", "new subscription"] as const;
 
-/** @param seconds how long the crowd stays once all of it has had an answer. */
+/** @param seconds how long the crowd stays after all its clients have had an answer. */
 export async function measureCrowd(
   node: NodeProcess,
   crowd: Crowd,

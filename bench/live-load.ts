@@ -1,16 +1,19 @@
-/** Load for live queries, of any node that speaks Corrosion's API: streams that are read with little work, and writes beside them. */
+/**
+ * Load generator for live queries on any node with Corrosion's API: cheaply read streams, and
+ * concurrent writes.
+ */
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freshIds, insert } from "./cluster-driver.ts";
 import { LoadConnection, steadily } from "./http-load.ts";
 
 const connectionsForWrites = 16;
-/** Not counted. At this rate V8 takes so long to compile what a version runs through. */
+/** Not measured. At this rate V8 needs this long to compile the code that handles a version. */
 const warmUpSeconds = 10;
-/** After the last write a line may take so long. */
+/** How long to wait for a line after the last write. */
 const lateMs = 2000;
 
-/** A subscription over HTTP/1.1: what comes is handed on as it comes, chunk sizes between. */
+/** A subscription over HTTP/1.1. Data is passed on as it arrives, including chunk sizes. */
 export class LiveStream {
   readonly #socket: Socket;
 
@@ -18,7 +21,7 @@ export class LiveStream {
     this.#socket = socket;
   }
 
-  /** Settled when the rows that there are have come. @param take is called for what comes then. */
+  /** Resolves when the initial rows have arrived. @param take called with the data that follows. */
   static open(url: string, statement: unknown, take: (text: string) => void): Promise<LiveStream> {
     const { hostname, port, host } = new URL(url);
     const body = JSON.stringify(statement);
@@ -36,7 +39,7 @@ export class LiveStream {
           take(text);
           return;
         }
-        // Its end may be cut in two.
+        // The end marker may be split across two reads.
         head = (head + text).slice(-65_536 - text.length);
         if (head.includes('"error"')) reject(new Error(`${url}: ${head}`));
         if (!head.includes('"eoq"')) return;

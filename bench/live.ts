@@ -1,6 +1,6 @@
 /**
- * `npm run bench live`: how soon those who follow a query hear of a write, and what many subscriptions, and many
- * clients on one, take.
+ * `npm run bench live`: how soon subscribers learn of a write, and the cost of many subscriptions
+ * and of many clients on one.
  */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,18 +26,18 @@ const usage = `usage: npm run bench live -- [PART…] [--against URL,URL,URL] [-
   costly          one write makes live queries costly: how long the clients of cheap ones wait
   crowd           thousands of subscribers arrive, stop reading or leave: how long other clients wait
   --only TEXT     only the crowds whose names contain this
-  --workers N     API workers of the node that crowds come to (default auto)
+  --workers N     API workers of the node under test (default auto)
   --memory SIZE   its limits.memory (default auto)
   --against URLS  three nodes of another system with this API, to run delay on as well
   --seconds N     how long each load lasts (default 10)
   --synchronous X normal (default) or full, which waits for the disk at each commit
-  --dir DIR       where the databases stand meanwhile (default: ${tmpdir()})
+  --dir DIR       folder for the databases (default: ${tmpdir()})
 `;
 
 const rowsOfTable = 100_000;
 const subscriptions = 1_000;
 const clients = 10_000;
-/** Begun together. */
+/** The number of subscriptions opened at once. */
 const batch = 50;
 
 type Row = readonly [what: string, patina: string, other: string, goal: string];
@@ -121,7 +121,7 @@ async function delays(
   seconds: number,
 ): Promise<Row[]> {
   const own = await delaysOf(cluster.urls, seconds);
-  // They would take turns with the others on the same cores.
+  // Running nodes would compete with the other system for the cores.
   await cluster.stopAll();
   const others = against.length === 0 ? [] : await delaysOf(against, seconds);
   const text = (ms: number): string => `${ms.toFixed(1)} ms`;
@@ -153,7 +153,7 @@ async function keyed(cluster: OwnCluster, seconds: number): Promise<Row[]> {
       await sleep(1);
       connection = pool.pop();
     }
-    // Every tenth is followed by somebody.
+    // Every tenth write hits a subscribed row.
     const id = n % 10 === 0 ? idOf(n % subscriptions) : firstId + ((n * 7919) % rowsOfTable);
     const body = JSON.stringify([["UPDATE bench SET v = ? WHERE id = ?", [`text ${n}`, id]]]);
     const answer = await connection.post("/v1/transactions", body);
@@ -198,7 +198,7 @@ async function fan(cluster: OwnCluster): Promise<Row[]> {
   await node.transact([["INSERT INTO bench (id, v) VALUES (?, 'some text')", [freshIds()]]]);
   const beganMs = performance.now();
   while (lines.includes(0)) {
-    if (performance.now() - beganMs > 60_000) throw new Error("some client heard nothing");
+    if (performance.now() - beganMs > 60_000) throw new Error("a client received nothing");
     await sleep(5);
   }
   const tookMs = performance.now() - beganMs;
@@ -245,7 +245,7 @@ async function besideCrowds(
       const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
       rows.push(
         [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
-        ["    their answers; most memory", `${answered}; ${formatBytes(found.mostBytes)}`, "", ""],
+        ["    their answers; peak memory", `${answered}; ${formatBytes(found.mostBytes)}`, "", ""],
       );
     } finally {
       await cluster.dispose();

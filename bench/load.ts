@@ -7,7 +7,7 @@ export interface Load {
   /** JSON, with the word ID where the id goes. */
   readonly body: string;
   readonly firstId: number;
-  /** After so many it begins again with the first. */
+  /** After this many ids it starts again from the first. */
   readonly ids: number;
 }
 
@@ -17,7 +17,10 @@ export interface Taken {
   readonly p99Ms: number;
 }
 
-/** Without wrk the client itself may be the limit, as it takes about what the server does. @throws Error */
+/**
+ * Without wrk the client itself may be the limit, as it uses about as much CPU as the server.
+ * @throws Error
+ */
 export async function takeLoad(
   url: string,
   load: Load,

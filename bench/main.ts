@@ -38,12 +38,14 @@ if (load === undefined) {
   } catch (error) {
     const why = optionProblem(error);
     if (why === null) throw error;
-    process.stderr.write(`bench ${name}: ${why}; npm run bench ${name} -- --help lists all\n`);
+    process.stderr.write(
+      `bench ${name}: ${why}; npm run bench ${name} -- --help lists the options\n`,
+    );
     process.exitCode = 2;
   }
 }
 
-/** What is wrong with the arguments, in a few words, when that is what the error is about. */
+/** A short description of the problem, if the error is about the arguments. */
 function optionProblem(error: unknown): string | null {
   const { code, message } = error as { code?: unknown; message?: unknown };
   if (typeof code !== "string" || !code.startsWith("ERR_PARSE_ARGS")) return null;

@@ -1,7 +1,7 @@
 /**
- * `npm run bench month`: what a file takes after thirty days in which as many rows are deleted as are inserted. Three
- * nodes exchange what they write, agree on deleted rows as often as real ones do, and look after their files; the days
- * pass as fast as the machine can.
+ * `npm run bench month`: the size of a file after thirty days in which as many rows are deleted as
+ * are inserted. Three nodes exchange what they write, agree on deleted rows as often as real ones
+ * do, and maintain their files; the days pass as fast as the machine can.
  */
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -15,7 +15,7 @@ import { NodeStore } from "../runtime/writer/process/node-store.ts";
 
 const usage = `npm run bench month -- [--rows N] [--living N] [--days N] [--nodes N]
   --rows    inserted a day, and deleted (default 30,000)
-  --living  rows that there are at any time (default 1,000)
+  --living  live rows at any time (default 1,000)
   --days    at least 2 (default 30)
   --nodes   1 to 3 (default 3)
 `;
@@ -132,7 +132,7 @@ class Month {
     return outcome.chunks;
   }
 
-  /** What a round comes to where every member has all (`core/collect`). */
+  /** Simulates a collection round in which every member has all versions (`core/collect`). */
   #collect(): void {
     this.rounds++;
     for (const { sqlite } of this.#nodes) {
@@ -146,19 +146,19 @@ class Month {
     while (maintenance.run(this.#nowMs, false) === "now") continue;
   }
 
-  /** Of the largest, once its write-ahead log is copied into it. */
+  /** The size of the largest file, after a checkpoint of its write-ahead log. */
   bytes(): number {
     return Math.max(...this.#nodes.map(({ sqlite }) => sqlite.file.sizeBytes()));
   }
 
-  /** No deleted row has come back, and none is lacking. */
+  /** Checks that no deleted row has come back, and no live row is missing. */
   check(): string {
     const wanted = JSON.stringify(this.#keys.toSorted());
     const isRight = this.#nodes.every(({ sqlite }) => {
       const keys = [...sqlite.rows("session")].map(([key]) => key as string);
       return JSON.stringify(keys.toSorted()) === wanted;
     });
-    return isRight ? "all nodes have the rows that live, and no other" : "THE ROWS ARE WRONG";
+    return isRight ? "all nodes have exactly the live rows" : "THE ROWS ARE WRONG";
   }
 
   end(): void {

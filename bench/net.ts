@@ -1,6 +1,7 @@
 /**
- * `npm run bench net`: what the transports carry, side by side, with both ends in this process on
- * loopback. CPU time is that of both ends together, and depends less on what else the machine does.
+ * `npm run bench net`: the throughput of the transports, side by side, with both ends in this
+ * process on loopback. CPU time is that of both ends together, and depends less on what else the
+ * machine does.
  */
 import { parseArgs } from "node:util";
 import { setTimeout as pause } from "node:timers/promises";
@@ -144,7 +145,7 @@ async function withPair<T>(
   }
 }
 
-/** Waits until an end has heard so many messages after `begin`. */
+/** Waits until an end has received this many messages after `begin`. */
 async function heard(end: End, count: number, begin: () => void): Promise<void> {
   let left = count;
   await new Promise<void>((resolve) => {
@@ -169,7 +170,7 @@ async function handshakeMs(kind: Kind, scale: number): Promise<number> {
   return median(times);
 }
 
-/** Datagrams of 200 bytes to and fro; one that is lost is sent again after a while. */
+/** Round trips of 200-byte datagrams; a lost one is resent after a while. */
 function trips(kind: Kind, scale: number, atOnce: number): Promise<number> {
   const count = (atOnce === 1 ? 5000 : 20_000) * scale;
   return withPair(kind, async (a, b) => {
@@ -222,7 +223,7 @@ function megabytes(kind: Kind, scale: number, packetBytes?: number): Promise<num
   );
 }
 
-/** Sends as long as little waits, as a host does that minds back-pressure. */
+/** Sends while the queue is short, like a host that respects back-pressure. */
 function feed(transport: Transport, to: Address, count: number, bytes: number): void {
   let sent = 0;
   const step = (): void => {
@@ -259,7 +260,7 @@ async function idlePercent(kind: Kind, scale: number): Promise<number> {
   }
   await pause(3000 * scale);
   const startMs = performance.now();
-  // Both ends of thirty connections: half of it is one node's.
+  // This covers both ends of thirty connections, so one node uses half of it.
   const us = await cpuUs(() => pause(10_000 * scale), 1);
   const percent = us / 10 / (performance.now() - startMs) / 2;
   await Promise.all([hub, ...others].map(({ transport }) => transport.close(0)));

@@ -1,6 +1,6 @@
 /**
  * `npm run bench once`: three nodes sell the same seats at the same moments, in the ways that
- * docs/promises.md tells; how many are sold twice, and what a sale takes.
+ * docs/promises.md describes. Reports how many are sold twice, and how long a sale takes.
  */
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
@@ -106,7 +106,7 @@ async function emptySeats(nodes: readonly PatinaClient[], seats: number): Promis
   );
 }
 
-/** At each node somebody wants each seat, all at one moment. */
+/** One buyer per node tries to buy each seat, all at the same moment. */
 async function sell(
   nodes: readonly PatinaClient[],
   seats: number,

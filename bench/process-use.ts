@@ -1,4 +1,4 @@
-/** What processes and their children take, as Linux tells it. */
+/** CPU and memory use of processes and their children, as reported by Linux. */
 import { readdirSync, readFileSync } from "node:fs";
 
 const ticksPerSecond = 100;
@@ -13,7 +13,7 @@ export interface ProcessUse {
   readonly processes: number;
 }
 
-/** Of a process and all below it. Those that end meanwhile count for nothing. */
+/** The use of a process and all its descendants. Processes that exit meanwhile count as zero. */
 export function useOf(pid: number): ProcessUse {
   let [cpuSeconds, pssBytes, rssBytes, processes] = [0, 0, 0, 0];
   for (const one of [pid, ...descendants(pid)]) {
@@ -30,7 +30,9 @@ export function useOf(pid: number): ProcessUse {
   return { cpuSeconds, pssBytes, rssBytes, processes };
 }
 
-/** Seconds of CPU so far, of a process and all below it; memory is dearer to ask for. */
+/**
+ * CPU seconds of a process and all its descendants. Cheaper than `useOf`, which also reads memory.
+ */
 export function cpuOfTree(pid: number): number {
   let cpuSeconds = 0;
   for (const one of [pid, ...descendants(pid)]) {
@@ -43,21 +45,21 @@ export function cpuOfTree(pid: number): number {
   return cpuSeconds;
 }
 
-/** Of one process, without those below it. */
+/** For one process, without its descendants. */
 export function cpuOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
-/** Of one process, without those below it. */
+/** For one process, without its descendants. */
 export function memoryOf(pid: number): Pick<ProcessUse, "pssBytes" | "rssBytes"> {
   const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "latin1");
   const kib = (line: RegExp): number => Number(line.exec(rollup)?.[1] ?? 0);
   return { pssBytes: kib(/^Pss:\s+(\d+)/m) * 1024, rssBytes: kib(/^Rss:\s+(\d+)/m) * 1024 };
 }
 
-/** All that a process has started, and what those have. */
+/** All descendants of a process. */
 export function descendants(pid: number): number[] {
   const children: number[] = [];
   try {

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 export interface ProfileShare {
   readonly name: string;
-  /** Of all samples that were not idle. */
+  /** The fraction of all non-idle samples. */
   readonly part: number;
 }
 
@@ -57,7 +57,7 @@ export async function profiled(work: () => void): Promise<ProfileResult> {
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
-/** Inside the repository the path from its root; of Node.js's own code nothing. */
+/** The path relative to the repository root; empty for Node.js's own code. */
 function repositoryPath(url: string): string {
   if (!url.startsWith("file:")) return "";
   const path = fileURLToPath(url);

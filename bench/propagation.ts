@@ -1,21 +1,24 @@
 /**
- * When others can read what one node commits, of any cluster that speaks Corrosion's API: rows are
- * written through one node at a steady rate, and looked for on the others by query, again and again.
- * Every look costs the machine, on which all of them run, so of many nodes a few are looked at in
- * turns, each often enough to tell milliseconds, and what they take is said beside the result.
+ * Measures how soon other nodes can read what one node commits, on any cluster with Corrosion's
+ * API. Rows are written through one node at a steady rate, and the others are polled by query.
+ * Polling loads the shared machine, so in a large cluster a few nodes are polled in turn, each
+ * often enough for millisecond resolution. The cost of polling is reported with the result.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Figure, freshIds, insert, warmUpSeconds } from "./cluster-driver.ts";
 import { LoadConnection, quantile, steadily } from "./http-load.ts";
 
-/** Nodes looked at together: at each so often, at least, that a look adds a few milliseconds. */
+/** Nodes polled at the same time; few enough that polling adds only a few milliseconds. */
 const nodesAtOnce = 3;
-/** Looks a second, all together. A few nodes that have the machine for themselves are looked at more often. */
+/** Total polls per second. A small cluster that has the machine to itself is polled more often. */
 const looksPerSecond = (nodes: number): number => (nodes <= 4 ? 1000 : 400);
-/** A node is looked at for what is committed in this time, and then until it has all of that. */
+/** A node is polled for the commits of this period, until it has all of them. */
 const turnMs = 500;
 const settleMs = 10_000;
-/** What happens rarely is compiled late, and more so where many nodes share the cores: so many versions are not counted. */
+/**
+ * Versions excluded as warm-up. Rarely run code is compiled late, especially when many nodes share
+ * the cores.
+ */
 const warmUpVersions = (nodes: number): number => (nodes <= 4 ? 600 : 5000);
 const connectionsForWrites = 16;
 
@@ -23,7 +26,7 @@ export interface PropagationPlan {
   readonly urls: readonly string[];
   readonly perSecond: number;
   readonly seconds: number;
-  /** CPU seconds that the nodes have taken so far, where that can be told. */
+  /** CPU seconds that the nodes have used so far, if that can be measured. */
   readonly nodesCpu?: () => number;
 }
 
@@ -40,7 +43,7 @@ interface Written {
 
 interface Looks {
   count: number;
-  /** From the answer to a commit until it was seen, of those looked for; a row that never came counts as endless. */
+  /** The time from each polled commit's answer until its row was seen; infinite if it never was. */
   readonly delays: number[];
 }
 
@@ -60,7 +63,7 @@ export async function measurePropagation(plan: PropagationPlan): Promise<Figure[
   const readers = await Promise.all(others.map((url) => LoadConnection.open(url)));
   const atOnce = Math.min(nodesAtOnce, readers.length);
   const pauseMs = (1000 * atOnce) / looksPerSecond(others.length);
-  // A connection carries one request at a time: a node that is looked at is not in this list.
+  // A connection carries one request at a time: a node that is being polled is not in this list.
   const free = [...readers];
   const turns = Array.from({ length: atOnce }, async () => {
     while (!written.over) {
@@ -112,7 +115,7 @@ export async function measurePropagation(plan: PropagationPlan): Promise<Figure[
   ];
 }
 
-/** Looks at one node for what is committed in the next while. */
+/** Polls one node for the commits of the next period. */
 async function turn(
   reader: LoadConnection,
   pauseMs: number,

@@ -10,9 +10,9 @@ import { buildProgram } from "./idle.ts";
 import { cpuOfTree } from "./process-use.ts";
 
 const usage = "npm run bench schema -- [--rows N]    default 1,000,000\n";
-/** Upkeep after the fill is over by then. */
+/** Maintenance after the fill has finished by then. */
 const settleMs = 20_000;
-/** Each step is measured for this long, so that the first row shows what of it is idle work. */
+/** Each step is measured for this long, so that the first row shows how much of it is idle work. */
 const windowMs = 1000;
 
 const grown = benchSchema.replace(");", ", city TEXT NOT NULL DEFAULT '');");

@@ -1,7 +1,7 @@
 /**
  * `npm run bench sign`: what signatures cost. Chunks a second of CPU time for making seals, for
  * checking each by itself (as broadcast brings them one by one), and for checking them in runs (as
- * catching up brings them), where one signature proves what stands before it.
+ * catching up brings them), where one signature covers the chunks before it.
  */
 import { generateKeyPairSync } from "node:crypto";
 import { parseArgs } from "node:util";
@@ -75,7 +75,7 @@ async function measure(
     const from = process.cpuUsage();
     for (let at = 0; at < count; at += length) {
       const bad = (await check.check(chunks.slice(at, at + length))).find((why) => why !== null);
-      if (bad !== undefined) throw new Error(`a good seal was turned away: ${bad}`);
+      if (bad !== undefined) throw new Error(`a valid seal was rejected: ${bad}`);
     }
     const what = length === 1 ? "checked by itself" : `checked in runs of ${length}`;
     tell(what, cpuUs(from) / count);

@@ -40,7 +40,7 @@ interface Measured {
   readonly messages: number;
   readonly virtualMs: number;
   readonly wallMs: number;
-  /** Of all threads of the process: what a busy machine does not stretch. */
+  /** CPU time of all threads of the process, which a busy machine does not inflate. */
   readonly cpuMs: number;
   /** Messages a second of CPU time of the very first run, most of which goes into compiling. */
   readonly coldRate: number;
@@ -56,7 +56,7 @@ interface Request {
 }
 
 const oneRunFlag = "--one-run";
-/** As a sweep is run. The goal for 10,000 nodes is 8 GB for the whole process. */
+/** The same options as in a sweep. The goal for 10,000 nodes is 8 GB for the entire process. */
 const engineOptions = (nodes: number): string[] => [
   ...simEngineOptions(nodes),
   "--max-old-space-size=7500",
@@ -166,7 +166,7 @@ function rate({ messages, cpuMs }: Measured): number {
   return (messages / cpuMs) * 1000;
 }
 
-/** The run in the middle of `reps` by CPU time. */
+/** The median of `reps` runs by CPU time. */
 function measure(
   simCase: SimCase,
   how: Pick<Request, "checked" | "profile">,

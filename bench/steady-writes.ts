@@ -2,7 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { percentile } from "../runtime/cli/format.ts";
 
-/** Begins a write whenever one is due, whatever became of those before, until `work` is done. Prints a line. */
+/**
+ * Starts a write whenever one is due, without waiting for earlier ones, until `work` is done.
+ * Prints a line.
+ */
 export async function writeDuring(
   what: string,
   work: () => Promise<unknown>,

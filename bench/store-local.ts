@@ -21,7 +21,7 @@ export function rowOf(i: number): Value[] {
   return [i, `name of ${i}`, (i * 7919) % 100_003, `a few words of text ${i % 97}`, i * 0.5 + 0.25];
 }
 
-/** A key as programs make them: long, and in no order. */
+/** A realistic text key: long, and in random order. */
 export function textKey(i: number): string {
   return `svc-${(Math.imul(i, 0x9e3779b1) >>> 0).toString(16).padStart(8, "0")}-${i}`;
 }

@@ -1,8 +1,8 @@
 /**
  * Remote workloads of `npm run bench store`: merging another node's changes, and exporting one's
  * own. Versions hold 100 rows of four cells each. For the extension changes are rows of
- * `crsql_changes`, merged 400 to a transaction; for Patina they are versions, one to a call. Its
- * export ends with the bytes that go to a peer; the extension's is only read.
+ * `crsql_changes`, merged 400 to a transaction; for Patina they are versions, one to a call.
+ * Patina's export includes encoding the bytes for a peer; the extension's only reads the changes.
  */
 import type { Chunk } from "../core/node/store.ts";
 import { writeChunk } from "../core/wire/chunk.ts";

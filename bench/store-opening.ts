@@ -1,4 +1,4 @@
-/** What it takes to open a large database: a process of its own opens one and says so. */
+/** The cost of opening a large database, measured in a separate process. */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { actorId } from "../core/base/ids.ts";

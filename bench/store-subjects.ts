@@ -42,7 +42,7 @@ export const plainSubject: Subject = {
 
 /**
  * Plain SQLite with Patina's settings, which calls an empty function for each row and writes one
- * row to a second table in each transaction: the least that a store does which captures changes by
+ * row to a second table in each transaction: a lower bound for any store that captures changes with
  * triggers and logs versions.
  */
 export const loggedSubject: Subject = {
@@ -119,7 +119,7 @@ export const patinaSubject: Subject = {
   },
 };
 
-/** @param letter of which its actor id is made. */
+/** @param letter the character that its actor id is made of. */
 export function openPatina(path: string, schema: string, letter: string): SqliteStore {
   removeDatabase(path);
   const actor = actorId(letter.repeat(32));
@@ -155,7 +155,10 @@ export function openExtension(path: string, schema: string, library: string): Sq
   return db;
 }
 
-/** SQLite makes the entry point's name of the file's, `crsqlite-linux-x86_64.so` too, unless it is told. */
+/**
+ * Unless given an entry point, SQLite derives its name from the file name, even from
+ * `crsqlite-linux-x86_64.so`.
+ */
 function loadExtension(db: Sqlite, library: string): void {
   // The types leave out the second argument.
   const loader = db as unknown as { loadExtension(path: string, entryPoint: string): void };

@@ -30,12 +30,12 @@ const usage = `usage: npm run bench store -- [PART…] [--rows N] [--reps N] [--
   open             opening a database of --rows × 10 rows
   --rows N         rows of a table (default 100000)
   --reps N         repetitions of which the median is printed (default 5)
-  --transaction N  of local workloads only those with N rows a transaction: 1, 100 or 10000
-  --keys KIND      of local workloads only those with integer or text keys
+  --transaction N  only local workloads with N rows per transaction: 1, 100 or 10000
+  --keys KIND      only local workloads with integer or text keys
   --crsqlite PATH  the extension's shared library, to compare with
   --even           plain SQLite and the extension get Patina's page cache and checkpoints
                    (default: SQLite's own, 16 MB and 1,000 pages, as most programs run it)
-  --dir DIR        where the databases stand while it runs (default: a new one under ${tmpdir()})
+  --dir DIR        folder for the databases (default: a new one under ${tmpdir()})
 `;
 
 const parts = ["local", "merge", "group", "open"] as const;
@@ -51,7 +51,7 @@ interface Plan {
   readonly directory: string;
 }
 
-/** By workload, then by subject: one value a repetition. */
+/** By workload, then by subject: one value per repetition. */
 type Samples = Map<string, Map<SubjectName, number[]>>;
 
 export async function run(args: readonly string[]): Promise<void> {
@@ -126,7 +126,7 @@ async function measureAll(plan: Plan): Promise<void> {
   if (plan.parts.includes("open")) await measureOpening(plan.directory, plan.rows * 10, plan.reps);
 }
 
-/** The same work once on less, so that no repetition pays for compiling the program. */
+/** Runs the same work once at a smaller size, so that no repetition pays for JIT compilation. */
 function warmUp(plan: Plan): void {
   const cases = plan.cases.map((local) => ({ ...local, rows: Math.min(local.rows, 20_000) }));
   const few = { ...plan, cases, rows: 20_000 };
@@ -154,7 +154,7 @@ function measureLocals(plan: Plan, samples: Samples): void {
       add(samples, subject.name, measureLocal(subject, path, local));
     }
     if (local.perTransaction > 1) continue;
-    // What no store that logs each transaction in the same file can go below.
+    // The lower bound for any store that logs each transaction in the same file.
     for (const [label, value] of measureLocal(loggedSubject, path, local)) {
       if (label.startsWith("size")) continue;
       add(samples, "plain", new Map([[`${label}: with a function and a log row`, value]]));

@@ -1,8 +1,8 @@
 /**
- * A stranger with a certificate of the cluster, on a thread of its own, that pings a node again and
- * again and tells how long each answer took. Nodes answer pings of anybody whom they let in. It
- * shares the cores with the nodes: what it waited for one itself is taken off, as it is none of the
- * node's time. What the node waited for a core, behind its own store or others, is the node's.
+ * A non-member with a cluster certificate, on its own thread, that pings a node repeatedly and
+ * reports how long each answer took. Nodes answer pings from any authenticated peer. The pinger
+ * shares the cores with the nodes, so its own waits for a core are subtracted. The node's waits for
+ * a core still count.
  */
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { type Address, address } from "../core/base/ids.ts";
@@ -23,16 +23,16 @@ export interface PingerOptions {
 }
 
 export interface PingTimes {
-  /** Milliseconds of those that were answered, ascending, without what the pinger itself waited for a core. */
+  /** Round-trip times in ms, ascending, minus the pinger's own waits for a core. */
   readonly answers: readonly number[];
-  /** Datagrams that got lost, or answers that had not come when it was asked. */
+  /** Pings that were lost, or still unanswered when the results were taken. */
   readonly unanswered: number;
-  /** Answers of which such a wait was taken off: the node took as long at least. */
+  /** Answers from which such a wait was subtracted: the node took at least that long. */
   readonly shortened: number;
 }
 
 const everyMs = 10;
-/** A wait of the pinger for a core up to this is left in its figures. */
+/** The pinger's waits for a core up to this length are not subtracted. */
 const ownWaitMs = 3;
 
 export class Pinger {
@@ -51,7 +51,7 @@ export class Pinger {
     });
   }
 
-  /** What came of the pings since the last time. */
+  /** The results since the last call. */
   take(): Promise<PingTimes> {
     return new Promise((resolve) => {
       this.#worker.once("message", (times: PingTimes) => resolve(times));
@@ -66,7 +66,7 @@ export class Pinger {
 
 interface Moment {
   readonly atMs: number;
-  /** What this thread had waited for cores by then. */
+  /** How long this thread had waited for a core by then. */
   readonly waitedMs: number;
 }
 
@@ -74,7 +74,10 @@ function waitedMs(): number {
   return waitsOfThisThread()?.ms ?? 0;
 }
 
-/** Now. The thread may lose its core between the reading of the two clocks: then both are read again. */
+/**
+ * The current time. If the thread loses its core between reading the two clocks, both are read
+ * again.
+ */
 function moment(): Moment {
   let waited = waitedMs();
   for (;;) {
@@ -118,7 +121,7 @@ async function ping({
         answers.push(now.atMs - ping.atMs - (wait ? ownMs : 0));
         if (begun) return;
         begun = true;
-        // What was lost while the connection came about says nothing of answers.
+        // Discard pings lost while the connection was being established.
         answers = [];
         shortened = 0;
         sent.clear();

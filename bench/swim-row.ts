@@ -3,7 +3,7 @@
 /** Sizes of cluster that have goals. */
 export type Size = 100 | 1000 | 10_000;
 
-/** What is aimed at; text where it is not a plain number. */
+/** The goal for each size; text if it is not a plain number. */
 export type BySize = Readonly<Partial<Record<Size, number | string>>>;
 
 export interface Row {
@@ -12,11 +12,14 @@ export interface Row {
   /** Digits after the point. */
   readonly digits: number;
   readonly goal: BySize;
-  /** What the goal is held against, over the seeds. */
+  /** The statistic over the seeds that is compared with the goal. */
   readonly judged: "median" | "worst";
-  /** One seed's figure; infinite when what is waited for never came. Less is better. */
+  /** One seed's figure; infinite if the awaited event never happened. Less is better. */
   measure(nodes: number, seed: string): number;
-  /** How many seeds by default, for a cluster of this size; 0: too long a run to be made without being asked for. */
+  /**
+   * The default number of seeds for a cluster of this size; 0 if the run is too long to make by
+   * default.
+   */
   seeds(nodes: number): number;
 }
 
@@ -32,7 +35,7 @@ export function bySize(
   return figures;
 }
 
-/** So many seeds at 100, 1,000 and 10,000 members. */
+/** The number of seeds at 100, 1,000 and 10,000 members. */
 export function seedsBySize(small: number, middle: number, large: number): (n: number) => number {
   return (nodes) => (nodes <= 200 ? small : nodes <= 2000 ? middle : large);
 }

@@ -115,7 +115,7 @@ export const membershipRows: readonly Row[] = [
   },
   {
     key: "deaf-own",
-    title: "  in the deaf one's own eyes, median",
+    title: "  as seen by the deaf node, median",
     digits: 0,
     goal: {},
     judged: "median",

@@ -1,6 +1,6 @@
 /**
- * `npm run bench swim`: how fast, how quiet and how right membership is, beside the goals, in a
- * simulated network.
+ * `npm run bench swim`: the speed, traffic and accuracy of membership, compared with the goals, in
+ * a simulated network.
  */
 import { parseArgs } from "node:util";
 import { formatCount, formatDuration, formatTable, median, plural } from "../runtime/cli/format.ts";
@@ -11,12 +11,12 @@ import { membershipRows } from "./swim-rows.ts";
 const usage = `usage: npm run bench swim -- [--nodes 100,1000] [--seeds K] [--rows a,b] [--quick]
 
   --nodes N,…   sizes of the cluster (default 100,1000)
-  --seeds K     so many seeds for every row, instead of each row's own number
+  --seeds K     seeds per row, instead of each row's default
   --rows a,b    only these rows: ${[...membershipRows, ...broadcastRows].map(({ key }) => key).join(", ")}
   --quick       3 seeds at most
 `;
 
-/** Rows of other rooms' benches can be added here; each is printed where it has figures or a goal. */
+/** Rows of other benches can be added here; each is printed where it has figures or a goal. */
 const registry: readonly Row[] = [...membershipRows, ...broadcastRows];
 
 const quickSeeds = 3;

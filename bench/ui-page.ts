@@ -1,9 +1,9 @@
-/** What a browser measures of the page. */
+/** Measures the visualizer in a browser. */
 import { readdirSync, readFileSync } from "node:fs";
 import chromium from "@sparticuz/chromium";
 import { type Browser, chromium as playwright, type Page } from "playwright-core";
 
-/** The little of the browser's world that is used inside the page; the types of this room are Node's. */
+/** The few browser types used inside the page; this folder is compiled with Node's types. */
 interface PageElement {
   readonly textContent: string | null;
   readonly dataset: Readonly<Record<string, string | undefined>>;
@@ -23,7 +23,10 @@ declare const KeyboardEvent: new (type: string, init: Readonly<Record<string, un
 declare function requestAnimationFrame(callback: () => void): void;
 
 export interface PageFigures {
-  /** Of the worker's thread, until the trace was handed over; null where the system does not tell. */
+  /**
+   * CPU time of the worker's thread until the trace was handed over; null if the system does not
+   * report it.
+   */
   readonly workerCpuMs: number | null;
   readonly openWallMs: number;
   readonly progressShown: number;
@@ -39,13 +42,16 @@ interface DrawFigures {
   readonly marks: number;
   /** The page's own time for a drawing of the whole view. */
   readonly scriptMs: readonly number[];
-  /** CPU time of the page's thread for each drawing, everything else in the frame included; null where the system does not tell. */
+  /**
+   * CPU time of the page's thread for each drawing, everything else in the frame included; null if
+   * the system does not report it.
+   */
   readonly cpuMs: number | null;
-  /** From there until the pixels are there, on the processor: there is no graphics card here. */
+  /** The time from then until the pixels are painted, by the CPU: no graphics card is used. */
   readonly rasterMs: readonly number[];
 }
 
-/** The unit in which Linux tells CPU time. */
+/** The unit in which Linux reports CPU time. */
 const tickMs = 10;
 const draws = 100;
 const seeks = 60;
@@ -137,7 +143,10 @@ async function measureOpening(
   return { page, workerCpuMs, openWallMs, progressShown };
 }
 
-/** CPU time of the browser's workers, or of its pages' main threads, in milliseconds, as Linux tells it; null if there are none. */
+/**
+ * CPU time of the browser's workers, or of its pages' main threads, in milliseconds, as Linux
+ * reports it; null if there are none.
+ */
 function threadTime(wanted: "worker" | "page"): number | null {
   let ticks: number | null = null;
   try {
@@ -154,7 +163,7 @@ function threadTime(wanted: "worker" | "page"): number | null {
         ticks = (ticks ?? 0) + Number(fields[11]) + Number(fields[12]);
       }
   } catch {
-    // A process went while it was looked at, or this is no Linux.
+    // A process exited while it was being read, or this is not Linux.
     return null;
   }
   return ticks === null ? null : ticks * tickMs;

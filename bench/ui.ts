@@ -68,7 +68,7 @@ export async function run(args: readonly string[]): Promise<void> {
 /** The first million events of a busy cluster. */
 function recordTrace(): Buffer {
   const builtIn = findBuiltIn(scenarioName);
-  if (builtIn === null) throw new Error(`there is no scenario ${scenarioName}`);
+  if (builtIn === null) throw new Error(`no such scenario: ${scenarioName}`);
   const lines: string[] = [];
   const scenario = buildScenario(builtIn, builtIn.nodes);
   const run = createRun(scenario, { seed: "bench", trace: (line) => lines.push(line) });
@@ -76,7 +76,7 @@ function recordTrace(): Buffer {
   return Buffer.from(lines.slice(0, wantedEvents + 1).join(""));
 }
 
-/** Reading and indexing in this process, where CPU time can be told exactly. */
+/** Reading and indexing in this process, where CPU time can be measured exactly. */
 function* readingRows(text: Buffer): Generator<Row> {
   const cpu: number[] = [];
   let trace: Trace | null = null;
@@ -124,14 +124,14 @@ function pageRows(figures: PageFigures): Row[] {
       goal: "< 3 s",
     },
     {
-      what: "a file cut off: opened up to where it is whole",
+      what: "a truncated file: opened up to the last complete line",
       figure: `${formatCount(figures.cutEvents)} events; “${figures.cutNote}”`,
       goal: "says so",
     },
     ...figures.draws.map(({ what, marks, cpuMs, scriptMs, rasterMs }) => ({
       what: `${what} (${formatCount(marks)} events in view)`,
       figure: `${ms(scriptMs)}, painted ${median(rasterMs).toFixed(1)} ms later${cpuMs === null ? "" : `; ${cpuMs.toFixed(1)} ms of CPU for the whole frame`}`,
-      // The goal is about what can be told apart; more than that is drawn as strips.
+      // The goal applies to distinguishable marks; more than that are drawn as density strips.
       goal: marks < 20_000 ? "< 8 ms" : "",
     })),
     ...figures.seeks.map(({ view, renderMs }) => ({

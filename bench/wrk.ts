@@ -1,4 +1,7 @@
-/** Load by wrk (github.com/wg/wrk), where it is installed: it takes far less of the machine than a client in JavaScript. */
+/**
+ * Load by wrk (github.com/wg/wrk), where it is installed: it uses far less CPU than a client in
+ * JavaScript.
+ */
 import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +11,7 @@ import type { Load, Taken } from "./load.ts";
 
 const run = promisify(execFile);
 
-/** Its words after `--`: path, body with a place for the id, first id, how many there are. */
+/** Arguments after `--`: path, body with a placeholder for the id, first id, number of ids. */
 const script = `
 local path, body, first, ids, n
 local headers = { ["content-type"] = "application/json" }
@@ -35,7 +38,7 @@ interface Told {
   readonly failed: number;
 }
 
-/** Whether it is there. */
+/** Whether wrk is installed. */
 export function hasWrk(): boolean {
   return spawnSync("wrk", ["-v"]).error === undefined;
 }

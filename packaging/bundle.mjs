@@ -1,7 +1,8 @@
 /**
- * The programs and the entries of `exports/`, each a few files instead of hundreds, without comments: they start with
- * less work, and a node takes 7 MB less. Packages of others stay beside them, as npm installs them. The tests start
- * the same (`test/built-programs.ts`): `node packaging/bundle.mjs FOLDER`.
+ * Bundles the programs and the entries of `exports/` into a few files each, without comments: they
+ * start faster, and a node uses 7 MB less. Third-party packages stay external, as npm installs
+ * them. The tests use the same bundles (`test/built-programs.ts`): `node packaging/bundle.mjs
+ * FOLDER`.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
@@ -11,7 +12,7 @@ const root = join(import.meta.dirname, "..");
 const { exports, version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 const escaped = (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, "0")}`;
-/** One sign beyond Latin-1 doubles what its file takes for as long as a program runs. */
+/** A single character beyond Latin-1 doubles the memory that V8 keeps for its source file. */
 const ascii = {
   name: "ascii",
   generateBundle(_options, files) {
@@ -37,9 +38,9 @@ export async function bundle(folder) {
     dir: folder,
     format: "esm",
     entryFileNames: "[name].js",
-    // All files lie two folders deep, as the sources do that look for others from where they are.
+    // All files are two folders deep, like the sources that find other files by relative path.
     chunkFileNames: "runtime/shared/[name]-[hash].js",
-    // Else React's server components take it for one of theirs.
+    // Without the banner, React would treat it as a server component.
     banner: ({ name }) => (name === "packaging/exports/react" ? '"use client";' : ""),
     comments: { legal: true, annotation: false, jsdoc: false },
   });

@@ -63,7 +63,7 @@ try {
   rmSync(folder, { recursive: true });
 }
 
-/** Files that these load, or take types from. Paths from the root. */
+/** The files that these import, including for types, as paths from the root. */
 function reachedFrom(starts) {
   const found = new Set();
   const visit = (file) => {

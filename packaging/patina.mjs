@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The program as it is installed: from the sources in a clone, else what was built of them. */
+/** The installed `patina` program: runs the sources in a clone, and the build output otherwise. */
 import { existsSync, readFileSync } from "node:fs";
 
 const { engines } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));

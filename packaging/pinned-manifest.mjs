@@ -1,6 +1,7 @@
 /**
- * `package.json` as it goes into the package: npm packs what lies in the folder, so it stands in place of the clone's own
- * while the package is written. Whatever ends npm meanwhile, the clone gets its own back.
+ * Prepares the `package.json` that goes into the package. npm packs what is in the folder, so this
+ * file replaces the clone's own while the package is written. The original is restored even if npm
+ * is killed.
  */
 import { execFileSync, spawn } from "node:child_process";
 import {
@@ -23,8 +24,8 @@ const [manifest, kept, shrinkwrap] = ["package.json", ".package.json", "npm-shri
 const lookEveryMs = 100;
 
 /**
- * npm heeds a shrinkwrap only of packages from a registry. For all others the package's own dependencies name every
- * package that is needed, so that those which need them in turn find them there.
+ * npm honours a shrinkwrap file only for packages from a registry. So that other installs are
+ * pinned too, the package lists all its transitive dependencies as direct ones.
  */
 export function pinVersions() {
   const { packages, ...lock } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
@@ -61,15 +62,20 @@ function write(path, value) {
   writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
 }
 
-/** An npm that is killed runs no `postpack`: a process of its own waits for its end, or for what `postpack` did. */
+/**
+ * A killed npm runs no `postpack`, so a separate process waits until npm exits or `postpack` has
+ * run.
+ */
 function putBackAfter(npm) {
   if (npm === null) return;
   const words = [fileURLToPath(import.meta.url), String(npm)];
-  // Not in the clone's folder, which npm removes where it made it.
+  // Not in the clone's folder, which npm removes if it created it.
   spawn(process.execPath, words, { cwd: "/", detached: true, stdio: "ignore" }).unref();
 }
 
-/** The npm that runs this script, be there a shell between them or not; null where the system does not tell. */
+/**
+ * The npm process that runs this script, possibly through a shell; null if it cannot be determined.
+ */
 function runningNpm() {
   try {
     for (let pid = process.ppid; pid > 1; ) {
@@ -82,7 +88,7 @@ function runningNpm() {
       pid = Number(parent ?? 0);
     }
   } catch {
-    // There is no ps.
+    // `ps` is not available.
   }
   return null;
 }

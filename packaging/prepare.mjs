@@ -1,9 +1,10 @@
 /**
- * npm runs it in four cases. After `npm install` in a clone nothing is to be done: it runs from its sources. Nor where npm
- * links the clone, for `npm install -g .` and for `npx patina` in one of its folders: it says "null" then. Before a
- * folder is packed, which is also how npm installs from a git address, the package is built unless `prepack` has just done
- * so, and says exactly which versions it needs: those of `package-lock.json`, with which it was tested. With `--after`,
- * as `postpack`, it puts the clone back as it was.
+ * npm runs this in four cases. After `npm install` in a clone there is nothing to do, since a clone
+ * runs from its sources. The same holds when npm links the clone, for `npm install -g .` and for
+ * `npx patina` in one of its folders; it says "null" then. Before a folder is packed, which is also
+ * how npm installs from a git address, the package is built unless `prepack` has just done so, and
+ * its dependencies are pinned to the tested versions in `package-lock.json`. With `--after`, as
+ * `postpack`, it restores the clone.
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

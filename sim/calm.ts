@@ -1,7 +1,8 @@
 /**
- * Whether the cluster has settled: equal data and ledgers on all nodes, and accurate member lists. A ledger may list a
- * partial version whose other chunks were lost with a disk, provided that all ledgers do. Under faults that stay, data is
- * compared within each side, and member lists are not judged.
+ * Whether the cluster has settled: equal data and ledgers on all nodes, and accurate member lists.
+ * A ledger may list a partial version whose other chunks were lost with a disk, provided that all
+ * ledgers do. Under permanent faults, data is compared within each side, and member lists are not
+ * checked.
  */
 import { membershipProblems } from "./check/membership.ts";
 import { regionalProblem } from "./check/regional.ts";

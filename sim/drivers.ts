@@ -12,7 +12,7 @@ import { expandOps, randomGapUs, randomOps, type RandomWorkload } from "./worklo
 import type { SimWorld } from "./world.ts";
 
 export class Drivers {
-  /** Set when the first phase is over: nothing is driven any more. */
+  /** Set when the first phase is over: no more workloads or faults start. */
   stopped = false;
   readonly #world: SimWorld;
   readonly #faults: Faults;

@@ -214,7 +214,7 @@ export class Faults {
     }
   }
 
-  /** Whether the fault would end one that stays. The nemesis and modules may ask for that. */
+  /** Whether the fault would end a permanent one. The nemesis and modules may request that. */
   #endsStaying({ kind, node }: Extract<Fault, { node: number }>): boolean {
     return this.active.some(
       ({ fault }) =>
@@ -225,7 +225,7 @@ export class Faults {
     );
   }
 
-  /** A fault that stays must not be skipped because the nemesis got to its node first. */
+  /** A permanent fault must not be skipped because the nemesis got to its node first. */
   #makeRoomFor(fault: Fault, node: SimNode): void {
     if (fault.kind === "clock") return;
     const passing = this.on("crash", node.n) ?? this.on(fault.kind, node.n);
@@ -253,7 +253,7 @@ export class Faults {
     else if (fault.kind === "hostile") entry.fault = { ...entry.fault, toMs: nowMs } as Fault;
   }
 
-  /** Lifts all but those that stay. */
+  /** Lifts all faults except the permanent ones. */
   liftAll(): void {
     for (const { id, fault } of this.active) if (fault.stays !== true) this.lift(id);
   }

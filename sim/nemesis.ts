@@ -78,7 +78,7 @@ export class Nemesis {
     this.#ownFaultIds.delete(id);
     const atMs = this.#world.kernel.nowUs / 1000;
     const end = endOf(fault, atMs);
-    // Uses a scenario entry to end the fault if there is one, so that the shrinker can replay it.
+    // Ends the fault with a scenario entry where possible, so that the shrinker can replay it.
     if (end === null) this.#faults.lift(id);
     else this.#faults.carryOut(end);
   }

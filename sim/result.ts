@@ -39,15 +39,18 @@ export interface RunResult {
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   /** The partitions of the run, and how far the sides were apart when each was lifted. */
   readonly partitions: readonly PartitionReport[];
-  /** Into how many sides faults that stay split the live nodes; absent if none do. Each side converges by itself. */
+  /**
+   * The number of sides into which permanent faults split the live nodes; absent if there are none.
+   * Each side converges by itself.
+   */
   readonly sides?: number;
   /** Present if the scenario has a `window`. */
   readonly window?: WindowReport;
   /** Why transactions and queries failed; absent if none did. */
   readonly errors?: readonly ErrorReport[];
   /**
-   * The nodes ran a module's protocol. To have converged is then that its `eventually` properties hold, and
-   * `convergedAfterMs` is null if it has none.
+   * The nodes ran a module's protocol. Convergence then means that its `eventually` properties
+   * hold, and `convergedAfterMs` is null if it has none.
    */
   readonly ownProtocol?: true;
   // These are present if a module has clients, filters, metrics or `sometimes`.
@@ -66,7 +69,7 @@ export interface WindowReport {
   /** Sent in the window. */
   readonly messages: number;
   readonly bytes: number;
-  /** By the number of nodes at the start. */
+  /** Divided by the number of nodes at the start. */
   readonly bytesPerNodeSec: number;
   readonly planes: RunResult["planes"];
   /** Versions committed in the window. */

@@ -20,8 +20,9 @@ export const runOptionKeys = Object.keys({
 } satisfies Record<keyof RunOptions, true>);
 
 /**
- * @param isStrict false lets keys pass that look like no mistake: programs of earlier releases may give an object that
- *   also holds options of their own
+ *
+ * @param isStrict false accepts unknown keys that do not look like typos: programs written for
+ * earlier releases may pass an object that also holds options of their own
  * @throws ScenarioError
  */
 export function checkOptions(options: object, keys: readonly string[], isStrict: boolean): void {

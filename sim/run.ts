@@ -214,7 +214,8 @@ export class Run {
     try {
       return guard(work, () => module.code.running);
     } catch (error) {
-      // The guard ends a handler halfway, and the next run would carry out its effects.
+      // The guard may abort a handler halfway; discard its effects, or the next run would carry
+      // them out.
       forgetEffects();
       throw error;
     }
@@ -495,7 +496,7 @@ export class Run {
     return this.world.nodes.find((node) => node.live)?.summary.hash ?? "";
   }
 
-  /** Data alone counts: on a bad network it may be equal long before the member lists are. */
+  /** Only data counts: on a bad network it may be equal long before the member lists are. */
   #convergedAfterMs(): number | null {
     const { world } = this;
     if (world.broken || this.#settling?.isDefined === false) return null;

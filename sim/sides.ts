@@ -1,9 +1,15 @@
-/** Which nodes can still reach each other when faults stay to the end. Each such side must converge by itself. */
+/**
+ * Which nodes can still reach each other when faults are permanent. Each such side must converge by
+ * itself.
+ */
 import type { SimNode } from "./host/node.ts";
 import type { Fault } from "./scenario/scenario.ts";
 import type { SimWorld } from "./world.ts";
 
-/** Null if no fault hinders messages between live nodes. Nodes that reach each other through others are one side. */
+/**
+ * Null if no fault blocks messages between live nodes. Nodes that reach each other through others
+ * are one side.
+ */
 export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] | null {
   if (faults.every(({ kind }) => kind === "crash" || kind === "clock")) return null;
   const { cuts } = world.network;

@@ -50,8 +50,9 @@ interface Opened<Kind> {
 }
 
 /**
- * The stores of a program's own; `patina/sim` exports these types without "Given". Without the optional members no
- * deleted rows are forgotten, and a scenario that needs one of them fails with its name.
+ * The store types for programs that bring their own store; `patina/sim` exports them without
+ * "Given". Without the optional members no tombstones are purged, and a scenario that needs such a
+ * member fails with its name.
  */
 export interface GivenStoreFactory extends Pick<StoreFactory, "name"> {
   disk(node: number): GivenDisk;

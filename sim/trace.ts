@@ -50,9 +50,9 @@ const memberCodes: Readonly<Record<MemberState, number>> = {
 /** The number of each message kind. Anything else hashes as 255. */
 const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 
-/** What a node holds. */
+/** A node's version bookkeeping. */
 interface Books {
-  /** Of what all share, and of its region. */
+  /** The ledgers of the shared tables and of its region's tables. */
   readonly ledgers: readonly Ledger[];
   /** Some of it is not applied yet. */
   readonly waiting: boolean;

@@ -1,7 +1,10 @@
 /** Describes in words how a run's nodes disagree at its end, distinguishing data from membership. */
 export interface Outcome {
   readonly converged: boolean;
-  /** Whether all live nodes ended with one state hash. Traces of earlier releases have it only after convergence. */
+  /**
+   * Whether all live nodes ended with one state hash. Traces of earlier releases record this only
+   * after convergence.
+   */
   readonly sameHash: boolean;
   /** Names of the checks that failed. */
   readonly broken: ReadonlySet<string>;
@@ -18,5 +21,5 @@ export function disagreement({ converged, sameHash, broken }: Outcome): string |
   }
   if (broken.has("membership"))
     return "the nodes hold the same data, but differ about who is a member";
-  return `the nodes ${sameHash ? "hold the same data, but " : ""}have not come to rest in time`;
+  return `the nodes ${sameHash ? "hold the same data, but " : ""}did not settle in time`;
 }

@@ -94,7 +94,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly ranTasks: RanTask[] | null;
   /** When the cluster was last disturbed: by a new version, a fault begun or lifted, a node's coming or going. */
   disturbedUs = 0;
-  /** Set when the first phase ends, if faults stay that hinder messages. */
+  /** Set when the first phase ends, if permanent faults block messages. */
   sides: readonly (readonly SimNode[])[] | null = null;
   meter: WindowMeter | null = null;
   /** A handler threw; the run ends. */
@@ -264,7 +264,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     node.begin(seeds, known);
   }
 
-  /** The `move` line of a node, if it is not where the trace last had it. */
+  /** Writes a node's `move` line, if its region differs from the last one in the trace. */
   #tellRegion(node: SimNode): void {
     const { n, actor, regionTold } = node;
     const { region } = node.identity;

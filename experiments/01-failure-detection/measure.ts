@@ -1,4 +1,7 @@
-/** One cluster of memberships: quiet for a while, and then one member crashes; or one in trouble, and nobody does. */
+/**
+ * Runs one membership-only cluster: idle for a while, then one member crashes; or under a fault,
+ * with no crash.
+ */
 import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
 import { rounded } from "../framework/statistics.ts";
 import { deaf, lossy } from "../../sim/swim-lab/figures.ts";
@@ -20,7 +23,7 @@ export type Cell = Readonly<{ setup: Setup; trouble: Trouble; nodes: number; see
 
 export type TroubleRow = {
   readonly bytesPerSec: number;
-  /** Deaths of running members told by members that can hear. */
+  /** Running members declared down by members that can receive. */
   readonly falseDowns: number;
 };
 
@@ -28,7 +31,10 @@ export type CrashRow = TroubleRow & {
   /** Whole periods from a random moment to the next ping of a given member, averaged over members. */
   readonly periodsToPing: number;
   readonly messagesPerPeriod: number;
-  /** From the crash, in seconds: first suspected, suspected by all, first held down, by all. */
+  /**
+   * From the crash, in seconds: first suspected, suspected by all, first declared down, declared
+   * down by all.
+   */
   readonly suspectedSec: number;
   readonly allSuspectSec: number;
   readonly firstDownSec: number;
@@ -50,7 +56,7 @@ const configs: Readonly<Record<Setup, SwimConfig>> = {
 };
 
 const warmUpMs = 3000;
-/** Long enough that hardly a member goes without a ping: e^-10 of them. */
+/** Long enough that almost every member is pinged: all but e^-10 of them. */
 const quietMs = 10_000;
 export const limitMs = 120_000;
 const lossShare = 0.2;
@@ -120,7 +126,7 @@ function watchCrash({ lab, nodes, periodMs }: Cluster) {
   lab.runUntil(crashMs);
   lab.crash(dead);
   lab.runUntilTrue(() => allDownMs >= 0, crashMs + limitMs, 250);
-  // What did not come about counts as the time for which it was waited.
+  // An event that never happened counts as the time spent waiting for it.
   const since = (ms: number): number => rounded(ms < 0 ? limitMs / 1000 : (ms - crashMs) / 1000, 4);
   return {
     suspectedSec: since(suspectedMs),

@@ -30,7 +30,7 @@ export function plot(summary: Summary): string {
     points: nodes.map((n) => ({ x: n, y })),
   });
   return drawFigure({
-    title: "A member crashes: who notices when, and what watching costs",
+    title: "A member crashes: detection time and the cost of monitoring",
     subtitle:
       "Simulated LAN (one way 0.25–0.75 ms), period 1 s. Medians with 95 % intervals over seeds; rings are outliers.",
     columns: 2,
@@ -49,27 +49,27 @@ export function plot(summary: Summary): string {
             },
           ),
           patina(
-            "all members hold it down",
+            "all members declare it down",
             estimated((line) => line.allDownSec),
           ),
         ],
       },
       {
-        title: "News of the suspicion: from the first member to the last",
+        title: "Spread of the suspicion: from the first member to the last",
         x,
         y: { label: "seconds", scale: "linear" },
         series: [
           patina(
-            "news of the suspicion",
+            "spread of the suspicion",
             estimated((line) => line.newsSec),
             { colour: colours.fifth, shape: "square" },
           ),
         ],
       },
       {
-        title: "Load when nothing happens",
+        title: "Idle traffic",
         x,
-        y: { label: "bytes a second and member", scale: "linear", domain: [0, 50] },
+        y: { label: "bytes per second per member", scale: "linear", domain: [0, 50] },
         series: [
           patina(
             "Patina's bytes",

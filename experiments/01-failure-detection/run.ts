@@ -1,5 +1,6 @@
-/** How soon a crash is noticed, how soon all know, and what watching costs. */
+/** How soon a crash is detected, how soon all members know, and what monitoring costs. */
 import { experiment, type Claim, type Size, withSeeds } from "../framework/experiment.ts";
+import { rangeText } from "../framework/figure-text.ts";
 import { type Cell, limitMs, measure, type Row, type Setup } from "./measure.ts";
 import { plot } from "./plot.ts";
 import {
@@ -60,11 +61,13 @@ function claims(summary: Summary, size: Size): Claim[] {
   const falseDowns = summary.lines.reduce((sum, line) => sum + line.falseDowns, 0);
   const always: Claim[] = [
     {
-      text: `Members send ${fixed(Math.min(...messages), 2)} to ${fixed(Math.max(...messages), 2)} messages a period, whatever the size (SWIM: 2).`,
+      text:
+        `Members send ${rangeText(Math.min(...messages), Math.max(...messages), 2)} messages ` +
+        "per period at every cluster size (SWIM: 2).",
       holds: messages.every((each) => near(each, swimMessagesPerPeriod)),
     },
     {
-      text: `Every crash became known to all, and ${falseDowns} running members were declared down meanwhile.`,
+      text: `Every member learned of every crash, and ${falseDowns} running members were declared down.`,
       holds:
         falseDowns === 0 && summary.lines.every((line) => line.allDownSec.most < limitMs / 1000),
     },
@@ -86,15 +89,26 @@ function theory(lines: readonly Line[]): Claim[] {
   const growth = news(10_000) / news(100);
   return [
     {
-      text: `A member waits ${fixed(Math.min(...periods), 2)} to ${fixed(Math.max(...periods), 2)} periods for its next ping, within 10 % of SWIM's e/(e−1) = ${fixed(swimPeriodsToDetection, 2)} at every size.`,
+      text:
+        `A member waits ${rangeText(Math.min(...periods), Math.max(...periods), 2)} periods ` +
+        "for its next ping, within 10 % of SWIM's e/(e−1) = " +
+        `${fixed(swimPeriodsToDetection, 2)} at every size.`,
       holds: periods.every((each) => near(each, swimPeriodsToDetection)),
     },
     {
-      text: `News takes ${fixed(growth, 1)} times as long with 100 times the members (from 100 to 10,000): it grows with the logarithm (2 times), not with the size.`,
+      text:
+        `A suspicion takes ${fixed(growth, 1)} times as long to spread with 100 times the ` +
+        "members (from 100 to 10,000): the time grows with the logarithm of the size " +
+        "(predicted: 2 times).",
       holds: growth < 4,
     },
     {
-      text: `All tell the death within ${fixed(Math.max(...lines.map((line) => line.spreadMs.median)), 0)} ms of one another (median of the worst size; ${fixed(Math.max(...lines.map((line) => line.spreadMs.most)), 0)} ms in the worst run): all wait out the same suspicion, each by itself.`,
+      text:
+        "All members report the crash within " +
+        `${fixed(Math.max(...lines.map((line) => line.spreadMs.median)), 0)} ms of one ` +
+        "another (median at the worst size; " +
+        `${fixed(Math.max(...lines.map((line) => line.spreadMs.most)), 0)} ms in the worst ` +
+        "run): each runs its own timer for the same suspicion.",
       holds: lines.every((line) => line.spreadMs.median < 1000),
     },
   ];
@@ -103,7 +117,7 @@ function theory(lines: readonly Line[]): Claim[] {
 function paper(summary: Summary): Claim[] {
   return (["swim", "lifeguard"] as const).map((setup) => {
     const median = lineFor(summary, setup, paperNodes)?.firstDownSec.median ?? NaN;
-    const name = setup === "swim" ? "SWIM's fixed timeouts" : "Lifeguard's";
+    const name = setup === "swim" ? "SWIM's fixed timeouts" : "Lifeguard's timeouts";
     return {
       text: `With ${name} at the paper's α = 5, 128 members first detect a crash after ${fixed(median, 1)} s (median); the paper measured ${lifeguardFirstDetectionSec} s: within 10 %.`,
       holds: near(median, lifeguardFirstDetectionSec),
@@ -118,7 +132,10 @@ function predicted(summary: Summary): Claim[] {
     // The suspicion timeout, and two periods to find the silence.
     const expected = 4 * Math.log10(nodes) + 2;
     return {
-      text: `With ${nodes.toLocaleString("en")} members all know of a crash after ${fixed(sec, 1)} s (predicted: ${fixed(expected, 0)} s) at ${fixed(bytes, 0)} bytes a second and member.`,
+      text:
+        `With ${nodes.toLocaleString("en")} members, all know of a crash after ` +
+        `${fixed(sec, 1)} s (predicted: ${fixed(expected, 0)} s) at ${fixed(bytes, 0)} bytes ` +
+        "per second per member.",
       holds: near(sec, expected),
     };
   });
@@ -128,7 +145,11 @@ function underTrouble(summary: Summary): Claim {
   const [deaf, loss] = [troubleFor(summary, "deaf"), troubleFor(summary, "loss")];
   const bytes = loss?.bytesPerSec.median ?? NaN;
   return {
-    text: `With 1,000 members of which one hears nothing for two minutes, the others tell ${deaf?.falseDowns.most} false positives in the worst run; with a fifth of the datagrams lost ${loss?.falseDowns.most}, at ${fixed(bytes, 0)} bytes a second and member.`,
+    text:
+      "With 1,000 members, one of which receives nothing for two minutes, the others report " +
+      `${deaf?.falseDowns.most} false positives in the worst run. With a fifth of all ` +
+      `datagrams lost they report ${loss?.falseDowns.most}, at ${fixed(bytes, 0)} bytes per ` +
+      "second per member.",
     holds: deaf?.falseDowns.most === 0 && loss?.falseDowns.most === 0,
   };
 }
@@ -137,10 +158,11 @@ export default experiment<Cell, Row, Summary>({
   name: "01-failure-detection",
   title: "Failure detection",
   question:
-    "How soon is a crash noticed, how soon does everybody know, and what does watching cost?",
+    "How soon is a crash detected, how soon do all members know, and what does monitoring cost?",
   measured: [],
   cells,
-  // A second of a cluster takes as long whatever happens in it; a crash takes some thirty of them.
+  // A simulated second costs the same whatever happens in it; a crash run takes about thirty of
+  // them.
   weight: ({ nodes, trouble }) => nodes * (trouble === "crash" ? 1 : 5),
   runCell: measure,
   summarise,

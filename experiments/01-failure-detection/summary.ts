@@ -1,4 +1,4 @@
-/** What the rows add up to: one line a set-up and size. */
+/** Summarizes the rows: one line per set-up and size. */
 import { type Estimate, estimate, groupBy, mean } from "../framework/statistics.ts";
 import type { Cell, CrashRow, Row, Setup, Trouble, TroubleRow } from "./measure.ts";
 
@@ -14,7 +14,7 @@ export interface Line {
   readonly allDownSec: Estimate;
   /** From the first member that suspects to the last that has heard of it. */
   readonly newsSec: Estimate;
-  /** From the first that holds it down to the last. */
+  /** From the first member that declares it down to the last. */
   readonly spreadMs: Estimate;
   readonly falseDowns: number;
 }

@@ -39,7 +39,7 @@ function all(summary: Summary): string {
   ]);
 }
 
-/** Published and own figures, one line a source. */
+/** Published and own figures, one line per source. */
 function beside(summary: Summary): string {
   const nodes = 1000;
   const members = nodes.toLocaleString("en");
@@ -63,7 +63,7 @@ function beside(summary: Summary): string {
       "source, members",
       "a crash is known to all, s",
       "first detection, s",
-      "bytes a second and member: idle · loss",
+      "bytes per second per member: idle · loss",
       "false positives: one deaf · loss",
     ],
     [

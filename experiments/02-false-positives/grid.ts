@@ -31,8 +31,8 @@ const suspicion = { suspicionMaxFactor: 6, suspicionConfirmations };
 const buddy = { tellAccused: true };
 
 /**
- * SWIM with each selection of Lifeguard's three parts; SWIM with Patina's weighing of deaths that
- * are heard of; and Patina as it is delivered, its α of 4 included.
+ * SWIM with each selection of Lifeguard's three parts; SWIM with Patina's rule that treats a
+ * reported death as a suspicion; and Patina with its defaults, including α = 4.
  */
 export const configs: Readonly<Record<string, SwimConfig>> = {
   SWIM: swim,
@@ -47,10 +47,10 @@ export const configs: Readonly<Record<string, SwimConfig>> = {
   Patina: lanProfile,
 };
 
-/** Those of which the paper or others give sums, with seeds enough for a 95 % interval. */
+/** The set-ups with published sums, which get enough seeds for a 95 % interval. */
 const published = ["SWIM", "suspicion", "Lifeguard"];
 
-/** From here on they stand still for longer than a suspicion lasts. */
+/** From this length on, a stall lasts longer than a suspicion. */
 const longMs = 16_384;
 
 export function isLong({ blockedMs }: Anomaly): boolean {
@@ -60,7 +60,10 @@ export function isLong({ blockedMs }: Anomaly): boolean {
 const allPoints = lifeguardGrid();
 const longPoints = allPoints.filter(isLong);
 const shortPoints = allPoints.filter((point) => !isLong(point));
-/** Deaths by the hundred thousand make these slow: every third value of two of the axes. */
+/**
+ * These runs are slow, with hundreds of thousands of deaths, so two axes use only every third
+ * value.
+ */
 const coarsePoints = longPoints.filter(
   ({ members, openMs }) => [4, 16, 32].includes(members) && [1, 64, 1024, 4096].includes(openMs),
 );

@@ -21,7 +21,7 @@ export function plot({ lines }: Summary): string {
   const ticks = [foot, 10, 100, 1000, 1e4, 1e5, 1e6];
   const y = { label: "false positives", scale: "log", ticks, format: counts } as const;
   const bars = (io: Io, told: "byAny" | "byHealthy", colour: string): Series => ({
-    name: told === "byAny" ? "told by any member" : "told by healthy members",
+    name: told === "byAny" ? "reported by any member" : "reported by healthy members",
     kind: "bars",
     colour,
     points: lines
@@ -53,19 +53,24 @@ export function plot({ lines }: Summary): string {
   return drawFigure({
     title: "Healthy members declared dead because others are slow",
     subtitle:
-      "128 members, of which 1 to 32 stand still again and again for two minutes. Sums over the grid, medians of the seeds; logarithmic, 0 at the foot.",
+      "128 members, of which 1 to 32 stall repeatedly for two minutes. Sums over the grid, " +
+      "medians of the seeds; log scale, 0 at the bottom.",
     columns: 1,
     panels: [
       byParts("Activities stall with the messages that they send", "stalls"),
-      byParts("Messages wait, and the program runs on (a sixth of the points)", "waits"),
+      byParts(
+        "Messages are queued, and the program keeps running (a sixth of the points)",
+        "waits",
+      ),
       {
-        title: "Activities stall: told by any member, by how many are slow (mean of the seeds)",
+        title:
+          "Activities stall: reported by any member, by number of slow members (mean of the seeds)",
         x: { label: "slow members", scale: "log", ticks: slow },
         y,
         series: over("bySlow"),
       },
       {
-        title: "The same by how long they run in between",
+        title: "The same, by the time between stalls",
         x: {
           label: "milliseconds",
           scale: "log",

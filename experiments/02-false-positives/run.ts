@@ -32,7 +32,11 @@ function patinaClaim(summary: Summary): Claim {
   const patina = (io: Io): number => lineOf(summary, io, "Patina").byHealthy.most;
   const swim = (io: Io): number => lineOf(summary, io, "SWIM").byHealthy.median;
   return {
-    text: `As Patina runs, no healthy member held another healthy one down: ${count(patina("stalls"))} and ${count(patina("waits"))} cases at the most (activities stall, messages wait), where SWIM had ${count(swim("stalls"))} and ${count(swim("waits"))} (the goal: at most 0.1 %).`,
+    text:
+      "With Patina's own settings, healthy members declared another healthy member down at " +
+      `most ${count(patina("stalls"))} times when activities stall and ` +
+      `${count(patina("waits"))} times when messages wait; plain SWIM did so ` +
+      `${count(swim("stalls"))} and ${count(swim("waits"))} times (the goal: at most 0.1 % of that).`,
     holds: (["stalls", "waits"] as const).every((io) => patina(io) <= swim(io) / 1000),
   };
 }
@@ -47,11 +51,17 @@ function stallClaims(summary: Summary): Claim[] {
   const atHealthy = swim.byHealthy.median / swim.byAny.median;
   return [
     {
-      text: `With activities that stall, SWIM tells ${count(swim.byAny.median)} false positives over the grid, ${ratio.toFixed(1)} times as many as in one of the paper's ten repetitions (${count(perRepetition)}); where late threads act first, ${count(late.byAny.median)}.`,
+      text:
+        `When activities stall, SWIM reports ${count(swim.byAny.median)} false positives over ` +
+        `the grid, ${ratio.toFixed(1)} times as many as in one of the paper's ten repetitions ` +
+        `(${count(perRepetition)}); if late threads act first, it reports ${count(late.byAny.median)}.`,
       holds: ratio >= 0.5 && ratio <= 2,
     },
     {
-      text: `They stay with the slow members: healthy ones tell ${percent(atHealthy)} of them, ${count(swim.byHealthy.median)} (the paper: ${percent(paper.swim.healthy / paper.swim.any)}, ${count(paper.swim.healthy / paper.repetitions)} a repetition).`,
+      text:
+        "Nearly all of them come from the slow members: healthy ones report " +
+        `${percent(atHealthy)} of them, ${count(swim.byHealthy.median)} (the paper: ${percent(paper.swim.healthy / paper.swim.any)}, ` +
+        `${count(paper.swim.healthy / paper.repetitions)} per repetition).`,
       holds: atHealthy < 0.02,
     },
     {
@@ -73,7 +83,12 @@ function waitClaims(summary: Summary): Claim[] {
   };
   return [
     {
-      text: `With messages that wait, SWIM has ${readable(perPoint("waits") / perPoint("stalls"))} times as many a point, of which healthy members tell ${percent(byHealthy.median / byAny.median)}; dynamic suspicion alone leaves ${share("suspicion")} of those at healthy members, local health ${share("health")}, the buddy system ${share("buddy")}, and all three ${share("Lifeguard")}.`,
+      text:
+        `When messages wait, SWIM has ${readable(perPoint("waits") / perPoint("stalls"))} ` +
+        "times as many false positives per grid point, of which healthy members report " +
+        `${percent(byHealthy.median / byAny.median)}; dynamic suspicion alone leaves ` +
+        `${share("suspicion")} of those at healthy members, local health ${share("health")}, ` +
+        `the buddy system ${share("buddy")}, and all three ${share("Lifeguard")}.`,
       holds: ["suspicion", "health", "buddy", "Lifeguard"].every(
         (parts) => left(summary, "waits", parts, "byHealthy") < 1,
       ),
@@ -84,7 +99,10 @@ function waitClaims(summary: Summary): Claim[] {
 function weighClaim(summary: Summary): Claim {
   const weighed = lineOf(summary, "waits", "SWIM, deaths weighed").byHealthy.median;
   return {
-    text: `Weighing deaths that are heard of does at healthy members by itself what Lifeguard does: ${count(weighed)} cases with none of its parts.`,
+    text:
+      "Treating a reported death as only a suspicion protects healthy members as Lifeguard " +
+      `does: ${count(weighed)} false positives at healthy members, with none of Lifeguard's ` +
+      "parts enabled.",
     holds: weighed <= lineOf(summary, "waits", "SWIM").byHealthy.median / 1000,
   };
 }
@@ -93,7 +111,8 @@ export default experiment<Cell, Row, Summary>({
   name: "02-false-positives",
   title: "False positives",
   question:
-    "Some members are slow: how many healthy ones are declared dead, with and without each part of Lifeguard?",
+    "When some members are slow, how many healthy ones are declared dead, with and without " +
+    "each part of Lifeguard?",
   measured: [],
   cells,
   weight: ({ io, parts }) => (io === "waits" && parts !== "Patina" ? 3 : 1),

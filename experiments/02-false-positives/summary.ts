@@ -5,18 +5,21 @@ import { type Cell, configs, isLong } from "./grid.ts";
 
 export type Row = Readonly<{ byHealthy: number; byAny: number }>;
 
-/** What one set-up came to on the points at which members stand still for longer than a suspicion lasts. */
+/** One set-up's results at the points where members stall for longer than a suspicion lasts. */
 export interface Line {
   readonly io: Io;
   readonly parts: string;
   readonly points: number;
-  /** Deaths of healthy members told by healthy ones, and by any: sums over the grid, one a seed. */
+  /**
+   * Healthy members declared down by healthy ones, and by any member: sums over the grid, one per
+   * seed.
+   */
   readonly byHealthy: Estimate;
   readonly byAny: Estimate;
   readonly runs: number;
-  /** Runs in which a healthy member told any. */
+  /** Runs in which a healthy member reported any. */
   readonly runsByHealthy: number;
-  /** By how many are slow, and by how long they run in between, the mean of the seeds. */
+  /** The mean over seeds, by number of slow members and by the time between stalls. */
   readonly bySlow: readonly Share[];
   readonly byOpenMs: readonly Share[];
 }
@@ -25,7 +28,7 @@ export type Share = readonly [value: number, byAny: number, byHealthy: number];
 
 export interface Summary {
   readonly lines: readonly Line[];
-  /** The same at all shorter times without input and output together; SWIM, activities stall. */
+  /** The same, summed over all shorter stalls; for SWIM, when activities stall. */
   readonly short: Row & { readonly points: number };
 }
 

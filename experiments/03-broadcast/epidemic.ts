@@ -1,6 +1,6 @@
 /**
- * Epidemics in rounds, as the theory has them: who is infected contacts random others, all at the
- * same beat, nothing is lost. The textbook models, beside which broadcasts of the real kind stand.
+ * Textbook epidemic models, for comparison with real broadcasts: in synchronous rounds, each
+ * infected node contacts random others, and nothing is lost.
  */
 import { createRng } from "../../sim/rng.ts";
 
@@ -13,7 +13,10 @@ export interface Epidemic {
   readonly copies: number;
 }
 
-/** `push`: one contact a round by each that is infected. `pushPull`: one by each, and it goes both ways. */
+/**
+ * `push`: each infected node makes one contact per round. `pushPull`: every node does, and
+ * infection goes both ways.
+ */
 export function spreadRumor(nodes: number, way: "push" | "pushPull", seed: string): Epidemic {
   const rng = createRng(seed);
   const infected = new Uint8Array(nodes);
@@ -41,7 +44,7 @@ export function spreadRumor(nodes: number, way: "push" | "pushPull", seed: strin
 /** Eager gossip: at its first receipt a node sends to `fanout` random others, and never again. `alive`: the others do not receive. */
 export function eagerGossip(nodes: number, fanout: number, alive: number, seed: string): Epidemic {
   const rng = createRng(seed);
-  // Who is dead is random, so that the living may be the first.
+  // The dead nodes are random, so the live ones can be numbered first.
   const infected = new Uint8Array(nodes);
   infected[0] = 1;
   let frontier = [0];

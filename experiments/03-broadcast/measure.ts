@@ -1,4 +1,4 @@
-/** One cluster, one way of spreading: how far, how fast, at how many copies. */
+/** Measures one broadcast method on one cluster: reach, time and copies. */
 import { createRng } from "../../sim/rng.ts";
 import { Fleet, reachedMs, type Write } from "../framework/fleet.ts";
 import { mean, quantile, rounded } from "../framework/statistics.ts";
@@ -19,7 +19,7 @@ export type Cell = Readonly<{
   seed: string;
 }>;
 
-/** Of the running nodes; of those ways that know no time or hops, null. */
+/** Figures for the running nodes; null where a method has no notion of time or hops. */
 export type Row = Readonly<{
   /** Mean share reached by broadcast, without repair. */
   reached: number;
@@ -36,7 +36,7 @@ export type Row = Readonly<{
 const eagerFanout = 4;
 const commits = 60;
 const everyMs = 50;
-/** So many before the measured ones, of one writer: the tree settles. */
+/** Commits by one writer before the measured ones, so that the tree settles. */
 const settling = 40;
 const afterMs = 60_000;
 

@@ -70,7 +70,7 @@ export function plot({ lines }: Summary): string {
       ),
     },
     {
-      title: "Copies that arrive, by loss",
+      title: "Copies received, by packet loss",
       x: lossAxis,
       y: { label: "per node and message", scale: "linear" },
       series: fleets.map((way) =>
@@ -83,7 +83,7 @@ export function plot({ lines }: Summary): string {
       ),
     },
     {
-      title: "The last node has it (median over messages)",
+      title: "Time to the last node (median over messages)",
       x: lossAxis,
       y: { label: "milliseconds", scale: "log" },
       series: fleets.map((way) =>
@@ -121,7 +121,8 @@ export function plot({ lines }: Summary): string {
   return drawFigure({
     title: "Ways to broadcast",
     subtitle:
-      "Whole replicas in a simulated LAN of 0.25–0.75 ms, and models in rounds. Medians with 95 % intervals over seeds; rings are outliers.",
+      "Full replicas in a simulated LAN of 0.25–0.75 ms, and models in rounds. Medians with " +
+      "95 % intervals over seeds; rings are outliers.",
     columns: 2,
     panels,
   });

@@ -1,5 +1,6 @@
 /** Three ways of broadcasting: reach, time, copies, and what loss and crashes do to them. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { atLeastText, rangeText } from "../framework/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, type Row, theory, type Way } from "./measure.ts";
@@ -21,7 +22,7 @@ export interface Summary {
 type Setting = Omit<Cell, "seed">;
 
 const fleetWays = ["tree", "flood"] as const;
-/** Where crashes are tried. */
+/** The cluster size for the runs with crashes. */
 const crashNodes = 200;
 
 function settings(size: Size): Setting[] {
@@ -114,11 +115,16 @@ function claims(summary: Summary, size: Size): Claim[] {
   ];
   const always: Claim[] = [
     {
-      text: `Without loss the tree spreads at ${least.toFixed(2)} to ${most.toFixed(2)} copies a node and message (the goal: 1.5, and 1.1 once settled); where packets are lost, at ${Math.max(...trees.map(({ copies }) => copies.most)).toFixed(2)} at the most.`,
+      text:
+        `Without loss the tree sends ${rangeText(least, most, 2)} copies per node and message ` +
+        `(the goal: 1.5, and 1.1 once settled); with packet loss, at most ${Math.max(...trees.map(({ copies }) => copies.most)).toFixed(2)}.`,
       holds: most < 1.5,
     },
     {
-      text: `Whatever is lost, and when up to 70 % of the nodes crash at once, every message is at every running node within a minute; when 90 % crash, at least ${percent(least90(fleets))} of the deliveries are made.`,
+      text:
+        "At every loss rate, and when up to 70 % of the nodes crash at once, every message " +
+        "reaches every running node within a minute; when 90 % crash, " +
+        `${atLeastText(least90(fleets).median)} deliveries are made.`,
       holds: fleets.every(({ delivered, crashed }) => crashed > 0.7 || delivered.least === 1),
     },
   ];
@@ -131,29 +137,45 @@ function claims(summary: Summary, size: Size): Claim[] {
   return [
     ...always,
     {
-      text: `In rounds, push takes ${push.lastHop.median} to reach all of 10,000, within 10 % of log2 n + ln n = ${theory("push", 10_000).toFixed(1)}; push-pull takes ${pushPull.lastHop.median}, and log3 n = ${theory("pushPull", 10_000).toFixed(1)} plus a little.`,
+      text:
+        `Push takes ${push.lastHop.median} rounds to reach all of 10,000 nodes, within 10 % ` +
+        `of log2 n + ln n = ${theory("push", 10_000).toFixed(1)}; push-pull takes ` +
+        `${pushPull.lastHop.median}, a few more than log3 n = ${theory("pushPull", 10_000).toFixed(1)}.`,
       holds:
         Math.abs(push.lastHop.median / theory("push", 10_000) - 1) < 0.1 &&
         pushPull.lastHop.median < theory("pushPull", 10_000) + 6,
     },
     {
-      text: `Eager gossip to four reaches ${(eager.reached.median * 100).toFixed(2)} % of 10,000, as r = 1 − e^(−4r) has it (${(reach * 100).toFixed(2)} %), at ${eager.copies.median.toFixed(2)} copies; the tree reaches all at ${tree.copies.median.toFixed(2)}.`,
+      text:
+        `Eager gossip to four peers reaches ${(eager.reached.median * 100).toFixed(2)} % of ` +
+        `10,000 nodes, as r = 1 − e^(−4r) predicts (${(reach * 100).toFixed(2)} %), at ` +
+        `${eager.copies.median.toFixed(2)} copies; the tree reaches all at ${tree.copies.median.toFixed(2)}.`,
       holds: Math.abs(eager.reached.median / reach - 1) < 0.01,
     },
     {
-      text: `100 bytes are at the last of 100 nodes after ${ms(tree.lastP50)} along the tree and ${ms(flood.lastP50)} by flooding, which takes ${flood.copies.median.toFixed(1)} copies: flooding is faster, the tree is cheaper.`,
+      text:
+        `A 100-byte message reaches the last of 100 nodes after ${ms(tree.lastP50)} along the ` +
+        `tree and ${ms(flood.lastP50)} by flooding, which takes ` +
+        `${flood.copies.median.toFixed(1)} copies: flooding is faster, the tree is cheaper.`,
       holds:
         (flood.lastP50?.median ?? Infinity) < (tree.lastP50?.median ?? 0) &&
         tree.copies.median < flood.copies.median,
     },
     {
-      text: `When half of ${crashNodes} nodes crash at once, broadcast alone still reaches ${percent(half("tree").reached)} of the others along the tree and ${percent(half("flood").reached)} by flooding, before anybody is known to be down; eager gossip to four ${percent(half("eager").reached)}.`,
+      text:
+        `When half of ${crashNodes} nodes crash at once, broadcast alone still reaches ` +
+        `${percent(half("tree").reached)} of the others along the tree and ` +
+        `${percent(half("flood").reached)} by flooding, before any crash is detected; eager ` +
+        `gossip to four peers reaches ${percent(half("eager").reached)}.`,
       holds: half("tree").reached.median > 0.5 && half("flood").reached.median > 0.5,
     },
   ];
 }
 
-/** The least share delivered in a run in which nine of ten nodes crashed; all, where there is none. */
+/**
+ * The smallest share delivered in a run in which 90 % of the nodes crashed; 1 if there is no such
+ * run.
+ */
 function least90(fleets: readonly Line[]): Pick<Estimate, "median"> {
   const shares = fleets
     .filter(({ crashed }) => crashed > 0.7)
@@ -176,7 +198,7 @@ function values({ lines }: Summary): Record<string, string> {
       : `${(median * scale).toFixed(digits)} (${(low * scale).toFixed(digits)}–${(high * scale).toFixed(digits)})`;
   const table = markdownTable([
     [
-      "way, nodes",
+      "method, nodes",
       "loss",
       "crashed",
       "runs",
@@ -207,7 +229,8 @@ export default experiment<Cell, Row, Summary>({
   name: "03-broadcast",
   title: "Broadcast",
   question:
-    "How far, how fast and at how many copies do flooding, eager gossip and a tree carry a message, under loss and when many nodes crash at once?",
+    "How far, how fast and with how many copies do flooding, eager gossip and a tree " +
+    "deliver a message, under packet loss and when many nodes crash at once?",
   measured: [],
   cells,
   weight: ({ way, nodes }) => (way === "tree" ? nodes : way === "flood" ? 8 * nodes : nodes / 500),

@@ -1,4 +1,7 @@
-/** Nodes all over the world that commit at random, and how long each commit takes to be everywhere. */
+/**
+ * Nodes all over the world that commit at random, and how long each commit takes to reach all of
+ * them.
+ */
 import { createLatencyModel } from "../../sim/network/latency.ts";
 import { regionIndex, regionNames } from "../../sim/network/regions.ts";
 import { createRng } from "../../sim/rng.ts";
@@ -13,7 +16,7 @@ export type Cell = Readonly<{
   commits: number;
   /** How many of the nodes commit: all, or the first. */
   writers: number;
-  /** Of the row that is committed. */
+  /** The size of the committed row. */
   characters: number;
   seed: string;
 }>;
@@ -30,7 +33,7 @@ export type Row = Readonly<{
   /** Of all pairs of commit and node. */
   pairP50: number;
   pairP99: number;
-  /** The least that the model allows: straight from the writer to the furthest node, without loss. */
+  /** The lower bound in this model: directly from the writer to the furthest node, without loss. */
   boundP50: number;
   boundP99: number;
   /** Pushes that arrived, per node and commit. */
@@ -43,7 +46,7 @@ export type Row = Readonly<{
 }>;
 
 const perSecond = 200;
-/** The tree takes its shape from these, of one writer, before anything is measured. */
+/** Commits by one writer that shape the tree before anything is measured. */
 const settling = { commits: 100, everyMs: 100 };
 const afterMs = 8000;
 
@@ -117,7 +120,7 @@ function figures(fleet: Fleet, skip: number, before: ReturnType<Fleet["mark"]>):
   };
 }
 
-/** From each node to the one that is furthest, as the model has it without queues on the way. */
+/** The delay from each node to the furthest one in this model, without queueing. */
 function boundsMs(nodes: number): number[] {
   const model = createLatencyModel({ geo: "world" }, (n) => regionIndex(regionOf(n)));
   return Array.from({ length: nodes }, (_, from) => {
@@ -133,7 +136,7 @@ function ascending(values: readonly number[]): Float64Array {
   return Float64Array.from(values).sort();
 }
 
-/** What tells a line from the others. */
+/** The label that distinguishes a line from the others. */
 export function nameOf({ mode, loss, writers, nodes, characters }: Line): string {
   const parts = [`${mode}, ${loss * 100} %`];
   if (writers < nodes) parts.push("one writer");

@@ -25,7 +25,9 @@ export function plot({ lines }: Summary): string {
   const x = { label: "", scale: "band", categories: names } as const;
   return drawFigure({
     title: "From a commit to nodes all over the world",
-    subtitle: `${lines[0]?.nodes ?? 0} nodes in 40 regions, 200 commits a second. Whiskers: least and most of the runs.`,
+    subtitle:
+      `${lines[0]?.nodes ?? 0} nodes in 40 regions, 200 commits a second. Whiskers: minimum ` +
+      "and maximum of the runs.",
     columns: 1,
     panels: [
       {
@@ -33,7 +35,7 @@ export function plot({ lines }: Summary): string {
         x,
         y: { label: "milliseconds", scale: "linear" },
         series: [
-          bars("least possible, median", colours.reference, (line) => line.boundP50),
+          bars("lower bound, median", colours.reference, (line) => line.boundP50),
           bars("half of the nodes, median", colours.sixth, (line) => line.halfP50),
           bars("99 % of the nodes, median", colours.third, (line) => line.mostP50),
           bars("all nodes, median", colours.patina, (line) => line.allP50),
@@ -43,7 +45,7 @@ export function plot({ lines }: Summary): string {
         limits: [{ axis: "y", at: 400, label: "goal for the 99th percentile" }],
       },
       {
-        title: "Copies that arrive per node and commit",
+        title: "Copies received per node and commit",
         x,
         y: { label: "copies", scale: "linear" },
         series: [bars("copies", colours.fourth, (line) => line.copies)],

@@ -1,5 +1,6 @@
-/** How long a commit takes to be everywhere on a planet. */
+/** How long a commit takes to reach all nodes of a world-wide cluster. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { shareText } from "../framework/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, nameOf, type Row } from "./measure.ts";
@@ -74,7 +75,7 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   };
 }
 
-/** The line of all nodes that commit short rows, unless told otherwise. */
+/** The line in which all nodes commit short rows, unless `wanted` says otherwise. */
 function find({ lines }: Summary, wanted: Partial<Omit<Cell, "seed">> = {}): Line {
   const line = lines.find((each) => {
     const { mode = "tree", loss = usual, writers = each.nodes, characters = 100 } = wanted;
@@ -91,11 +92,13 @@ function claims(summary: Summary, size: Size): Claim[] {
   const copies = tree.copies.most;
   const always: Claim[] = [
     {
-      text: `Every commit reached every node, and ${(tree.byBroadcast.median * 100).toFixed(2)} % of all deliveries came by broadcast, not by repair.`,
+      text:
+        `Every commit reached every node, and ${shareText(tree.byBroadcast.median, 2)} of the ` +
+        "deliveries came by broadcast, not by repair.",
       holds: summary.lines.every(({ delivered }) => delivered.least === 1),
     },
     {
-      text: `The tree needs ${tree.copies.median.toFixed(2)} copies a node and commit, flooding ${flood.copies.median.toFixed(1)}.`,
+      text: `The tree needs ${tree.copies.median.toFixed(2)} copies per node and commit, flooding ${flood.copies.median.toFixed(1)}.`,
       holds: copies < flood.copies.least,
     },
   ];
@@ -107,11 +110,17 @@ function claims(summary: Summary, size: Size): Claim[] {
   return [
     ...always,
     {
-      text: `At 1 % loss and 200 commits a second a commit is at its last of 800 nodes within ${ms(tree.allP50)} (median) and ${ms(tree.allP99)} (99th percentile; the goal is ${goalMs} ms), with ${tree.copies.median.toFixed(2)} copies a node and commit (the goal is ${goalCopies}).`,
+      text:
+        "At 1 % loss and 200 commits per second, a commit reaches the last of 800 nodes " +
+        `within ${ms(tree.allP50)} (median) and ${ms(tree.allP99)} (99th percentile; the goal ` +
+        `is ${goalMs} ms), with ${tree.copies.median.toFixed(2)} copies per node and commit ` +
+        `(the goal is ${goalCopies}).`,
       holds: tree.allP99.median < goalMs && copies <= goalCopies,
     },
     {
-      text: `Of all pairs of commit and node, 99 % are served within ${ms(tree.pairP99)} of simulated time: under ${goalMs} ms.`,
+      text:
+        `99 % of all deliveries (one commit to one node) take at most ${ms(tree.pairP99)} of ` +
+        `simulated time, which is under ${goalMs} ms.`,
       holds: tree.pairP99.median < goalMs,
     },
     {
@@ -119,15 +128,25 @@ function claims(summary: Summary, size: Size): Claim[] {
       holds: tree.halfP50.median < tree.mostP50.median,
     },
     {
-      text: `Of the straight way from the writer to the furthest node, ${ms(tree.boundP50)} (median) and ${ms(tree.boundP99)} (99th percentile), that is ${times(tree.allP50, tree.boundP50)} and ${times(tree.allP99, tree.boundP99)} times as long; without loss ${times(lossless.allP50, lossless.boundP50)} and ${times(lossless.allP99, lossless.boundP99)} times.`,
+      text:
+        `The direct path from the writer to the furthest node takes ${ms(tree.boundP50)} ` +
+        `(median) and ${ms(tree.boundP99)} (99th percentile); the broadcast takes ` +
+        `${times(tree.allP50, tree.boundP50)} and ${times(tree.allP99, tree.boundP99)} times ` +
+        `as long, and without loss ${times(lossless.allP50, lossless.boundP50)} and ` +
+        `${times(lossless.allP99, lossless.boundP99)} times.`,
       holds: lossless.allP99.median < 2 * lossless.boundP99.median,
     },
     {
-      text: `The same goals at 5 % loss: the last node has 99 % of the commits within ${ms(lossy.allP99)}, at ${lossy.copies.median.toFixed(2)} copies.`,
+      text:
+        "The same goals are met at 5 % loss: the last node has 99 % of the commits within " +
+        `${ms(lossy.allP99)}, with ${lossy.copies.median.toFixed(2)} copies.`,
       holds: lossy.allP99.median < goalMs && lossy.copies.most <= goalCopies,
     },
     {
-      text: `When one node makes all commits, half of them are everywhere within ${ms(one.allP50)} and 99 % within ${ms(one.allP99)}; rows too long for a datagram, which go along the tree alone, within ${ms(long.allP50)} and ${ms(long.allP99)}.`,
+      text:
+        "When one node makes all commits, half of them reach all nodes within " +
+        `${ms(one.allP50)} and 99 % within ${ms(one.allP99)}; rows too long for a datagram, ` +
+        `which travel only along the tree, take ${ms(long.allP50)} and ${ms(long.allP99)}.`,
       holds: one.allP50.median < long.allP50.median,
     },
   ];
@@ -148,7 +167,7 @@ function values(summary: Summary): Record<string, string> {
       : `${median.toFixed(digits)} (${least.toFixed(digits)}–${most.toFixed(digits)})`;
   const table = markdownTable([
     [
-      "way, loss",
+      "method, loss",
       "runs × commits",
       "50 % of nodes: p50, p99",
       "99 %: p50, p99",
@@ -179,7 +198,8 @@ export default experiment<Cell, Row, Summary>({
   name: "04-world-wide",
   title: "World-wide propagation",
   question:
-    "How long does a commit take to be at half, at 99 % and at all of 800 nodes in 40 regions of the world?",
+    "How long does a commit take to reach half, 99 % and all of 800 nodes in 40 regions of " +
+    "the world?",
   measured: [],
   cells,
   weight: ({ nodes, commits, mode }) => nodes * (commits + 100) * (mode === "flood" ? 6 : 1),

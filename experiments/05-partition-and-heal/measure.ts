@@ -5,7 +5,7 @@ import { Fleet } from "../framework/fleet.ts";
 import { rounded } from "../framework/statistics.ts";
 
 /**
- * `rows`: whole replicas, every write a row of its own. `hot`: every write to one of a hundred
+ * `rows`: full replicas, every write creates a new row. `hot`: every write to one of a hundred
  * rows. `members`: memberships alone, cut for two minutes.
  */
 export type Cell = Readonly<{
@@ -18,16 +18,18 @@ export type Cell = Readonly<{
 }>;
 
 export type Row = Readonly<{
-  /** From the heal until all nodes hold the same; of members: until all lists agree. */
+  /**
+   * From the heal until all nodes hold the same data; for `members`, until all member lists agree.
+   */
   healedMs: number;
   /** From the heal until the first message crosses between the halves. */
   contactMs: number;
   writes: number;
-  /** Of versions that a node lacks at the heal, summed over the nodes. */
+  /** The size of the versions that a node lacks at the heal, summed over the nodes. */
   differenceBytes: number;
-  /** Of broadcast and repair, from the heal until all hold the same. */
+  /** Broadcast and repair traffic from the heal until all nodes agree. */
   sentBytes: number;
-  /** Deaths of running members told after the heal, and how long after it the last. */
+  /** Running members declared down after the heal, and how long after it the last one was. */
   falseDowns: number;
   lastFalseDownMs: number;
 }>;
@@ -72,7 +74,7 @@ function healData({ kind, nodes, cutSec, perSec, seed }: Cell): Row {
   );
   const rng = createRng(seed).fork("writers");
   fleet.runUntil(warmUpMs);
-  // The last writes have the time to spread on their own side.
+  // Give the last writes time to spread on their own side.
   const untilMs = healMs - Math.min(1000, cutSec * 500);
   for (let atMs = warmUpMs; atMs < untilMs; atMs += 1000 / perSec) {
     fleet.runUntil(atMs);

@@ -33,7 +33,7 @@ export function plot({ lines }: Summary): string {
   });
   const panels: Panel[] = [
     {
-      title: "From the heal until all nodes hold the same, by the length of the cut",
+      title: "Time from healing until all nodes agree, by the length of the partition",
       x: { label: "cut, seconds", scale: "log", ticks: [1, 3, 10, 60, 300] },
       y: { label: "milliseconds", scale: "linear" },
       series: lengths.filter(({ points }) => points.length > 1),
@@ -43,12 +43,12 @@ export function plot({ lines }: Summary): string {
       x,
       y: { label: "milliseconds", scale: "linear" },
       series: [
-        bars("the first news comes across", colours.sixth, (line) => line.contactMs),
-        bars("all nodes hold the same", colours.patina, (line) => line.healedMs),
+        bars("the first version crosses over", colours.sixth, (line) => line.contactMs),
+        bars("all nodes agree", colours.patina, (line) => line.healedMs),
       ],
     },
     {
-      title: "Bytes sent, by the bytes of the versions that the nodes lack",
+      title: "Bytes sent, by the size of the missing versions",
       x,
       y: { label: "sent / lacked", scale: "linear" },
       series: [bars("sent / lacked", colours.second, (line) => line.ratio)],
@@ -56,7 +56,7 @@ export function plot({ lines }: Summary): string {
     },
   ];
   return drawFigure({
-    title: "Two halves become one again",
+    title: "Healing a partition into two halves",
     subtitle:
       "Simulated LAN of 1–5 ms, both halves written to during the cut. Medians; whiskers: 95 % interval or range of the runs.",
     columns: 1,

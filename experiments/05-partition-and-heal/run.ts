@@ -1,5 +1,6 @@
 /** How soon, and with how many bytes, two halves of a cluster become one again. */
 import { type Claim, experiment, type Size, withSeeds } from "../framework/experiment.ts";
+import { rangeText } from "../framework/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, groupBy } from "../framework/statistics.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
@@ -12,7 +13,7 @@ export interface Line extends Setting {
   readonly contactMs: Estimate;
   readonly differenceBytes: Estimate;
   readonly sentBytes: Estimate;
-  /** Sent by what was missing. */
+  /** Bytes sent, divided by bytes missing. */
   readonly ratio: Estimate;
   /** In how many runs a running member was declared down after the heal, and how late at the most. */
   readonly falseDownRuns: number;
@@ -27,7 +28,7 @@ export interface Summary {
 const longCutSec = 10;
 const base: Setting = { kind: "rows", nodes: 16, cutSec: 60, perSec: 20 };
 const members: Setting = { kind: "members", nodes: 100, cutSec: 120, perSec: 0 };
-/** As long as suspicions last: amid the verdicts. */
+/** Cuts about as long as a suspicion, which heal while members are being declared down. */
 const shortCuts: readonly Setting[] = [7, 8, 9, 10, 11, 12].map((cutSec) => ({
   ...members,
   cutSec,
@@ -119,18 +120,28 @@ function claims({ lines }: Summary, size: Size): Claim[] {
     healed(data.filter(({ cutSec }) => cutSec < longCutSec)),
     healed(data.filter(({ cutSec }) => cutSec >= longCutSec)),
     {
-      text: `Where every write is a row of its own and the cut lasts ${longCutSec} s or more, between ${least.toFixed(2)} and ${most.toFixed(2)} times the bytes that the nodes lack are sent.`,
+      text:
+        `When every write creates a new row and the cut lasts ${longCutSec} s or more, the ` +
+        `nodes send ${rangeText(least, most, 2)} times the bytes that they lack.`,
       holds: most < 2,
     },
     {
-      text: `Where a hundred rows are written again and again, the overwritten versions do not travel: ${Math.max(...hot.map(({ ratio }) => ratio.most)).toFixed(2)} times the bytes of all versions missed at the most.`,
+      text:
+        "When the same hundred rows are written repeatedly, overwritten versions are not " +
+        "sent: the nodes send at most " +
+        `${Math.max(...hot.map(({ ratio }) => ratio.most)).toFixed(2)} times the bytes of all ` +
+        "missed versions.",
       holds: hot.every(({ ratio }) => ratio.most < 1),
     },
     {
       text:
         early === 0
-          ? `No running member is declared down while lists heal, after cuts of ${Math.min(...cuts)} to ${Math.max(...cuts)} s.`
-          : `While lists heal after cuts of ${Math.min(...cuts)} to ${Math.max(...cuts)} s, running members are declared down in ${early} of ${sum(({ healedMs }) => healedMs.n)} runs, and only in the first ${Math.ceil(latest)} ms, before an answer could come across.`,
+          ? "No running member is declared down while member lists converge after cuts of " +
+            `${Math.min(...cuts)} to ${Math.max(...cuts)} s.`
+          : `While member lists converge after cuts of ${Math.min(...cuts)} to ` +
+            `${Math.max(...cuts)} s, running members are declared down in ${early} of ` +
+            `${sum(({ healedMs }) => healedMs.n)} runs, and only in the first ` +
+            `${Math.ceil(latest)} ms, before an answer could arrive.`,
       holds: latest < 50,
     },
   ];
@@ -142,7 +153,10 @@ function claims({ lines }: Summary, size: Size): Claim[] {
       .map(({ nodes, healedMs }): Claim => {
         const goal = goals[nodes] as number;
         return {
-          text: `With ${nodes.toLocaleString("en")} members cut in halves for 120 s, all lists agree ${(healedMs.median / 1000).toFixed(1)} s after the heal (the goal is ${goal} s).`,
+          text:
+            `With ${nodes.toLocaleString("en")} members split into halves for 120 s, all ` +
+            `member lists agree ${(healedMs.median / 1000).toFixed(1)} s after the heal (the ` +
+            `goal is ${goal} s).`,
           holds: healedMs.median / 1000 <= goal,
         };
       }),
@@ -187,7 +201,8 @@ export default experiment<Cell, Row, Summary>({
   name: "05-partition-and-heal",
   title: "Partition and heal",
   question:
-    "How soon does a cluster that was cut in two hold the same data again, and for how many bytes?",
+    "How soon after a partition heals do all nodes hold the same data again, and how many " +
+    "bytes does that take?",
   measured: [],
   cells,
   weight: ({ kind, nodes, cutSec, perSec }) =>

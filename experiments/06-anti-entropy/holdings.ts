@@ -1,4 +1,4 @@
-/** Two nodes' books that differ in a known way. */
+/** Builds the version bookkeeping of two nodes that differ in a known way. */
 import { type ActorId, actorId } from "../../core/base/ids.ts";
 import { Ledger } from "../../core/sync/ledger.ts";
 import { createRng, randomHexId } from "../../sim/rng.ts";

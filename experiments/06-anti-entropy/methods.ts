@@ -1,4 +1,7 @@
-/** Three ways for one node to learn what it lacks of what another holds: bytes and round trips. */
+/**
+ * Three ways for a node to find out which of another node's versions it lacks, with their bytes and
+ * round trips.
+ */
 import { address } from "../../core/base/ids.ts";
 import type { Effect } from "../../core/node/event.ts";
 import { IdSource, machines } from "../../core/node/ids.ts";
@@ -24,14 +27,17 @@ function tellBytes(from: Ledger, buckets: Int32Array): number {
   return bytes;
 }
 
-/** The whole of one's books, as ranges of versions an actor: what Corrosion's nodes send at each sync. */
+/** The full bookkeeping, as version ranges per actor: what Corrosion's nodes send at each sync. */
 export function versionRanges({ there }: Books): Cost {
-  // Hashes that equal none: all actors are told.
+  // Hashes that match nothing, so that all actors are sent.
   const unlike = there.bucketHashes(bucketBits).map((lane) => ~lane);
   return { bytes: tellBytes(there, unlike), roundTrips: 1 };
 }
 
-/** Patina's: one digest, and when it differs a hash a bucket of actors, and the ranges in those that differ. */
+/**
+ * Patina's method: one digest; if it differs, one hash per bucket of actors; then the ranges of the
+ * buckets that differ.
+ */
 export function digests({ here, there }: Books): Cost {
   const digest = { quarantined: false, reply: false, news: false };
   const hashes = { holdings: { ...there.hash }, state: nothing, schema: nothing };
@@ -43,9 +49,9 @@ export function digests({ here, there }: Books): Cost {
   return { bytes: first + ask + tellBytes(there, buckets), roundTrips: 1.5 };
 }
 
-/** A range is halved into so many. */
+/** A range is split into this many parts. */
 const branches = 16;
-/** Ranges of at most so many versions are listed one by one. */
+/** Ranges of at most this many versions are listed one by one. */
 const listed = 2 * branches;
 const fingerprintBytes = 16;
 /** A bound: actor prefix and version, as short as it may be. */

@@ -4,7 +4,7 @@ import { colours } from "../framework/palette.ts";
 import type { Line, Method, Summary } from "./run.ts";
 
 const looks: Readonly<Record<Method, Pick<Series, "name" | "colour" | "shape">>> = {
-  ranges: { name: "whole version ranges", colour: colours.second, shape: "square" },
+  ranges: { name: "full version ranges", colour: colours.second, shape: "square" },
   digests: { name: "digests, then ranges (Patina)", colour: colours.patina, shape: "circle" },
   reconciliation: { name: "range-based reconciliation", colour: colours.third, shape: "triangle" },
 };
@@ -21,7 +21,7 @@ export function plot({ lines }: Summary): string {
     }),
   );
   return drawFigure({
-    title: "Learning what is missing, of a million versions",
+    title: "Finding the missing versions among a million",
     subtitle:
       "Bytes both ways until a node knows which versions it lacks; 0 differences at the left edge. Medians with 95 % intervals; rings are outliers.",
     columns: actorCounts.length,

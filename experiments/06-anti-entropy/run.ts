@@ -93,14 +93,17 @@ function claims({ lines }: Summary, size: Size): Claim[] {
   const atMost = equal.find(({ actors }) => actors === most) as Line;
   const always: Claim[] = [
     {
-      text: `Two nodes in agreement find that out with ${atMost.bytes.digests.median} bytes, however many actors there are; whole version ranges take ${readable(atMost.bytes.ranges.median)} with ${most.toLocaleString("en")} actors.`,
+      text:
+        `Two nodes in agreement confirm it with ${atMost.bytes.digests.median} bytes, however ` +
+        "many actors there are; full version ranges take " +
+        `${readable(atMost.bytes.ranges.median)} bytes with ${most.toLocaleString("en")} actors.`,
       holds: equal.every(
         ({ bytes }) =>
           bytes.digests.median === atMost.bytes.digests.median && bytes.digests.median < 64,
       ),
     },
     {
-      text: "Where they differ, digests never take more than the whole ranges and one hash a bucket.",
+      text: "When they differ, digests never cost more than the full ranges plus one hash per bucket.",
       holds: lines.every(({ bytes }) => bytes.digests.most <= bytes.ranges.most + 700),
     },
   ];
@@ -116,11 +119,19 @@ function claims({ lines }: Summary, size: Size): Claim[] {
   return [
     ...always,
     {
-      text: `After a cut (100,000 versions of 1,000 actors at their ends), digests and ranges take ${readable(cut.bytes.digests.median)} bytes, range-based reconciliation ${readable(cut.bytes.reconciliation.median)}: ranges name a run of versions by its ends.`,
+      text:
+        "After a cut (the newest 100,000 versions of 1,000 actors are missing), digests and " +
+        `ranges take ${readable(cut.bytes.digests.median)} bytes, range-based reconciliation ` +
+        `${readable(cut.bytes.reconciliation.median)}: a range describes consecutive versions ` +
+        "with two numbers.",
       holds: cut.bytes.digests.median < cut.bytes.reconciliation.median / 10,
     },
     {
-      text: `For ten single versions among 10,000 actors, range-based reconciliation takes ${readable(few.bytes.reconciliation.median)} bytes in ${few.trips.reconciliation} round trips, digests ${readable(few.bytes.digests.median)} in ${few.trips.digests}, whole ranges ${readable(few.bytes.ranges.median)}.`,
+      text:
+        "For ten single versions among 10,000 actors, range-based reconciliation takes " +
+        `${readable(few.bytes.reconciliation.median)} bytes in ${few.trips.reconciliation} ` +
+        `round trips, digests ${readable(few.bytes.digests.median)} in ${few.trips.digests}, ` +
+        `full ranges ${readable(few.bytes.ranges.median)}.`,
       holds: few.bytes.digests.median < few.bytes.ranges.median,
     },
     {
@@ -135,7 +146,7 @@ function values({ lines }: Summary): Record<string, string> {
     [
       "pattern, actors",
       "differences",
-      "whole ranges, bytes",
+      "full ranges, bytes",
       "digests, bytes",
       "reconciliation, bytes",
       "round trips",

@@ -12,24 +12,27 @@ export type HistoryOptions = Readonly<{
   seed: string;
   nodes: number;
   rows: number;
-  /** On the way from node to node, on average. */
+  /** The mean delay between nodes. */
   delayMs: number;
   /** Wall clocks are off by up to this much, either way. */
   skewMs: number;
 }>;
 
 export interface Verdicts {
-  /** Rows on which transactions collided that did not know of each other. */
+  /** Rows with concurrent transactions. */
   readonly contested: number;
-  /** Of those: rows that show another than the last of the colliding transactions. */
+  /** Of those: rows that show a transaction other than the latest of the concurrent ones. */
   readonly notLatest: number;
   /** Of those: rows that show one column of one transaction and one of another. */
   readonly mixed: number;
-  /** Of those: rows that show a node's transaction although another's, later, collided with several of its own. */
+  /**
+   * Of those: rows that show a node's transaction although a later one of another node was
+   * concurrent with several of its own.
+   */
   readonly busyWon: number;
-  /** Rows that show a transaction which one that had seen it has overwritten. */
+  /** Rows that show a transaction that was overwritten by a causally later one. */
   readonly undone: number;
-  /** Rows whose last writer is not the same to all nodes. */
+  /** Rows whose last writer differs between nodes. */
   readonly disputed: number;
 }
 
@@ -50,7 +53,7 @@ interface Replica {
   readonly applied: Set<Transaction>[];
 }
 
-/** A row is written to by up to so many transactions within this time. */
+/** A row is written to by up to this many transactions within this time. */
 const burst = { most: 5, withinMs: 1000 };
 /** Between the bursts of different rows. */
 const everyMs = 50;
@@ -130,7 +133,7 @@ function commit(
 ): Transaction {
   const held = replica.cells[row] ?? null;
   const stamp = replica.clock.tick(atMs + replica.offMs, held?.[0].origin.hlc ?? null);
-  if (stamp === null) throw new RangeError("a clock has stamps left");
+  if (stamp === null) throw new RangeError("the clock must have stamps left");
   const origin = new Origin(replica.actor, stamp, 0);
   const cell = (i: 0 | 1): CellState => ({
     value: values[i],

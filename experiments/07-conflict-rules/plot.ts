@@ -6,9 +6,10 @@ import { delays, type Line, linesOf, skews, type Summary } from "./lines.ts";
 
 export function plot(summary: Summary): string {
   return drawFigure({
-    title: "Transactions that collide: which one a row shows in the end",
+    title: "Conflicting transactions: which one a row shows in the end",
     subtitle:
-      "Five nodes, bursts of 2 to 5 transactions a row. Medians with 95 % intervals over seeds; rings are outliers.",
+      "Five nodes, bursts of 2 to 5 transactions per row. Medians with 95 % intervals over " +
+      "seeds; rings are outliers.",
     columns: 2,
     panels: [panel(summary, "delayMs"), panel(summary, "skewMs")],
   });
@@ -26,7 +27,7 @@ function panel(summary: Summary, by: "delayMs" | "skewMs"): Panel {
     ...look,
     points: linesOf(summary, rule, by).map((line): Point => {
       const { median, low, high, outliers } = of(line);
-      // A logarithmic axis has no 0: it stands at 1.
+      // A logarithmic axis has no 0, so it is drawn at 1.
       return {
         x: Math.max(1, line[by]),
         y: median * 100,
@@ -38,11 +39,9 @@ function panel(summary: Summary, by: "delayMs" | "skewMs"): Panel {
   });
   const delay = by === "delayMs";
   return {
-    title: delay
-      ? "By the delay between nodes (clocks 10 ms off)"
-      : "By how far clocks are off (delay 80 ms)",
+    title: delay ? "By the delay between nodes (clocks 10 ms off)" : "By clock skew (delay 80 ms)",
     x: {
-      label: delay ? "mean delay, ms" : "wall clocks off by up to, ms (0 at the left edge)",
+      label: delay ? "mean delay, ms" : "maximum clock skew, ms (0 at the left edge)",
       scale: "log",
       ticks: delay ? delays : skews.map((skew) => Math.max(1, skew)),
       format: (value) => (value === 1 ? "0" : String(value)),

@@ -11,7 +11,7 @@ export interface CellState {
 
 export interface Rule {
   readonly name: "stamp" | "counter";
-  /** Does what comes in replace what is held? */
+  /** Whether the incoming value replaces the one held. */
   wins(incoming: CellState, held: CellState): boolean;
 }
 

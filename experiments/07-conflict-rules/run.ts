@@ -71,15 +71,23 @@ function claims(summary: Summary, size: Size): Claim[] {
   const worst = bySkew.at(-1) as Line;
   const always: Claim[] = [
     {
-      text: `Neither rule ever shows a transaction that another one had seen and overwritten: ${sum(stamps)} and ${sum(counters)} rows, with clocks up to ${Math.max(...skews) / 1000} s off.`,
+      text:
+        "Neither rule ever shows a transaction that another one had seen and overwritten " +
+        `(${sum(stamps)} rows under stamp order, ${sum(counters)} under counters), with ` +
+        `clocks up to ${Math.max(...skews) / 1000} s off.`,
       holds: sum(lines) === 0,
     },
     {
-      text: `Of transactions that write the same columns of the same rows, stamp order never mixes two; per-cell counters do on ${percent(counter.mixed)} of the rows on which transactions collide.`,
+      text:
+        "When transactions write the same columns of the same rows, stamp order never mixes " +
+        `two of them; per-cell counters do on ${percent(counter.mixed)} of the rows on which ` +
+        "transactions collide.",
       holds: stamps.every(({ mixed }) => mixed.most === 0) && counter.mixed.median > 0.05,
     },
     {
-      text: `All nodes name the same last writer under stamp order; under counters they disagree on ${percent(counter.disputed)} of all rows, where equal values met.`,
+      text:
+        "All nodes name the same last writer under stamp order; under counters they disagree " +
+        `on ${percent(counter.disputed)} of all rows, where equal values were written.`,
       holds: stamps.every(({ disputed }) => disputed.most === 0) && counter.disputed.most > 0,
     },
   ];
@@ -87,11 +95,17 @@ function claims(summary: Summary, size: Size): Claim[] {
   return [
     ...always,
     {
-      text: `With clocks within 10 ms of the truth, stamp order shows another than the latest of the colliding transactions on ${percent(stamp.notLatest)} of the rows, counters on ${percent(counter.notLatest)} (and a mixture on ${percent(counter.mixed)} more).`,
+      text:
+        "With clocks within 10 ms of real time, stamp order picks a transaction other than " +
+        `the latest on ${percent(stamp.notLatest)} of the rows, counters on ` +
+        `${percent(counter.notLatest)} (and a mixture on ${percent(counter.mixed)} more).`,
       holds: stamp.notLatest.high < counter.notLatest.low,
     },
     {
-      text: `Its price is trust in clocks: at 5 s off it shows another than the latest on ${percent(worst.notLatest)}, as a rule that knows nothing of time would; counters do not depend on clocks.`,
+      text:
+        "Stamp order depends on the clocks: with 5 s of skew it picks a transaction other " +
+        `than the latest on ${percent(worst.notLatest)} of the rows, no better than a rule ` +
+        "that ignores time. Counters do not depend on clocks.",
       holds: worst.notLatest.median > stamp.notLatest.median,
     },
   ];
@@ -131,7 +145,8 @@ export default experiment<Cell, Row, Summary>({
   name: "07-conflict-rules",
   title: "Conflict rules",
   question:
-    "When transactions collide, which one survives, whole or in part, under stamp order and under per-cell counters?",
+    "When transactions collide, which one survives, entirely or in part, under stamp order " +
+    "and under per-cell counters?",
   measured: [],
   cells,
   runCell,

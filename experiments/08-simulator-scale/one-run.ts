@@ -1,6 +1,6 @@
 /**
- * The simulated runs of one cell in a process of their own, so that their memory is their own: reads
- * what to run from its argument, prints what was measured as JSON.
+ * The simulated runs of one cell in a process of their own, so that their memory can be measured
+ * separately: reads what to run from its argument, prints what was measured as JSON.
  */
 import { collectYoungGeneration } from "../../runtime/cli/sim/sim-engine.ts";
 import { createRun } from "../../sim/run.ts";

@@ -38,7 +38,7 @@ export function plot({ lines }: Summary): string {
   });
   const panels: Panel[] = [
     {
-      title: "Speed of membership, all known to all",
+      title: "Speed with membership only, full member lists",
       x,
       y: { label: "times real time, on one core", scale: "log" },
       series: [series("speed", colours.patina, (line) => line.speed)],
@@ -47,21 +47,22 @@ export function plot({ lines }: Summary): string {
     {
       title: "Memory of the process",
       x,
-      y: { label: "GB at its peak", scale: "linear" },
+      y: { label: "peak GB", scale: "linear" },
       series: [series("memory", colours.second, (line) => line.peakMb, 1 / 1000)],
       limits: [{ axis: "y", at: 8, label: "goal at 10,000" }],
     },
     {
-      title: "Messages a second, with data",
+      title: "Messages per second, with data",
       x: { label: "", scale: "band", categories: [...new Set(data.map(nameOf))] },
-      y: { label: "thousands a second of processor time", scale: "linear" },
+      y: { label: "thousands per second of CPU time", scale: "linear" },
       series: [bars("no checks", colours.third, false), bars("all checks", colours.fifth, true)],
     },
   ];
   return drawFigure({
     title: "How fast and how large the simulator runs",
     subtitle:
-      "Each run in a process of its own; processor time, so that a busy machine counts little. Whiskers: least and most.",
+      "Each run in its own process; CPU time, so that other load matters little. Whiskers: " +
+      "minimum and maximum.",
     columns: 2,
     panels,
   });

@@ -36,7 +36,7 @@ export interface Line extends Omit<Cell, "seed"> {
   readonly messages: Estimate;
   /** Messages a second of processor time. */
   readonly rate: Estimate;
-  /** Virtual by processor time. */
+  /** Virtual time divided by CPU time. */
   readonly speed: Estimate;
   readonly peakMb: Estimate;
   readonly youngMiB: number;
@@ -86,7 +86,7 @@ function runCell(cell: Cell): Row {
   });
   if (child.status !== 0) {
     const how = child.error?.message ?? child.signal ?? `exit code ${child.status}`;
-    throw new Error(`the run of ${cell.nodes} nodes ended: ${how}`);
+    throw new Error(`the run of ${cell.nodes} nodes failed: ${how}`);
   }
   const measured = JSON.parse(child.stdout) as Omit<Row, "youngMiB">;
   return { ...measured, youngMiB: simYoungMiB(cell.nodes) };
@@ -140,7 +140,9 @@ function claims({ lines }: Summary, size: Size): Claim[] {
       holds: most.messages.least > 0,
     },
     {
-      text: `50 nodes with data under random faults handle ${readable(nemesis.rate.median)} messages a second of processor time, each encoded and decoded (the goal: ${readable(goals.rate)}).`,
+      text:
+        `50 nodes with data under random faults handle ${readable(nemesis.rate.median)} ` +
+        `messages per second of CPU time, each encoded and decoded (the goal: ${readable(goals.rate)}).`,
       holds: nemesis.rate.median >= goals.rate,
     },
   ];
@@ -179,7 +181,8 @@ function values({ lines }: Summary): Record<string, string> {
 export default experiment<Cell, Row, Summary>({
   name: "08-simulator-scale",
   title: "Scale of the simulator",
-  question: "How many messages a second does the simulator handle, and how large can a cluster be?",
+  question:
+    "How many messages per second does the simulator handle, and how large can a cluster be?",
   measured: ["cpuSeconds", "peakMb", "youngMiB"],
   cells,
   weight: ({ kind, nodes, virtualSec }) =>

@@ -14,7 +14,7 @@ export function plot({ lines }: Summary): string {
     panelOf(
       lines,
       "crash",
-      "A node is killed: until all others have it as down",
+      "A node is killed: until all others declare it down",
       { label: "seconds", scale: "linear" },
       1000,
     ),
@@ -30,7 +30,8 @@ export function plot({ lines }: Summary): string {
   return drawFigure({
     title: "The same scenario simulated and with real processes",
     subtitle:
-      "Nodes on loopback. Above: the share of observations that took at most so long. Below: medians with 95 % intervals.",
+      "Nodes on loopback. Above: the share of observations that took at most this long. " +
+      "Below: medians with 95 % intervals.",
     columns: 2,
     panels: panels.filter(({ series }) => series.length > 0),
   });

@@ -18,7 +18,9 @@ interface Member {
   readonly state: string;
 }
 
-/** Starts a cluster in a folder of its own, hands it to `work`, and takes it away whatever happens. */
+/**
+ * Starts a cluster in a folder of its own, hands it to `work`, and always removes it afterwards.
+ */
 async function withCluster<Result>(
   nodes: number,
   work: (cluster: Cluster) => Promise<Result>,
@@ -97,7 +99,7 @@ class Cluster {
   }
 }
 
-/** One time for each kill: until the last of the others has the node as down. */
+/** One time for each kill: until the last of the others declares the node down. */
 export async function realCrashes(nodes: number, kills: number): Promise<number[]> {
   return await withCluster(nodes, async (cluster) => {
     const times: number[] = [];
@@ -113,14 +115,14 @@ export async function realCrashes(nodes: number, kills: number): Promise<number[
       };
       times.push(Math.max(...(await Promise.all(others.map(down)))));
       await cluster.restart(at);
-      // Another moment of the others' periods.
+      // Vary the moment within the others' protocol periods.
       await pause(500 + ((kill * 379) % 1000));
     }
     return times;
   });
 }
 
-/** From the answer's own commit until every other node has said that it applied it. */
+/** From the commit until every other node has confirmed that it applied it. */
 export async function realSpread(nodes: number, commits: number): Promise<number[]> {
   return await withCluster(nodes, async (cluster) => {
     const times: number[] = [];
@@ -186,7 +188,7 @@ async function membersOf(node: NodeProcess): Promise<readonly Member[]> {
 }
 
 function stateOf(members: readonly Member[], name: string): string {
-  // One that is not listed has been forgotten: gone all the more.
+  // A member that is not listed has been forgotten, which also counts as down.
   return members.find((member) => member.name === name)?.state ?? "down";
 }
 

@@ -1,6 +1,7 @@
 /** The same scenario in the simulator and with real processes: the distributions laid over each other. */
 import { NodeStartError } from "../../runtime/cluster/node-process.ts";
 import { type Claim, experiment, type Size } from "../framework/experiment.ts";
+import { rangeText } from "../framework/figure-text.ts";
 import { markdownTable } from "../framework/page.ts";
 import { type Estimate, estimate, rounded } from "../framework/statistics.ts";
 import { plot } from "./plot.ts";
@@ -10,8 +11,8 @@ import { simulatedCrashes, simulatedCuts, simulatedSpread } from "./simulated.ts
 /** `quic`: the simulator with `network.connections` set so. */
 export type World = "simulated" | "quic" | "real";
 /**
- * `crash`: a node is killed, until all others have it as down. `spread`: a commit, until all have it. `cut`: from the
- * end of a cut until a row that was written during it is on the other side.
+ * `crash`: a node is killed, until all others declare it down. `spread`: a commit, until all have
+ * it. `cut`: from the end of a cut until a row that was written during it is on the other side.
  */
 export type What = "crash" | "spread" | "cut";
 
@@ -80,7 +81,8 @@ async function runCell(cell: Cell): Promise<Row> {
   try {
     values = await measure(cell);
   } catch (error) {
-    // No QUIC library for this platform, no ports: then reality is left out, and the page says why.
+    // Without a QUIC library for this platform, or without ports, the real runs are skipped and the
+    // page says why.
     if (!(error instanceof NodeStartError)) throw error;
     return { values: "", skipped: error.message };
   }
@@ -136,11 +138,16 @@ function claims(summary: Summary, size: Size): Claim[] {
   const apart = distance(find("simulated"), find("real"));
   return [
     {
-      text: `All others have a killed node as down after ${(simCrash / 1000).toFixed(2)} s in the simulator and ${(realCrash / 1000).toFixed(2)} s in reality (medians over kills): within 10 %.`,
+      text:
+        `All others declare a killed node down after ${(simCrash / 1000).toFixed(2)} s in the ` +
+        `simulator and ${(realCrash / 1000).toFixed(2)} s in reality (medians over kills): ` +
+        "within 10 %.",
       holds: Math.abs(realCrash / simCrash - 1) < 0.1,
     },
     {
-      text: `The two distributions of that time are at most ${(apart * 100).toFixed(0)} % of the observations apart at any point.`,
+      text:
+        `The two distributions of that time differ by at most ${(apart * 100).toFixed(0)} % ` +
+        "of the observations at any point (the Kolmogorov–Smirnov distance).",
       holds: apart < 0.35,
     },
     spread,
@@ -162,15 +169,20 @@ function cutClaims(summary: Summary): Claim[] {
   const ratios = (world: World) =>
     range((cutSec) => real(cutSec) / expectedMs(summary, world, cutSec));
   const text = ([least, most]: readonly [number, number], digits = 1): string =>
-    `${least.toFixed(digits)} to ${most.toFixed(digits)}`;
+    rangeText(least, most, digits);
   const quic = ratios("quic");
   return [
     {
-      text: `After cuts of 1 to 15 s a row is on the other side within ${text(range(real), 0)} ms in reality (medians); without a cut this machine needed ${real(0).toFixed(0)} ms.`,
+      text:
+        `After cuts of 1 to 15 s a row reaches the other side within ${text(range(real), 0)} ` +
+        `ms in reality (medians); without a cut this machine needed ${real(0).toFixed(0)} ms.`,
       holds: range(real)[1] < 3000,
     },
     {
-      text: `With that time of the machine added to the simulator's, real cuts take ${text(quic)} times as long to heal as with \`"connections": "quic"\`: within a factor of 2. With the default it is ${text(ratios("simulated"))} times.`,
+      text:
+        `With that overhead added to the simulated times, real cuts take ${text(quic)} times ` +
+        'as long to heal as with `"connections": "quic"`: within a factor of 2. With the ' +
+        `default it is ${text(ratios("simulated"))} times.`,
       holds: quic[0] > 0.5 && quic[1] < 2,
     },
   ];

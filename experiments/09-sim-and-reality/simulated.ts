@@ -8,7 +8,10 @@ import { halvesOf, quietMs, writeAfterMs } from "./cut.ts";
 /** Loopback: a tenth of a millisecond or so, with the work of two processes. */
 const latencyMs = { min: 0.05, max: 0.2 };
 
-/** A member is killed, again and again: from the kill until the last of the others has it as down, in ms. */
+/**
+ * A member is killed, again and again: from the kill until the last of the others declares it down,
+ * in ms.
+ */
 export function simulatedCrashes(nodes: number, kills: number, seed: string): number[] {
   const times: number[] = [];
   for (let kill = 0; kill < kills; kill++) {

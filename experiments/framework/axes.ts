@@ -62,7 +62,7 @@ function scaleOf(
   const ticks = axis.ticks ?? (log ? logTicks(least, most) : scale.ticks(5));
   const format = axis.format ?? readable;
   return {
-    // What has no place on a logarithmic axis lies on its edge.
+    // A value that cannot be placed on a logarithmic axis is drawn at its edge.
     at: (value) => scale(log && Number(value) <= 0 ? least : Number(value)),
     band: 0,
     ticks: ticks

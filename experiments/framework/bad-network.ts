@@ -1,9 +1,12 @@
-/** A network between nodes that can be made bad: by proxies everywhere, by namespaces of the kernel where it lets us. */
+/**
+ * A network with injectable faults: by proxies on any system, or by kernel namespaces where
+ * permitted.
+ */
 import type { NodePlace } from "../../runtime/cluster/cluster-files.ts";
 
-/** How bad it is between two nodes. */
+/** The loss and delay between two nodes. */
 export interface Weather {
-  /** Of packets, 0 to 1. */
+  /** The fraction of packets lost, 0 to 1. */
   readonly loss: number;
   /** Added to each packet, uniformly between the two, so that packets overtake one another. */
   readonly delayMs: readonly [least: number, most: number];
@@ -12,20 +15,20 @@ export interface Weather {
 export const fair: Weather = { loss: 0, delayMs: [0, 0] };
 
 export interface BadNetwork {
-  /** For people. */
+  /** A display name. */
   readonly name: string;
   /** Whether `weather` does anything here. */
   readonly hasWeather: boolean;
   place(node: number): NodePlace;
-  /** Words before the command line of a node; none where it needs none. */
+  /** A wrapper command for starting a node; empty if none is needed. */
   under(node: number): readonly string[];
-  /** Told where the nodes listen, once that is known. */
+  /** Called with the nodes' listen addresses, once they are known. */
   connect(gossip: readonly string[]): void;
-  /** Nodes of different groups hear nothing of each other from now on. All nodes are in one of them. */
+  /** Partitions the network into these groups. Every node must be in one of them. */
   cut(groups: readonly (readonly number[])[]): void;
-  /** The weather between all nodes. */
+  /** Sets the loss and delay between all nodes. */
   weather(weather: Weather): void;
-  /** No cut, fair weather. */
+  /** Removes all partitions, loss and delay. */
   heal(): void;
   close(): Promise<void>;
 }

@@ -9,7 +9,7 @@ const width = 980;
 const margin = 28;
 const gap = 26;
 const plainHeight = 330;
-/** Long names of bands stand aslant, and need more room. */
+/** Long category names are slanted, and need more room. */
 const slantedHeight = 356;
 /** Room in a panel for its title and axes. */
 const inner = { left: 52, right: 14, top: 50, bottom: 78 };
@@ -50,7 +50,9 @@ export function drawFigure(figure: Figure): string {
 /** A panel is as wide as a column of a paper, at which its text has 8 points. */
 const paperPanel = { width: 340, height: 290 };
 
-/** Without a heading, which a paper has in its caption. The lines of the subtitle stand below. */
+/**
+ * Without a heading, which a paper has in its caption. The lines of the subtitle are placed below.
+ */
 export function drawForPaper(figure: Figure): string {
   const { panels, columns } = figure;
   const whole = columns * paperPanel.width;

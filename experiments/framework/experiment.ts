@@ -29,24 +29,28 @@ export interface Experiment<
   readonly question: string;
   /** Columns of a row that clocks and machines decide, not the seed. With any, cells run one after another unless told otherwise. */
   readonly measured: readonly string[];
-  /** In the order in which results list them; long ones first keeps all threads busy to the end. */
+  /**
+   * In the order in which results list them. Putting long ones first keeps all threads busy to the
+   * end.
+   */
   cells(size: Size, seed: string): readonly Cell[];
-  /** How long a cell takes beside the others, for the time left; 1 when left out. */
+  /** A cell's duration relative to the others, for estimating the time left; 1 by default. */
   weight?(cell: Cell): number;
-  /** May wait for processes of its own; what it computes itself it computes in one go. */
+  /** May await child processes; its own computation runs synchronously. */
   runCell(cell: Cell): Row | Promise<Row>;
   summarise(rows: readonly (Cell & Row)[]): Summary;
   /** What can be judged at this size. */
   claims(summary: Summary, size: Size): readonly Claim[];
   /** One SVG document. */
   plot(summary: Summary): string;
-  /** What fills the gaps of the page's template, by name. */
+  /** The values for the placeholders of the page's template, by name. */
   values(summary: Summary): Readonly<Record<string, string>>;
 }
 
 /**
- * An experiment as those see it who handle all of them alike. Cells come out of `cells` and go
- * into `runCell`, summaries out of `summarise` into the rest, and nowhere else.
+ * Erases an experiment's type parameters, for code that handles all experiments alike. This is safe
+ * because cells only pass from `cells` to `runCell`, and summaries from `summarise` to the other
+ * methods.
  */
 export function experiment<Cell extends Flat, Row extends Flat, Summary extends object>(
   definition: Experiment<Cell, Row, Summary>,
@@ -59,7 +63,7 @@ export function seedOf(seed: string, n: number): string {
   return `${seed}/${n}`;
 }
 
-/** Each of `parameters` with each of so many seeds. */
+/** Every combination of `parameters` with the given number of seeds. */
 export function withSeeds<Parameters extends Flat>(
   parameters: readonly Parameters[],
   seed: string,

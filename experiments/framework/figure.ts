@@ -23,7 +23,7 @@ export interface Axis {
   /** `band`: one place for each of `categories`. */
   readonly scale: "linear" | "log" | "band";
   readonly categories?: readonly string[];
-  /** Where the numbers stand; chosen when left out. */
+  /** Tick positions; chosen automatically by default. */
   readonly ticks?: readonly number[];
   /** The least and the greatest value; from the data when left out. */
   readonly domain?: readonly [number, number];
@@ -59,6 +59,8 @@ export interface Limit {
   readonly axis: "x" | "y";
   readonly at: number;
   readonly label: string;
-  /** At which end of a line across the label stands: where there are no marks. At the right one when left out. */
+  /**
+   * The end of the line at which the label is placed; choose one without marks. Right by default.
+   */
   readonly labelAt?: "left" | "right";
 }

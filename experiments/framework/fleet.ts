@@ -1,6 +1,6 @@
 /**
- * A simulated cluster of whole replicas that is written to by an experiment, and what became of
- * each write: when which node had applied it, and by which way.
+ * A simulated cluster of full replicas that an experiment writes to. Records when each node applied
+ * each write, and by which route.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
@@ -19,9 +19,9 @@ export interface Write {
   readonly appliedUs: number[];
   /** How many of those by broadcast. */
   byGossip: number;
-  /** Of its changes, as they travel. */
+  /** The size of its changes on the wire. */
   readonly bytes: number;
-  /** Of the broadcast to each node that got it so, the longest way: last delivery hop. */
+  /** The most hops that the broadcast took to reach a node. */
   lastHop: number;
 }
 
@@ -65,7 +65,10 @@ export class Fleet {
     this.run.step(ms * 1000);
   }
 
-  /** One row of 100 characters, under a key of its own, unless told otherwise. False when the node takes no write now. */
+  /**
+   * Writes one row, by default of 100 characters under a new key. Returns false if the node does
+   * not accept writes now.
+   */
   write(node: number, key?: string, characters = 100): boolean {
     const count = this.#count++;
     const row = { k: key ?? `k${count}`, v: `${count}`.padEnd(characters, "x") };
@@ -100,7 +103,10 @@ export class Fleet {
     }
   }
 
-  /** The hop at which the push came that a node applies next: nothing lies between in the simulator. */
+  /**
+   * Records the hop count of a push. In the simulator, the node's next apply is always of that
+   * push.
+   */
   #received({ to, kind, bytes }: Packet): void {
     if (kind === "push") this.#hops[to] = peekPush(bytes)?.hops ?? 0;
   }
@@ -119,7 +125,10 @@ export class Fleet {
   }
 }
 
-/** From the commit until `count` nodes beside the writer had it, in ms; null if it never came to so many. */
+/**
+ * From the commit until `count` nodes other than the writer had it, in ms; null if it never reached
+ * that many.
+ */
 export function reachedMs(write: Write, count: number): number | null {
   const us = write.appliedUs[count - 1];
   return us === undefined ? null : (us - write.committedUs) / 1000;

@@ -1,4 +1,4 @@
-/** Where results live: one folder an experiment, and the pages that gather them. */
+/** Where results live: one folder per experiment, and the pages that gather them. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,20 +7,26 @@ import { gatheredPage, reportPage } from "./gathered.ts";
 import { pageOf } from "./page.ts";
 import { csvText, type Results, resultsText } from "./results.ts";
 
-/** The package as it is installed has the templates of pages beside what was built, and none of the results. */
+/** The installed package has the page templates next to the build output, but no results. */
 const isInstalled = import.meta.url.endsWith(".js");
 const templates = fileURLToPath(
   new URL(isInstalled ? "../../../experiments" : "..", import.meta.url),
 );
 
-/** The folder of this repository that holds the published results; of an installation, one where the command is given. */
+/**
+ * The folder of this repository that holds the published results; in an installed package, a folder
+ * in the working directory.
+ */
 export const publishedFolder = isInstalled ? resolve("patina-experiments") : templates;
 
 function templateOf(name: string): string {
   return readFileSync(join(templates, name, "template.md"), "utf8");
 }
 
-/** Null when the experiment has none in `folder`. @throws Error naming a file that is none. */
+/**
+ * Null when the experiment has none in `folder`. @throws Error naming a file that does not hold
+ * results.
+ */
 export function readResults(folder: string, name: string): Results | null {
   const file = join(folder, name, "results.json");
   if (!existsSync(file)) return null;
@@ -44,7 +50,7 @@ export function filesOf(experiment: Experiment, results: Results): Record<string
 export function writeResults(folder: string, experiment: Experiment, results: Results): void {
   const own = join(folder, experiment.name);
   mkdirSync(own, { recursive: true });
-  // What took long first: a page that cannot be made can be made later.
+  // Write the results first: they took long to compute, and a page can be regenerated later.
   writeFileSync(join(own, "results.json"), resultsText(results));
   for (const [name, text] of Object.entries(filesOf(experiment, results))) {
     writeFileSync(join(own, name), text);

@@ -1,4 +1,7 @@
-/** The pages that gather all experiments: Markdown for the repository, HTML to hand to somebody. */
+/**
+ * The pages that gather all experiments: Markdown for the repository, self-contained HTML for
+ * sharing.
+ */
 import { marked } from "marked";
 import type { Experiment } from "./experiment.ts";
 import { faint, ink, paper, soft } from "./palette.ts";
@@ -19,7 +22,7 @@ export function gatheredPage(frame: string, parts: readonly Part[]): string {
     const head = `### [${title}](${name}/README.md)\n\n${question}\n`;
     if (results === null) return `${head}\nNot run yet.\n`;
     const claims = results.claims.map(
-      ({ text, holds }) => `- ${holds ? "✓" : "✗ **not so:**"} ${text}`,
+      ({ text, holds }) => `- ${holds ? "✓" : "✗ **not confirmed:**"} ${text}`,
     );
     return `${head}\n${claims.join("\n")}\n\n[![${title}](${name}/plot.svg)](${name}/README.md)\n`;
   });

@@ -1,19 +1,20 @@
-/** The page of one experiment: its template with the gaps filled from its results. */
+/** The page of one experiment: its template with the placeholders filled from its results. */
 import type { Experiment } from "./experiment.ts";
 import type { Results } from "./results.ts";
 
 const gap = /\{\{([\w.-]+)\}\}/g;
 
 /**
- * `{{name}}` stands for a value of the experiment's; `{{claims}}` and `{{run}}` for what every page has.
- * @throws Error naming a gap that nothing fills, or a value that no gap asks for.
+ * `{{name}}` stands for a value of the experiment's; `{{claims}}` and `{{run}}` for what every page
+ * has.
+ * @throws Error naming a placeholder without a value, or a value without a placeholder.
  */
 export function pageOf(experiment: Experiment, template: string, results: Results): string {
   const { command, run, rows } = results;
   const values: Record<string, string> = {
     ...experiment.values(results.summary),
     claims: results.claims
-      .map(({ text, holds }) => `- ${holds ? "✓" : "✗ **not so:**"} ${text}`)
+      .map(({ text, holds }) => `- ${holds ? "✓" : "✗ **not confirmed:**"} ${text}`)
       .join("\n"),
     runs: String(rows.length),
     run: [
@@ -28,12 +29,13 @@ export function pageOf(experiment: Experiment, template: string, results: Result
   const used = new Set(["runs"]);
   const page = template.replaceAll(gap, (_, name: string) => {
     const value = values[name];
-    if (value === undefined) throw new Error(`${experiment.name}: nothing fills {{${name}}}`);
+    if (value === undefined)
+      throw new Error(`${experiment.name}: no value for the placeholder {{${name}}}`);
     used.add(name);
     return value;
   });
   const idle = Object.keys(values).filter((name) => !used.has(name));
-  if (idle.length > 0) throw new Error(`${experiment.name}: no gap asks for ${idle.join(", ")}`);
+  if (idle.length > 0) throw new Error(`${experiment.name}: no placeholder for ${idle.join(", ")}`);
   return page;
 }
 
@@ -41,7 +43,7 @@ function duration(seconds: number): string {
   return seconds < 90 ? `${Math.round(seconds)} s` : `${(seconds / 60).toFixed(1)} min`;
 }
 
-/** A Markdown table; the first row is its head. Numbers stand to the right. */
+/** A Markdown table; the first row is its head. Numbers are right-aligned. */
 export function markdownTable(rows: readonly (readonly string[])[]): string {
   const [head = [], ...body] = rows;
   const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;

@@ -1,7 +1,7 @@
 /**
  * The colours of the plots. The hues are Okabe and Ito's, which people with any common colour
- * blindness tell apart ("Color Universal Design", 2008); each has a mark of its own as well, so
- * that none rests on colour alone.
+ * blindness can distinguish ("Color Universal Design", 2008); each has a mark of its own as well,
+ * so that none depends on colour alone.
  */
 export const ink = "#1b2524";
 export const soft = "#5b6866";

@@ -18,7 +18,7 @@ export const experimentNames: readonly string[] = Object.keys(loaders);
 /** @throws RangeError when there is no such experiment. */
 export async function loadExperiment(name: string): Promise<Experiment> {
   const load = loaders[name];
-  if (load === undefined) throw new RangeError(`no experiment ${name}`);
+  if (load === undefined) throw new RangeError(`no such experiment: ${name}`);
   return (await load()).default;
 }
 

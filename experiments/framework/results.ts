@@ -9,7 +9,7 @@ export interface Plan {
 }
 
 export interface Results extends Plan {
-  /** What repeats it. */
+  /** The command that repeats it. */
   readonly command: string;
   /** How it was run, which has no influence on what came out. */
   readonly run: { readonly node: string; readonly cpuSeconds: number };
@@ -58,7 +58,7 @@ export function resultsOf(
   };
 }
 
-/** Everything that follows from the rows, computed anew. */
+/** Recomputes everything that is derived from the rows. */
 export function recomputed(experiment: Experiment, results: Results): Results {
   const { experiment: name, size, seed, run, rows } = results;
   const plan = { experiment: name, size, seed };
@@ -67,7 +67,7 @@ export function recomputed(experiment: Experiment, results: Results): Results {
   return { ...plan, command: commandOf(plan), run, claims, summary, rows };
 }
 
-/** A row a line, so that two results can be compared line by line. */
+/** One row per line, so that two results can be compared line by line. */
 export function resultsText(results: Results): string {
   const { rows, ...head } = results;
   const lines = rows.map((row) => `    ${JSON.stringify(row)}`).join(",\n");

@@ -39,9 +39,12 @@ export function estimate(values: readonly number[]): Estimate {
   };
 }
 
-/** Between the neighbours in proportion. `sorted` ascends. @throws RangeError when empty. */
+/**
+ * Interpolates linearly between neighbours. `sorted` must be ascending. @throws RangeError when
+ * empty.
+ */
 export function quantile(sorted: ArrayLike<number>, share: number): number {
-  if (sorted.length === 0) throw new RangeError("a quantile of nothing");
+  if (sorted.length === 0) throw new RangeError("cannot compute a quantile of an empty list");
   const at = share * (sorted.length - 1);
   const below = Math.floor(at);
   const low = sorted[below] as number;
@@ -50,11 +53,11 @@ export function quantile(sorted: ArrayLike<number>, share: number): number {
 }
 
 export function mean(values: readonly number[]): number {
-  if (values.length === 0) throw new RangeError("the mean of nothing");
+  if (values.length === 0) throw new RangeError("cannot compute the mean of an empty list");
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-/** So many digits after the point are told. */
+/** Rounds to this many decimal places. */
 export function rounded(value: number, digits: number): number {
   return Number(value.toFixed(digits));
 }

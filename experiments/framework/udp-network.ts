@@ -1,7 +1,7 @@
 /**
- * A UDP proxy before each node, which its peers dial in its place: it drops and delays packets by who
- * sends them to whom. A node dials from the port on which it listens, so that a packet's source tells
- * who sent it. TCP does not pass at all. Works wherever loopback does.
+ * A UDP proxy in front of each node, which its peers connect to instead. It drops and delays
+ * packets by sender and receiver. A node sends from the port on which it listens, so a packet's
+ * source identifies its sender. TCP is not forwarded. Works wherever loopback does.
  */
 import { createSocket, type Socket } from "node:dgram";
 import type { NodePlace } from "../../runtime/cluster/cluster-files.ts";
@@ -13,7 +13,7 @@ const host = "127.0.0.1";
 interface Door {
   readonly socket: Socket;
   readonly port: number;
-  /** Towards the node in the name of another, by that one's number. */
+  /** Sockets that forward to the node on behalf of each other node, by that node's number. */
   readonly ways: Map<number, Socket>;
 }
 
@@ -85,7 +85,7 @@ export class UdpNetwork implements BadNetwork {
     );
   }
 
-  /** Each packet by itself is dropped, or passes now or later. */
+  /** Drops, forwards or delays each packet independently. */
   #pass(from: number, to: number, send: () => void): void {
     const { loss, delayMs } = this.#weather;
     const apart = this.#groups.get(from) !== this.#groups.get(to);
@@ -111,7 +111,7 @@ export class UdpNetwork implements BadNetwork {
     if (known !== undefined) return known;
     const way = createSocket("udp4");
     ways.set(from, way);
-    // What comes back goes to the one who asked, from the port that it knows the node by.
+    // Replies go back to the sender, from the port by which it knows the node.
     way.on("message", (packet) => {
       this.#pass(to, from, () => socket.send(packet, this.#ports[from] as number, host));
     });
@@ -121,7 +121,7 @@ export class UdpNetwork implements BadNetwork {
 
   #door(node: number): Door {
     const door = this.#doors[node];
-    if (door === undefined) throw new Error(`there is no node ${node}`);
+    if (door === undefined) throw new Error(`no such node: ${node}`);
     return door;
   }
 }
@@ -133,7 +133,7 @@ async function bound(): Promise<Socket> {
 }
 
 function bind(socket: Socket): Promise<void> {
-  // Whoever it was sent to may have been killed.
+  // The recipient may have been killed.
   socket.on("error", () => {});
   return new Promise((resolve) => socket.bind(0, host, resolve));
 }

@@ -1,2 +1,2 @@
-/** `patina/client`: asks a node over its API. */
+/** `patina/client`: the client for a node's API. */
 export * from "../../runtime/client/client.ts";

@@ -1,4 +1,4 @@
-/** `patina/core`: the protocol as a pure state machine, for hosts of one's own. */
+/** `patina/core`: the protocol as a pure state machine, for custom hosts. */
 export { actorId, address, nodeId } from "../../core/base/ids.ts";
 export type { ActorId, Address, NodeId } from "../../core/base/ids.ts";
 export type { Rng } from "../../core/base/rng.ts";

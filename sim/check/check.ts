@@ -48,7 +48,7 @@ export interface CheckContext {
   readonly hostile: boolean;
   /** Whether the run has a module, whose clients may wait and ask whether nodes are ready. */
   readonly hasClients?: boolean;
-  /** The live nodes that reach each other, if faults stay that hinder messages. */
+  /** The groups of live nodes that can reach each other, if permanent faults block messages. */
   readonly sides?: readonly (readonly SimNode[])[] | null;
   /** Whether a fault blocks some of the traffic between the two nodes. */
   apart(a: number, b: number): boolean;
@@ -77,6 +77,9 @@ export interface Check {
   checkpointed?(node: SimNode): void;
   /** Called periodically during the run. */
   sample?(): void;
-  /** Called at the end: all faults are lifted but those that stay, and the cluster has settled or timed out. */
+  /**
+   * Called at the end: all but the permanent faults are lifted, and the cluster has settled or
+   * timed out.
+   */
   atEnd?(): void;
 }

@@ -16,7 +16,7 @@ export class MembershipCheck implements Check {
   }
 
   atEnd(): void {
-    // Suspicions need never end while a fault hinders messages.
+    // Suspicions may never end while a fault blocks messages.
     if (this.#context.sides) return;
     for (const { node, detail } of membershipProblems(this.#context.nodes)) {
       this.#context.report("membership", node, detail);

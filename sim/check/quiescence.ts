@@ -72,7 +72,10 @@ export function whyNotIdle(
   return null;
 }
 
-/** For other settings or another dissemination, whose idle traffic is not known: only data must rest. */
+/**
+ * For other settings or another dissemination, whose idle traffic is not known: only data traffic
+ * must stop.
+ */
 export const anyLevel: IdleLevel = {
   swimBytes: Infinity,
   swimMessages: Infinity,

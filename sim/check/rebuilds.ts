@@ -1,7 +1,8 @@
 /**
- * Checks what a rebuilt node writes again: it brings back no row that the snapshot's side has deleted, and each value
- * that it held is in the cluster, beaten by a later write, or listed as left out. The other checks cannot tell, since
- * they take rewritten versions for the truth and the former disk for lost.
+ * Checks the writes that a rebuilt node replays: it must not resurrect a row that the snapshot's
+ * side has deleted, and each value that it held must be in the cluster, overwritten by a later
+ * write, or listed as left out. The other checks cannot detect this, since they treat rewritten
+ * versions as correct and the former disk as lost.
  */
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
 import { encodeKeyText, keyText } from "../../core/crdt/key.ts";
@@ -21,7 +22,7 @@ type Insert = VersionRecord[];
 interface Write {
   readonly version: VersionRecord;
   readonly change: RowChange;
-  /** The inserts that made the row which it wrote: several, if they were concurrent. */
+  /** The inserts that created the row that this write changed: several, if they were concurrent. */
   readonly inserts: readonly Insert[];
 }
 
@@ -78,7 +79,7 @@ export class Rebuilds implements Check {
             change.causalLength % 2 === 1 &&
             !theirs.has(name) &&
             inserts.every((one) => one.some(theyHeld));
-          // A node that has only an update cannot tell it from an insert.
+          // A node that has only an update cannot distinguish it from an insert.
           if (isClear && returns && inserts.some((one) => one.some(weHeld)))
             this.#report(node, change, "was deleted, and is written again");
           for (const insert of inserts) insert.push(version);
@@ -95,7 +96,7 @@ export class Rebuilds implements Check {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
       for (const { version, change, inserts } of this.#sourcesOf(name, state)) {
-        // A delete needs no tombstone if the insert cannot come any more, or was left out.
+        // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
           length > 0 || inserts.length === 0 || inserts.some((one) => one.some(isHeld));
         if (
@@ -113,7 +114,7 @@ export class Rebuilds implements Check {
         const later = this.#writesOf(name).filter(
           (one) => compareHlc(one.version.hlc, version.hlc) >= 0,
         );
-        // An earlier rebuild may have had the end of this life, or the write itself.
+        // An earlier rebuild may have included the delete of this row, or the write itself.
         const isSettled = later.some(
           (one) =>
             one.change.causalLength > causalLength ||
@@ -160,7 +161,10 @@ export class Rebuilds implements Check {
   }
 }
 
-/** The inserts of this life among the writes that a node holds, unless it also holds a later end of that life. */
+/**
+ * The inserts of this causal length among the writes that a node holds, unless it also holds a
+ * later delete of the row.
+ */
 function liveInserts(writes: readonly Write[], life: number, isHeld: IsHeld): Insert[] {
   const inserts = new Set<Insert>();
   const ended = new Set<Insert>();

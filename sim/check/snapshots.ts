@@ -1,4 +1,4 @@
-/** Checks that a download is, byte for byte, the one snapshot that it is said to be. */
+/** Checks that a download is byte for byte the snapshot that it claims to be. */
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "./check.ts";
 

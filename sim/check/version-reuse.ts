@@ -31,7 +31,7 @@ export class VersionReuse implements Check {
     for (const chunk of request.chunks) {
       const known = this.#context.history.get(chunk.actor, chunk.version);
       const same = known !== undefined && isSame(known.chunks[chunk.index], chunk);
-      // A hostile peer may invent authors of its own; it must not speak for others.
+      // A hostile peer may invent authors of its own; it must not forge other authors' versions.
       if (same || (known === undefined && this.#context.hostile)) continue;
       const outcome = response.versions.find(
         (v) => v.actor === chunk.actor && v.version === chunk.version,

@@ -1,6 +1,7 @@
 /**
- * Checks what clients are told against the stores: a wait that was met, and a node that says it has caught up. A peer
- * that has changed its author meanwhile may have lost or dropped what it confirmed, and is given the benefit of the doubt.
+ * Checks the answers that clients get against the stores: a wait that was met, and a node that
+ * reports it has caught up. A peer that has since changed its author is exempt, since it may have
+ * lost or dropped what it confirmed.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
@@ -22,7 +23,10 @@ interface Peer {
 export class WaitsCheck implements Check {
   readonly #context: CheckContext;
   readonly #heldAtDeath = new Map<SimNode, VersionSet>();
-  /** By node that is catching up: the other nodes when it started, with what they held if they were up. */
+  /**
+   * For each node that is catching up: the other nodes when it started, with what they held if they
+   * were up.
+   */
   readonly #atStart = new Map<SimNode, Map<SimNode, { boot: number; held: VersionSet | null }>>();
   readonly #startedUs = new Map<SimNode, number>();
 
@@ -37,7 +41,7 @@ export class WaitsCheck implements Check {
   booted(node: SimNode): void {
     if (this.#context.hasClients !== true || this.#context.kernel.nowUs === 0) return;
     const others = this.#othersOf(node).map((peer) => {
-      // One whose I/O is blocked may yet send a report from long before.
+      // A peer whose I/O is blocked may still send a very old report.
       const held = !peer.up ? null : peer.blocked ? new VersionSet() : sharedVersions(peer);
       return [peer, { boot: peer.boot, held }] as const;
     });
@@ -45,7 +49,7 @@ export class WaitsCheck implements Check {
     this.#startedUs.set(node, this.#context.kernel.nowUs);
   }
 
-  /** A report that was already on its way when the node started tells what its sender held earlier. */
+  /** A report already in transit when the node started describes what its sender held earlier. */
   received({ from, to, sentUs, plane }: Packet): void {
     if (this.#atStart.size === 0 || plane !== planeIndex.sync) return;
     const { nodes } = this.#context;

@@ -3,12 +3,15 @@ import { nothingCollected } from "../../core/node/collection.ts";
 import type { RequiredOfStore } from "../../core/node/store.ts";
 import type { GivenSimStore, SimStore } from "../store-factory.ts";
 
-/** Stands for an optional method that a scenario cannot do without. */
+/** Throws in place of an optional method that the scenario needs. */
 export function missing(method: string): never {
   throw new Error(`this scenario needs ${method}(), which the stores of the StoreFactory lack`);
 }
 
-/** @param region the node's configured region; a store that knows none is taken to be in it. */
+/**
+ * @param region the node's configured region; a store without region support is assumed to be in
+ * it.
+ */
 export function completeStore(store: GivenSimStore, region: string): SimStore {
   const defaults: Omit<SimStore, RequiredOfStore> = {
     regionalActor: store.actor,

@@ -1,6 +1,6 @@
 /**
- * When a simulated process gets to its work. Each item keeps it busy for a while, and what comes meanwhile waits
- * (`waiting.ts`).
+ * Schedules the work of a simulated process. Each item keeps it busy for a while, and items that
+ * arrive meanwhile are queued (`waiting.ts`).
  */
 import type { Event } from "../../core/node/event.ts";
 import { evFree } from "../event-kinds.ts";
@@ -18,7 +18,7 @@ interface NodeState {
   readonly boot: number;
   readonly life: Life;
   readonly slowFactor: number;
-  /** Whether it takes no input. */
+  /** Whether its input is blocked. */
   readonly blocked: boolean;
 }
 
@@ -26,7 +26,7 @@ export class EventLoop {
   readonly #node: NodeState;
   readonly #handle: (item: Item) => void;
   readonly #kernel: Kernel;
-  /** Of all nodes. */
+  /** For every node, the time until which it is busy. */
   readonly #busyUntilUs: number[];
   readonly #waiting = new Waiting();
   /** The number of items in `#waiting`. Usually 0, which saves looking at the queues. */

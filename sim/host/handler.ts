@@ -49,7 +49,7 @@ export const message: MessageEvent = {
 };
 export const timer: TimerEvent = { type: "timer", token: 0 };
 
-/** Discards what a handler has left that threw, or was ended from outside. */
+/** Discards the effects left by a handler that threw or was aborted. */
 export function forgetEffects(): void {
   emptyList(out);
   emptyList(answers);

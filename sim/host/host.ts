@@ -50,12 +50,12 @@ export abstract class Host {
   /** A handler threw. */
   protected abstract broke(error: unknown): void;
 
-  /** A transaction's turn has come. */
+  /** Called when a queued transaction is due to run. */
   protected commit(_task: Task): void {
     assert(false, "only a replica takes transactions");
   }
 
-  /** Whether the message is for something beside the program, which has then handled it. */
+  /** Lets a component other than the program handle the message. Returns whether one did. */
   protected takes(_packet: Packet): boolean {
     return false;
   }
@@ -89,7 +89,7 @@ export abstract class Host {
     this.loop.drain();
   }
 
-  /** A packet has come to this machine. */
+  /** Called when a packet arrives at this machine. */
   arrived(packet: Packet): void {
     if (this.loop.isFree && !this.sender.blocked) {
       this.#receive(packet);
@@ -125,7 +125,7 @@ export abstract class Host {
     return true;
   }
 
-  /** Begins a process. The caller has counted it in `boot`. */
+  /** Starts a process. The caller has already incremented `boot`. */
   protected launch(program: Program): void {
     assert(!this.up, "a node boots when it is down");
     this.#program = program;

@@ -15,7 +15,7 @@ export type SendEffect = Omit<Extract<Effect, { type: "send" }>, "kind"> & {
 
 export class Sender {
   blocked = false;
-  /** The node's latest messages, for a hostile peer to mutate; null when nobody wants them. */
+  /** The node's latest messages, for a hostile peer to mutate; null if they are not needed. */
   recent: SendEffect[] | null = null;
   readonly #world: HostWorld;
   readonly #node: Host;

@@ -1,6 +1,7 @@
 /**
- * Runs the machines for the transfer of snapshots (`collect.snapshotBytes`). Random bytes stand for a database on the
- * network; when they have arrived, the node is rebuilt from the image that was made with them.
+ * Runs the state machines for snapshot transfer (`collect.snapshotBytes`). Random bytes stand in
+ * for the database on the network; when they have arrived, the node is rebuilt from the disk image
+ * that was made at the same time.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -17,7 +18,7 @@ import type { SimNode } from "./node.ts";
 const partBytes = 1024;
 const windowBytes = 4 * partBytes;
 const tickUs = 1_000_000;
-/** How long a copy of the database takes, and its installation. */
+/** How long it takes to copy the database, and to install it. */
 const diskUs = 100_000;
 
 interface Snapshot {
@@ -25,7 +26,7 @@ interface Snapshot {
   readonly bytes: Uint8Array;
 }
 
-/** What one process of a node has. */
+/** The transfer state of one process of a node. */
 interface Side {
   readonly node: SimNode;
   readonly boot: number;
@@ -42,7 +43,7 @@ export class Transfers {
   readonly #bytes: number;
   readonly #rng: Rng;
   readonly #sides = new Map<SimNode, Side>();
-  /** All that were made. A snapshot's digest is its place here. */
+  /** All snapshots made so far. A snapshot's digest is its index here. */
   readonly #made: Snapshot[] = [];
 
   constructor(world: SimWorld, bytes: number, rng: Rng) {

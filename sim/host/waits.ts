@@ -20,7 +20,7 @@ import type { SimStore } from "../store-factory.ts";
 import type { SimNode } from "./node.ts";
 import type { World } from "./world-port.ts";
 
-/** When a full queue is tried again. */
+/** The delay before a full queue is tried again. */
 const againUs = 10_000;
 
 export class NodeWaits {
@@ -69,7 +69,7 @@ export class NodeWaits {
     return this.#join.toSave(this.#nowMs);
   }
 
-  /** @param isWarm the node is taken to have been running with the others */
+  /** @param isWarm the node is assumed to have been running with the others */
   start(seeds: readonly Address[], isWarm: boolean): void {
     this.#join.seeds = seeds;
     if (isWarm) this.#join.end();

@@ -51,7 +51,7 @@ export interface World extends HostWorld {
   writeFailed(node: SimNode, task: Task, failure?: TaskFailure): void;
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed(node: SimNode, notice: Notice): void;
-  /** A node was left behind by a collection; `peer` has a snapshot for it, as have all `peers`. */
+  /** A node was left behind by a collection; `peer` has a snapshot for it, as do all `peers`. */
   outdated(node: SimNode, peer: Address, why: OutdatedReason, peers?: readonly Address[]): void;
   checkpointed(node: SimNode): void;
   /** A handler threw: the one thing that must never happen. */

@@ -1,4 +1,7 @@
-/** What a module brings to a run, and what it sees of the run. `docs/modules.md` is the reference. */
+/**
+ * The types of what a module provides to a run, and of its view of the run. `docs/modules.md` is
+ * the reference.
+ */
 import type { Plane } from "../../core/node/event.ts";
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
@@ -18,18 +21,24 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   readonly params?: Params;
   /** Settings of the protocol. A scenario's `settings` override them. */
   readonly settings?: Settings;
-  /** Makes `sim.state`, anew for each run. Variables outside it would carry over from run to run. */
+  /**
+   * Creates a fresh `sim.state` for each run. Variables outside it would carry over from run to
+   * run.
+   */
   readonly state?: () => State;
   readonly clients?: Named<Script<Params, State, Local> | Copies<Params, State, Local>>;
   /** Scripts that begin and lift faults. */
   readonly faults?: Named<Script<Params, State, Local>>;
-  /** Asked in order about each message that arrives while faults last. The first that gives a fate decides. */
+  /**
+   * Called in order for each message that arrives while faults last. The first to return a fate
+   * decides.
+   */
   readonly filters?: Named<(message: Message, sim: Sim<Params, State, Local>) => Fate | undefined>;
   /** Must hold on a node whenever its data changes, it starts, or a client has had its answer. */
   readonly always?: Named<Property<Params, State, Local>>;
   /** Must hold on every live node at the end. */
   readonly eventually?: Named<Property<Params, State, Local>>;
-  /** Must be true at least once in a sweep. Looked at when `always` is. */
+  /** Must be true at least once in a sweep. Evaluated whenever `always` is. */
   readonly sometimes?: Named<(sim: Sim<Params, State, Local>, node: NodeView<Local>) => boolean>;
   /** Computed once, at the end. Null: this run has no value. */
   readonly metrics?: Named<(sim: Sim<Params, State, Local>) => number | null>;
@@ -68,7 +77,7 @@ export interface Copies<Params = Any, State = Any, Local = Any> {
   readonly run: Script<Params, State, Local>;
 }
 
-/** The run as seen from outside. Looking takes no virtual time, and ignores faults. */
+/** The run as seen from outside. Reading it takes no virtual time, and ignores faults. */
 export interface Sim<Params = Any, State = Any, Local = Any> {
   readonly nowMs: number;
   readonly scenario: Scenario;
@@ -93,7 +102,7 @@ export interface NodeView<Local = Any> {
   readonly live: boolean;
   /** With a `protocol`: what its `state()` returned last. @throws if the node is down */
   readonly state: Local;
-  /** Whether it is live and has joined its cluster, as `/readyz` tells. */
+  /** Whether it is live and has joined its cluster, as `/readyz` would report. */
   readonly ready: boolean;
   /** Reads the node's database. @throws if the node is down, or the statement fails */
   query<R = SqlRow>(sql: string, params?: SqlParams): R[];
@@ -177,7 +186,10 @@ export interface ReadOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
 }
 
 export interface RequestOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
-  /** It changes nothing, whatever messages it takes, and so does not restart the time to convergence. */
+  /**
+   * The request changes nothing, even if it causes messages, and so does not restart the time to
+   * convergence.
+   */
   readonly readOnly?: boolean;
 }
 
@@ -219,7 +231,7 @@ export interface Failure {
   readonly error: string;
   /** SQLite's own code, such as SQLITE_CONSTRAINT_UNIQUE. */
   readonly sqlite?: string;
-  /** Whether the transaction may have been committed all the same. */
+  /** Whether the transaction may have been committed despite the failure. */
   readonly mayHaveRun: boolean;
 }
 
@@ -229,7 +241,7 @@ export interface Call {
   readonly client: string;
   readonly node: number;
   readonly op: "execute" | "query" | "request";
-  /** Of a `request`, which has no statements. */
+  /** The data of a `request`, which has no statements. */
   readonly data?: Any;
   readonly statements: readonly { readonly sql: string; readonly params?: SqlParams }[];
   readonly options: WriteOptions & ReadOptions & RequestOptions;
@@ -273,7 +285,7 @@ export interface Message {
 /** `hold`: until a script releases it, or the faults end. */
 export type Fate = "drop" | "hold" | { readonly delayMs: number };
 
-/** A piece of a version on its way to all nodes. */
+/** A piece of a version that is being broadcast. */
 export interface Update {
   /** The same on every node. */
   readonly id: string;

@@ -43,7 +43,7 @@ const dayMs = 86_400_000;
 const ofDataPattern = /^(malformed JSON|integer overflow)/;
 
 export class Calls {
-  /** The first call whose statement is wrong in itself. */
+  /** The first call whose statement is invalid regardless of the data. */
   mistake: { readonly call: Call; readonly error: string } | null = null;
   readonly #world: SimWorld;
   readonly #code: UserCode;
@@ -191,7 +191,7 @@ export class Calls {
     this.#answer(pending, failureOf(outcome));
   }
 
-  /** Sends the answer, which takes a moment. It is lost if the process ends before. */
+  /** Sends the answer, which takes a moment. It is lost if the process ends first. */
   #answer(pending: Pending, answer: Answer, afterUs = commitUs * pending.node.slowFactor): void {
     if (!pending.node.up && !answer.ok) {
       this.#world.after(afterUs, () => this.#deliver(pending, answer));

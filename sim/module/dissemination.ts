@@ -1,4 +1,7 @@
-/** Puts a module's dissemination in the place of the tree. Duplicate detection, merging and sync stay Patina's. */
+/**
+ * Replaces the broadcast tree with a module's dissemination. Patina still does duplicate detection,
+ * merging and sync.
+ */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/base/utf8.ts";
 import { Flood } from "../../core/gossip/flood.ts";
@@ -93,7 +96,7 @@ export class OwnSpreading implements Spreading {
     return false;
   }
 
-  // These concern the tree.
+  // These apply only to the broadcast tree.
   ihave(): void {}
   graft(): void {}
   prune(): void {}

@@ -18,12 +18,12 @@ interface Kept {
 
 export class Filters {
   readonly counts = { dropped: 0, held: 0, delayed: 0 };
-  /** By path: to how many messages each filter has given a fate. */
+  /** By filter path: the number of messages that the filter acted on. */
   readonly #acted: Map<string, number>;
   readonly #world: SimWorld;
   readonly #code: UserCode;
   #filters: readonly Filter[];
-  /** In the order in which they came. */
+  /** In order of arrival. */
   readonly #kept = new Set<Kept>();
   /** Sync relies on the order of its streams. These are their kept messages, by link. */
   readonly #streams = new Map<number, Kept[]>();
@@ -71,7 +71,7 @@ export class Filters {
     return released.length;
   }
 
-  /** Filters are faults, and end with the others. */
+  /** Filters count as faults, so they end when the other faults do. */
   lift(): void {
     this.#filters = [];
     for (const kept of this.#kept) this.#free(kept, 0);

@@ -105,16 +105,17 @@ export class ModuleRun implements Check {
     this.#stage.seen.state = this.code.attempt("state", () => state?.());
     if (observe !== undefined) {
       this.#world.trace.listen((line) => {
-        // A note that it logs itself would call it again.
+        // A note logged by `observe` itself would call it recursively.
         if (this.code.running === "observe") return;
         this.code.attempt("observe", () => observe(JSON.parse(line) as TraceEvent, this.#sim));
       });
     }
     if (setup === undefined) return;
     this.code.attempt("setup", () => this.#setUp(setup));
-    // So that a loss of power does not undo it.
+    // Checkpoint, so that a power loss does not undo the setup.
     for (const node of this.#world.nodes) node.checkpointDue();
-    // Nodes that share rows have met before, and so do not decide without each other.
+    // Nodes that share rows must have met before, so none of them decides a write without the
+    // others.
     const met = this.#world.nodes.map(({ address, nodeId }) => ({ address, nodeId, epoch: 0 }));
     for (const node of this.#world.nodes) node.formerMembers = met;
   }
@@ -172,7 +173,7 @@ export class ModuleRun implements Check {
         if (value !== null && typeof value !== "number") {
           throw new ScenarioError("", `must return a number or null, not ${show(value)}`);
         }
-        // A ratio of no cases, say.
+        // A metric may not be finite, for example 0 divided by 0.
         this.#metrics[name] = Number.isFinite(value) ? value : null;
       });
     }
@@ -196,7 +197,10 @@ export class ModuleRun implements Check {
     };
   }
 
-  /** Every property would hold, since nothing happens. But a statement may rightly fit only one of two schemas. */
+  /**
+   * Reports an invalid statement: with no writes, every property would hold trivially. But a
+   * statement may legitimately fit only one of two schemas.
+   */
   #reportMistake(): void {
     const { calls, faults } = this.#stage;
     const { schema = 0, alter = 0 } = faults.begun;
@@ -206,7 +210,9 @@ export class ModuleRun implements Check {
     this.#world.report("module", null, `${call.client}: a statement is wrong: ${error}, in ${sql}`);
   }
 
-  /** Commits on the first node, and hands the version to the others past the network. */
+  /**
+   * Commits on the first node, and hands the version to the others directly, bypassing the network.
+   */
   #setUp(setup: NonNullable<SimModule["setup"]>): void {
     const [first, ...others] = this.#world.nodes as [SimNode, ...SimNode[]];
     if (first.store === null) return;

@@ -16,7 +16,7 @@ export class Properties {
   readonly #world: SimWorld;
   readonly #code: UserCode;
   readonly #sim: Sim;
-  /** A property that is decided leaves its map: it would only repeat itself. */
+  /** A property is removed from its map once it is decided, to avoid repeated reports. */
   readonly #always: Map<string, Property>;
   readonly #eventually: Map<string, Property>;
   readonly #sometimes: Map<string, Property>;
@@ -58,7 +58,8 @@ export class Properties {
     if (!node.live) return null;
     for (const [name, property] of this.#eventually) {
       const verdict = this.#code.attempt(`eventually.${name}`, () => {
-        // It is written for the end, and may throw until then. If it still does, `atEnd` reports that.
+        // The property is meant for the end of the run, and may throw until then. If it still
+        // throws, `atEnd` reports that.
         try {
           return this.#verdict(property, node);
         } catch (error) {
@@ -88,7 +89,7 @@ export class Properties {
     try {
       result = property(this.#sim, node);
     } catch (error) {
-      // As `node:assert`, Chai and Vitest name theirs.
+      // `node:assert`, Chai and Vitest all use this error name.
       if ((error as Error | null)?.name === "AssertionError") return describeError(error);
       throw error;
     }

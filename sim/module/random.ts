@@ -1,4 +1,4 @@
-/** A stream of random numbers as modules get it. */
+/** The stream of random numbers that modules get. */
 import type { Rng } from "../../core/base/rng.ts";
 import { readArray, readInteger, readNumber, ScenarioError } from "../scenario/json-reader.ts";
 import type { Random } from "./api.ts";

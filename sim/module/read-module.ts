@@ -33,7 +33,10 @@ export const moduleKeys = [
 export function readModule(given: unknown): SimModule {
   if (typeof given !== "object" || given === null || Array.isArray(given)) {
     const what = typeof given === "function" ? "a function" : show(given);
-    throw new ScenarioError("", `a module is an object such as { clients, always }, not ${what}`);
+    throw new ScenarioError(
+      "",
+      `a module must be an object such as { clients, always }, not ${what}`,
+    );
   }
   const o = readObject(given, "", moduleKeys);
   checkOwnModule(o);
@@ -102,7 +105,7 @@ export function readScript(made: unknown): Steps<unknown> {
   const steps = made as Partial<Steps<unknown>> | undefined;
   if (steps?.[Symbol.iterator] !== undefined && steps.next !== undefined)
     return steps as Steps<unknown>;
-  // An async function goes on by itself, and would end the process with its first mistake.
+  // An async function keeps running on its own, and its first error would crash the process.
   if (made instanceof Promise) made.catch(() => {});
   throw new ScenarioError("", scriptForm);
 }
@@ -119,7 +122,7 @@ export function withModule(given: Scenario, module: SimModule | undefined): Scen
   if (module === undefined) {
     const key = (["clients", "params", "off"] as const).find((one) => given[one] !== undefined);
     if (key === undefined) return given;
-    throw new ScenarioError(key, "is for a module, and none is given: add --use FILE");
+    throw new ScenarioError(key, "requires a module, but none was given: add --use FILE");
   }
   const scenario = module.protocol === undefined ? given : forOwnProtocol(given);
   const clients: Record<string, number> = {};
@@ -164,7 +167,10 @@ function checkNames(given: object | undefined, path: string, known: object): voi
   readObject(given, path, names);
 }
 
-/** The text "False" is true to JavaScript. Null fits every type, as a value and as a default. */
+/**
+ * The string "False" is truthy in JavaScript. Null is accepted for every type, as a value and as a
+ * default.
+ */
 function checkTypes(given: unknown, usual: unknown, path: string): void {
   if ((given ?? null) === null || (usual ?? null) === null) return;
   const type = typeName(usual);

@@ -44,7 +44,7 @@ export interface Stage {
   answered(node: number): void;
 }
 
-/** A script that is resumed this often at one moment is taken to be in an endless loop. */
+/** A script that is resumed this often without time passing is assumed to be in an endless loop. */
 const mostStepsAtOnce = 100_000;
 
 class Forgotten extends ScenarioError {}
@@ -53,7 +53,7 @@ class Forgotten extends ScenarioError {}
 class Step {
   readonly name: string;
   readonly begin: (resume: (result?: unknown) => void) => void;
-  /** Made now for its stack, which has the script's line. */
+  /** Created now to capture a stack that has the script's line. */
   readonly #origin = new Error();
 
   constructor(name: string, begin: Step["begin"]) {
@@ -61,7 +61,10 @@ class Step {
     this.begin = begin;
   }
 
-  /** @param thrown what the script has thrown since, most likely because it took the step for its answer */
+  /**
+   * @param thrown what the script has thrown since, most likely because it used the step as if it
+   * were the result
+   */
   forgotten(thrown?: unknown): Error {
     const then = thrown === undefined ? "" : `${describeError(thrown)}; `;
     const error = new Forgotten(
@@ -76,7 +79,7 @@ export class RunningScript extends SimView implements Client {
   readonly name: string;
   readonly index: number;
   readonly #stage: Stage;
-  /** As errors name it, such as `clients.buyer`. */
+  /** The script's name in error messages, such as `clients.buyer`. */
   readonly #path: string;
   /** The step that was made and not yet waited for. */
   #made: Step | null = null;

@@ -1,4 +1,4 @@
-/** SQL statements and rows, between a module's forms and those of stores and traces. */
+/** Converts SQL statements and rows between a module's forms and those of stores and traces. */
 import { nearest } from "../../core/base/nearest.ts";
 import { isReal, type Value } from "../../core/crdt/value.ts";
 import { tagValue, type TaggedValue } from "../../core/trace/tagged-value.ts";
@@ -17,7 +17,7 @@ export function readStatements(given: unknown, path: string): CheckedStatement[]
     if (more.length > 0) {
       throw new ScenarioError(
         `${path}[${i}]`,
-        `a statement is "SQL" or ["SQL", params]; options are for the whole transaction`,
+        'a statement must be "SQL" or ["SQL", params]; options apply to the entire transaction',
       );
     }
     return readStatement(sql, params, `${path}[${i}]`);
@@ -26,10 +26,11 @@ export function readStatements(given: unknown, path: string): CheckedStatement[]
 
 /** The parameters are copied, because the history keeps them. @throws ScenarioError */
 export function readStatement(sql: unknown, params: unknown, path: string): CheckedStatement {
-  if (typeof sql !== "string") throw new ScenarioError(path, `SQL is text, not ${show(sql)}`);
+  if (typeof sql !== "string")
+    throw new ScenarioError(path, `SQL must be a string, not ${show(sql)}`);
   if (params === undefined) return { sql };
   if (typeof params !== "object" || params === null) {
-    throw new ScenarioError(path, `parameters are a list or an object, not ${show(params)}`);
+    throw new ScenarioError(path, `parameters must be a list or an object, not ${show(params)}`);
   }
   if (!Array.isArray(params)) checkNames(sql, Object.keys(params), path);
   const checked = (value: unknown, name: string): SqlValue => {
@@ -46,7 +47,10 @@ const parameterPattern =
   /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\/|([:@$?][\w$\u0080-\uffff]+)/g;
 const optionPattern = /^(mustChange|wait|waitTimeoutMs|timeoutMs|minVersion|tag)$/;
 
-/** The store ignores a name that the statement lacks, and so would ignore options in the place of parameters. */
+/**
+ * The store ignores a name that the statement lacks, and so would ignore options passed as
+ * parameters by mistake.
+ */
 function checkNames(sql: string, given: readonly string[], path: string): void {
   const bare = (name: string): string => name.replace(/^[:@$?]/, "");
   const known = Array.from(sql.matchAll(parameterPattern)).flatMap(([, name]) => name ?? []);

@@ -158,7 +158,7 @@ export function nodeOf({ nodes }: SimWorld, ref: NodeRef, path: string): SimNode
   return nodes[readNodeNumber(n, path, nodes.length)] as SimNode;
 }
 
-/** A copy of a fault with numbers in the place of nodes. */
+/** A copy of a fault with node views replaced by node numbers. */
 export function withNodeNumbers(value: unknown): unknown {
   if (value instanceof ViewOfNode) return value.n;
   if (Array.isArray(value)) return value.map(withNodeNumbers);

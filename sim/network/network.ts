@@ -1,8 +1,9 @@
 /**
- * The simulated network. Datagrams may be lost, duplicated, corrupted and reordered. Reliable messages arrive whole and
- * in order per link and plane, and packet loss only delays them; a partition or a crash breaks their connection, and
- * the sender is notified after a timeout. A message is dropped if its link is cut when it is sent or when it would
- * arrive. `quic-connections.ts` is the other way in which connections can take a cut.
+ * The simulated network. Datagrams may be lost, duplicated, corrupted and reordered. Reliable
+ * messages arrive whole and in order per link and plane, and packet loss only delays them; a
+ * partition or a crash breaks their connection, and the sender is notified after a timeout. A
+ * message is dropped if its link is cut when it is sent or when it would arrive.
+ * `quic-connections.ts` is an alternative model of how connections react to a cut.
  */
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";

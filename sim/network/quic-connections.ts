@@ -95,7 +95,7 @@ export class QuicConnections {
     return connection;
   }
 
-  /** A process that has restarted begins afresh. */
+  /** A restarted process starts with fresh connection state. */
   #endOf(connection: Connection, { from, fromBoot: boot }: Packet): End {
     const known = connection.ends.get(from);
     if (known?.boot === boot) return known;
@@ -148,7 +148,7 @@ export class QuicConnections {
     });
   }
 
-  /** If the cut is over, sends what both ends hold, after so many round trips. */
+  /** If the cut is over, sends what both ends hold, after this many round trips. */
   #attempt(connection: Connection, roundTrips: number): boolean {
     const { a, b } = connection;
     if (connection.state === "restored") return true;

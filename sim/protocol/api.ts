@@ -1,4 +1,6 @@
-/** A protocol of one's own, in the place of Patina's. `docs/own-protocol.md` is the reference. */
+/**
+ * The API for a custom protocol that replaces Patina's. `docs/own-protocol.md` is the reference.
+ */
 import type { Any, Random } from "../module/api.ts";
 
 /** A message travels as JSON. Its `kind` names it in traces and filters. */

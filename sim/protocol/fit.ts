@@ -1,10 +1,10 @@
-/** What a scenario may ask of a module's protocol. */
+/** Checks that a scenario can run with a module's own protocol. */
 import { ScenarioError } from "../scenario/json-reader.ts";
 import { defaultSchema, type Fault, type Scenario } from "../scenario/scenario.ts";
 
 /** The faults that act on Patina's messages or database. */
 const patinasKinds: readonly string[] = ["hostile", "schema", "alter", "canary", "bitrot"];
-const notForOwn = "is for Patina's protocol, and the module has its own";
+const notForOwn = "applies only to Patina's protocol, and the module has its own";
 
 /**
  * The scenario without its schema and workload, so that any scenario's network and faults can be used.

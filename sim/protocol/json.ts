@@ -4,7 +4,7 @@ import { ScenarioError } from "../scenario/json-reader.ts";
 /** The longest JSON that a trace line carries. */
 const tracedLength = 1000;
 
-/** @throws ScenarioError for a value that would silently come back as something else */
+/** @throws ScenarioError for a value that would silently change in a JSON round trip */
 export function exactJson(value: unknown, path: string): string {
   if (value === undefined) throw new ScenarioError(path, "the value is missing");
   return JSON.stringify(value, function (this: Record<string, unknown>, key, converted) {
@@ -24,7 +24,7 @@ function notJson(value: unknown): string | null {
   return `an instance of ${(value as object).constructor.name}`;
 }
 
-/** Whether an object is of no class. */
+/** Whether an object is a plain object rather than a class instance. */
 export function isPlain(object: unknown): boolean {
   const prototype: unknown = Object.getPrototypeOf(object);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

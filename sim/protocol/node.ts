@@ -20,12 +20,12 @@ export class OwnNode extends SimNode {
     this.#rng = rng;
   }
 
-  /** Not before its first handler has run: until then properties would find no state. */
+  /** False until its first handler has run, because properties would find no state before that. */
   override get live(): boolean {
     return super.live && this.#process?.started === true;
   }
 
-  /** What the protocol shows of itself; undefined while the node is down. */
+  /** The state that the protocol exposes; undefined while the node is down. */
   get state(): unknown {
     return this.#process?.state;
   }
@@ -49,7 +49,7 @@ export class OwnNode extends SimNode {
     this.#end("left");
   }
 
-  /** What the running handler sends leaves after the disk is done. */
+  /** Messages sent by the running handler leave only after the disk sync has completed. */
   sync(): void {
     this.ownDisk.sync();
     this.loop.spend(checkpointUs);

@@ -1,6 +1,6 @@
 /**
- * Since when a module's `eventually` properties have held on every live node. For a protocol of one's own, that takes
- * the place of Patina's convergence.
+ * Since when a module's `eventually` properties have held on every live node. For a custom
+ * protocol, this replaces Patina's convergence.
  */
 import type { Failed, Properties } from "../module/properties.ts";
 import type { SimWorld } from "../world.ts";
@@ -13,7 +13,7 @@ export class Settling {
   sinceUs = -1;
   readonly #world: SimWorld;
   readonly #properties: Properties;
-  /** The latest failure. Its node is asked first, so that one evaluation is mostly enough. */
+  /** The latest failure. Its node is checked first, so that one evaluation is usually enough. */
   #failed: Failed | null = null;
 
   constructor(world: SimWorld, properties: Properties) {
@@ -21,7 +21,7 @@ export class Settling {
     this.#properties = properties;
   }
 
-  /** Whether the module says what it is to have settled. */
+  /** Whether the module defines what it means to have settled. */
   get isDefined(): boolean {
     return this.#properties.hasEventually;
   }
@@ -49,7 +49,7 @@ export class Settling {
     }
     if (kernel.nowUs < deadlineUs) return false;
     if (this.sinceUs >= 0 && this.#failed !== null) {
-      // It holds at this instant, so the judgement at the end would miss it.
+      // The property holds at this instant, so the final check would miss the failure.
       const { name, n, detail } = this.#failed;
       this.#world.report(`eventually:${name}`, n, `held only now and then: ${detail}`);
       this.sinceUs = -1;

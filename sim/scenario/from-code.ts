@@ -1,12 +1,17 @@
-/** A scenario that code hands to a run: a parsed one, a changed copy of one, or one as a file has it. */
+/**
+ * Validates a scenario passed from code: a parsed one, a modified copy of one, or one in the file
+ * format.
+ */
 import { nearest } from "../../core/base/nearest.ts";
 import { type JsonObject, ScenarioError, ShapeError } from "./json-reader.ts";
 import { defineScenario, isScenarioKey } from "./parse.ts";
 import type { Scenario, ScenarioFile } from "./scenario.ts";
 
 /**
- * @param isStrict false lets pass what earlier releases ran though a file may not have it: a complete scenario with
- *   keys of the caller's own, or with values beyond a file's limits, such as a fault after a shortened `durationMs`
+ *
+ * @param isStrict false accepts what earlier releases ran even though a file may not contain it: a
+ * complete scenario with extra keys, or with values beyond a file's limits, such as a fault after a
+ * shortened `durationMs`
  * @throws ScenarioError
  */
 export function completeScenario(given: Scenario, isStrict: boolean): Scenario {
@@ -33,7 +38,9 @@ function isComplete(given: Scenario): boolean {
   return hasAll(given, { ...usual, schema: [], workload: [], faults: [] });
 }
 
-/** Whether `given` has every key of `whole`, at every depth, and objects where that has them. */
+/**
+ * Whether `given` has every key of `whole`, at every depth, and an object wherever `whole` has one.
+ */
 function hasAll(given: unknown, whole: unknown): boolean {
   if (whole === null || whole === undefined) return whole === undefined || given !== undefined;
   if (typeof given !== typeof whole || given === null) return false;

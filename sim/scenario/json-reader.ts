@@ -25,7 +25,7 @@ export function show(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 57)}…` : text;
 }
 
-/** Values from code may be what JSON cannot write. */
+/** Values from code may not be serializable as JSON. */
 function jsonOf(value: unknown): string | undefined {
   if (typeof value === "number") return String(value);
   if (value instanceof Promise) return "a promise";
@@ -44,8 +44,7 @@ export function readObject(value: unknown, path: string, keys: readonly string[]
   for (const key of Object.keys(value)) {
     if (keys.includes(key)) continue;
     const near = nearest(key, keys);
-    const hint =
-      near === null ? `the keys known here are ${keys.join(", ")}` : `did you mean "${near}"?`;
+    const hint = near === null ? `valid keys are ${keys.join(", ")}` : `did you mean "${near}"?`;
     throw new ShapeError(at(path, key), `unknown key; ${hint}`);
   }
   return value as JsonObject;

@@ -72,7 +72,10 @@ export function readFaults(json: unknown, context: FaultContext): Fault[] {
   });
 }
 
-/** A fault that a module begins at `atMs`. An end after that of the run is no error, as it is computed. */
+/**
+ * A fault that a module begins at `atMs`. It may end after the run does, since the end time is
+ * computed.
+ */
 export function readFaultNow(
   json: unknown,
   atMs: number,
@@ -99,7 +102,7 @@ export function readFaultNow(
   return readFault(timed, "fault", context, nodeCount, () => nodeCount);
 }
 
-/** @param next the number that a joiner gets @param nodesAt how many nodes there are at a time */
+/** @param next the number that a joiner gets @param nodesAt the number of nodes at a given time */
 function readFault(
   json: unknown,
   path: string,
@@ -112,7 +115,7 @@ function readFault(
   if ("untilMs" in fault && fault.untilMs !== null) {
     throw new ScenarioError(
       at(path, "untilMs"),
-      "a fault that stays has no end; remove one of them",
+      "a fault that stays cannot have an end time; remove one of them",
     );
   }
   return { ...fault, stays: true };
@@ -261,7 +264,7 @@ function readGroups(json: unknown, path: string, context: FaultContext, nodes: n
       readNodeNumber(node, `${path}[${g}][${i}]`, context.nodeCount),
     ),
   );
-  if (groups.length < 2) throw new ScenarioError(path, "a partition has at least two groups");
+  if (groups.length < 2) throw new ScenarioError(path, "a partition needs at least two groups");
   const groupOf = new Map<number, number>();
   groups.forEach((group, g) => {
     if (group.length === 0) throw new ScenarioError(`${path}[${g}]`, "a group must not be empty");
@@ -269,7 +272,7 @@ function readGroups(json: unknown, path: string, context: FaultContext, nodes: n
       if (groupOf.has(node)) {
         throw new ScenarioError(
           `${path}[${g}]`,
-          `node ${node} is in group ${groupOf.get(node)} already; a node is in one group`,
+          `node ${node} is already in group ${groupOf.get(node)}; a node can be in only one group`,
         );
       }
       groupOf.set(node, g);
@@ -288,7 +291,8 @@ function readLink(
     readNodeNumber(required(o[key], at(path, key)), at(path, key), context.nodeCount);
   const from = end("from");
   const to = end("to");
-  if (from === to) throw new ScenarioError(at(path, "to"), `a link has two ends, not ${to} twice`);
+  if (from === to)
+    throw new ScenarioError(at(path, "to"), `a link needs two different nodes, not ${to} twice`);
   const latency = o["latencyMs"] ?? null;
   if ((o["loss"] ?? o["cut"] ?? latency) === null) {
     throw new ScenarioError(path, "a link fault needs one of loss, latencyMs and cut");
@@ -324,7 +328,7 @@ function readJoin(
   const copyOf = numberOf("copyOf");
   const unnoticed = readBoolean(o["unnoticed"] ?? false, at(path, "unnoticed"));
   if (unnoticed && copyOf === null) {
-    throw new ScenarioError(at(path, "unnoticed"), "is said of a copy: copyOf is missing");
+    throw new ScenarioError(at(path, "unnoticed"), "requires copyOf");
   }
   return {
     kind: "join",

@@ -93,7 +93,7 @@ export function readLatency(json: unknown, path: string): LatencySpec {
     if (o["geo"] !== "world") {
       throw new ScenarioError(
         at(path, "geo"),
-        `the one model known is "world", not ${show(o["geo"])}`,
+        `the only supported model is "world", not ${show(o["geo"])}`,
       );
     }
     return { geo: "world" };
@@ -136,7 +136,7 @@ export function readNodes(json: unknown, network: NetworkSpec): NodeSpec[] {
     if (other !== undefined) {
       throw new ScenarioError(
         `${path}[${n}].name`,
-        `"${name}" is the name of node ${other} already; give each its own`,
+        `"${name}" is already the name of node ${other}; names must be unique`,
       );
     }
     names.set(name, n);
@@ -170,7 +170,7 @@ export function readRegion(json: unknown, path: string, n: number, network: Netw
     const near = nearest(region, known);
     const hint = near === null ? `the regions are ${known.join(", ")}` : `did you mean "${near}"?`;
     const model = known === regionNames ? "world model" : "latency matrix";
-    throw new ScenarioError(path, `"${region}" is no region of the ${model}; ${hint}`);
+    throw new ScenarioError(path, `"${region}" is not a region of the ${model}; ${hint}`);
   }
   if (region.length > maxNameLength) {
     throw new ScenarioError(path, `must have at most ${maxNameLength} characters`);

@@ -15,7 +15,7 @@ const parts = ["swim", "gossip", "sync"] as const;
 /** These follow from the scenario's `profile`, `broadcast` and `signed`. */
 const derived = new Set(["profile", "mode", "exchangesRows"]);
 
-/** Any other number is at least 1. A delay of 0 that repeats itself would stop the clock. */
+/** All other numbers must be at least 1: a repeating delay of 0 would stop the clock. */
 const mayBeZero = new Set([
   "indirectProbes",
   "lastWordMs",
@@ -30,7 +30,7 @@ const mayBeZero = new Set([
   "hintFanout",
 ]);
 
-/** Where 1 or any large number would not do. */
+/** Explicit ranges for settings that need other bounds. */
 const ranges: Readonly<Record<string, readonly [least: number, most: number]>> = {
   datagramBytes: [512, 1200],
   // A node has room for 32 neighbours.
@@ -64,7 +64,10 @@ export function readSettings(json: unknown): Settings {
   return o as Settings;
 }
 
-/** `over` wins. @throws ScenarioError if the values do not fit each other, or those of the profile */
+/**
+ * Values in `over` take precedence. @throws ScenarioError if the values conflict with each other or
+ * with the profile
+ */
 export function mergeSettings(
   under: Settings | undefined,
   over: Settings | undefined,

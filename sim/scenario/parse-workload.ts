@@ -107,7 +107,7 @@ export function readNodeNumber(json: unknown, path: string, nodeCount: number): 
   if (node >= nodeCount) {
     throw new ScenarioError(
       path,
-      `there is no node ${node}; nodes are numbered 0 to ${nodeCount - 1}`,
+      `no such node: ${node}; nodes are numbered 0 to ${nodeCount - 1}`,
     );
   }
   return node;
@@ -174,7 +174,7 @@ function readTable(json: unknown, path: string, tables: readonly TableSchema[]):
   const names = tables.map((t) => t.name);
   const near = nearest(name, names);
   const hint = near === null ? `the schema has ${names.join(", ")}` : `did you mean "${near}"?`;
-  throw new ScenarioError(path, `there is no table ${show(name)}; ${hint}`);
+  throw new ScenarioError(path, `no such table: ${show(name)}; ${hint}`);
 }
 
 /** The arguments of each operation. */
@@ -255,7 +255,7 @@ function readRow(
   if (part !== "columns") {
     for (const key of keys) {
       required(row[key], at(path, key));
-      if (row[key] === null) throw new ScenarioError(at(path, key), "a key is never null");
+      if (row[key] === null) throw new ScenarioError(at(path, key), "a key must not be null");
     }
   }
   for (const [column, value] of Object.entries(row)) {

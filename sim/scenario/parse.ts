@@ -68,7 +68,7 @@ export function parseScenarioText(text: string, file: string): ParsedScenario {
     json = JSON.parse(text);
   } catch (error) {
     const odd = oddSignIn(text.replace(/"(?:[^"\\]|\\.)*"/g, ""));
-    const mend = odd === null ? "" : `; it has ${odd} outside of texts: type it anew`;
+    const mend = odd === null ? "" : `; it contains ${odd} outside a string: retype it`;
     const [why] = (error as Error).message.split("\n");
     return { ok: false, error: `${file}: not JSON: ${why}${mend}` };
   }

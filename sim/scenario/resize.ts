@@ -11,7 +11,8 @@ export function resized(file: JsonObject, nodes: number): JsonObject {
   const listed = Array.isArray(file["nodes"]) ? (file["nodes"] as JsonObject[]) : null;
   const before = listed?.length ?? (file["nodes"] as number);
   const joins = entries(file["faults"]).filter(({ kind }) => kind === "join").length;
-  // Joiners are numbered after the initial nodes. A node that no longer exists must not be taken for one.
+  // Joiners are numbered after the initial nodes. A node that no longer exists must not be mistaken
+  // for a joiner.
   const moved = (n: unknown): unknown => {
     if (Array.isArray(n)) return n.map(moved);
     if (typeof n !== "number" || n < Math.min(before, nodes)) return n;

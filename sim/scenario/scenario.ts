@@ -61,7 +61,7 @@ export interface Settings {
   readonly sync?: Partial<Omit<SyncConfig, "exchangesRows">>;
 }
 
-/** A scenario as a file has it: what has a default may be left out. */
+/** A scenario in the file format: keys with defaults may be omitted. */
 export type ScenarioFile = Omit<
   Loose<Scenario>,
   "nodes" | "network" | "faults" | "workload" | "seed"
@@ -85,7 +85,7 @@ type Loose<T> = T extends readonly unknown[]
     ? { readonly [Key in keyof T]?: Loose<T[Key]> | (Key extends "latencyMs" ? number : never) }
     : T;
 
-/** A fault or a workload as a file has it. */
+/** A fault or a workload in the file format. */
 export type OfFile<Entry, Without extends string = never> = Entry extends { kind: infer Kind }
   ? { readonly kind: Kind } & Loose<Omit<Entry, "kind" | "groups" | Without>> &
       (Entry extends { groups: infer Lists } ? { readonly groups?: Lists | Shares } : unknown)

@@ -96,7 +96,7 @@ function checkTwins(faults: readonly Fault[], nodes: readonly NodeLife[]): void 
     if (random >= 0) {
       throw new ScenarioError(
         path,
-        `faults[${random}], which is random, might keep node ${n} from leaving; take one of them out`,
+        `faults[${random}], which is random, might keep node ${n} from leaving; remove one of them`,
       );
     }
   });
@@ -158,7 +158,7 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
   switch (fault.kind) {
     case "crash":
       // A node may crash while leaving; if it has already left, nothing happens.
-      if (life === "crashed") refuse("is crashed already; restart it first");
+      if (life === "crashed") refuse("has already crashed; restart it first");
       node.blocked = false;
       become("crashed");
       return;
@@ -167,7 +167,7 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
       become("running");
       return;
     case "pause":
-      if (life !== "running") refuse(`is ${life}; only a running node is paused`);
+      if (life !== "running") refuse(`is ${life}; only a running node can be paused`);
       become("paused");
       return;
     case "resume":
@@ -184,12 +184,12 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
       node.blocked = false;
       return;
     case "leave":
-      if (life !== "running") refuse(`is ${life}; only a running node leaves`);
+      if (life !== "running") refuse(`is ${life}; only a running node can leave`);
       node.blocked = false;
       become("left");
       return;
     case "move":
-      if (life !== "running") refuse(`is ${life}; only a running node moves`);
+      if (life !== "running") refuse(`is ${life}; only a running node can move`);
       node.blocked = false;
       return;
     case "clock":
@@ -199,10 +199,12 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
     case "canary":
       return;
     case "bitrot":
-      if (life === "crashed" || life === "left") refuse(`is ${life}; its data rots unseen`);
+      if (life === "crashed" || life === "left")
+        refuse(`is ${life}; corruption would go unnoticed`);
       return;
     case "hostile":
-      if (fault.atMs < node.hostileUntilMs) refuse("is hostile already; begin after that ends");
+      if (fault.atMs < node.hostileUntilMs)
+        refuse("is already hostile; start this fault after the earlier one ends");
       node.hostileUntilMs = fault.toMs;
       return;
     default:

@@ -12,7 +12,7 @@ const manyShapes = [
 export const dataScenarios: readonly BuiltIn[] = [
   {
     name: "control",
-    summary: "No fault at all: what everything else is compared with.",
+    summary: "No faults: the baseline for all other scenarios.",
     nodes: 5,
     minNodes: 1,
     build: () => ({
@@ -35,7 +35,7 @@ export const dataScenarios: readonly BuiltIn[] = [
   },
   {
     name: "delete-reinsert-storm",
-    summary: "Rows die and are born again all the time, on both sides of cuts that come and go.",
+    summary: "Rows are deleted and re-inserted constantly, on both sides of short partitions.",
     nodes: 5,
     minNodes: 2,
     build: (nodes) => {
@@ -58,7 +58,9 @@ export const dataScenarios: readonly BuiltIn[] = [
   },
   {
     name: "large-transaction",
-    summary: "Transactions of thousands of rows over a thin, lossy network, cut in their midst.",
+    summary:
+      "Transactions of thousands of rows over a slow, lossy network that is cut while they " +
+      "are in transit.",
     nodes: 4,
     minNodes: 3,
     build: (nodes) => ({
@@ -107,7 +109,7 @@ export const dataScenarios: readonly BuiltIn[] = [
   },
   {
     name: "join-full-cluster",
-    summary: "A new node joins a cluster that is full of data, while it is written to.",
+    summary: "A new node joins a cluster full of data, while writes continue.",
     nodes: 5,
     minNodes: 2,
     build: () => ({
@@ -127,7 +129,7 @@ export const dataScenarios: readonly BuiltIn[] = [
   },
   {
     name: "bit-rot",
-    summary: "A stored cell changes its value behind the books' back: found by digests, repaired.",
+    summary: "A stored cell is silently corrupted; digests detect it and it is repaired.",
     nodes: 4,
     minNodes: 2,
     build: () => ({

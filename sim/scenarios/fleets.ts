@@ -25,7 +25,7 @@ export const fleetScenarios: readonly BuiltIn[] = [
   },
   {
     name: "join-storm",
-    summary: "Fifty nodes ask one node for the cluster within a second.",
+    summary: "Fifty nodes join through one node within a second.",
     nodes: 3,
     minNodes: 1,
     build: () => ({
@@ -37,7 +37,8 @@ export const fleetScenarios: readonly BuiltIn[] = [
   },
   {
     name: "leave-and-return",
-    summary: "Nodes leave in order; one of them returns, others crash while leaving is told.",
+    summary:
+      "Nodes leave gracefully; one of them returns, and others crash while the news spreads.",
     nodes: 6,
     minNodes: 5,
     build: () => ({

@@ -44,14 +44,14 @@ export const nemesisScenarios: readonly BuiltIn[] = [
   },
   {
     name: "random-nemesis",
-    summary: "A seeded nemesis begins and ends faults of every kind.",
+    summary: "A seeded nemesis starts and ends faults of every kind.",
     nodes: 5,
     minNodes: 1,
     build: () => randomNemesis,
   },
   {
     name: "forgotten-rows",
-    summary: "Members let go of deleted rows, amid faults of every kind.",
+    summary: "Members purge deleted rows, amid faults of every kind.",
     nodes: 5,
     minNodes: 1,
     build: () => ({ ...randomNemesis, collect: { everyMs: 1000, forgetAfterMs: 5000 } }),
@@ -59,7 +59,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
   {
     name: "left-behind",
     summary:
-      "A branch keeps writing while the others forget deleted rows; its nodes return one by one.",
+      "A branch keeps writing while the others purge deleted rows; its nodes return one by one.",
     nodes: 5,
     minNodes: 1,
     build: () => ({
@@ -67,7 +67,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
       ...troubled,
       // So that the branch is declared down soon.
       profile: "fast",
-      // An update of its one column looks like an insert.
+      // With a single data column, an update looks like an insert.
       schema: ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"],
       workload: [writes(40_000, 10, { keys: 60, mix: { insert: 4, update: 3, delete: 3 } })],
       faults: [
@@ -112,7 +112,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
   {
     name: "everything",
     summary:
-      "Faults of every kind, while operators change the schema and members let go of deleted rows.",
+      "Faults of every kind, while operators change the schema and members purge deleted rows.",
     nodes: 5,
     minNodes: 1,
     build: () => ({

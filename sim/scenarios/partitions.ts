@@ -24,7 +24,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
   },
   {
     name: "one-way-cut",
-    summary: "One node is heard by nobody, then hears nobody, for 15 s each.",
+    summary: "One node cannot send, then cannot receive, for 15 s each.",
     nodes: 5,
     minNodes: 2,
     build: (nodes) => {
@@ -62,7 +62,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
   },
   {
     name: "minority-islands",
-    summary: "Every node alone for 20 s, all of them written to.",
+    summary: "Every node is isolated for 20 s while it accepts writes.",
     nodes: 5,
     minNodes: 2,
     build: (nodes) => ({
@@ -101,7 +101,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
   },
   {
     name: "born-apart",
-    summary: "Two sides that never met before they are joined: the cut is there from the start.",
+    summary: "Two sides are partitioned from the start, and first meet when the cut heals.",
     nodes: 6,
     minNodes: 4,
     build: (nodes) => ({

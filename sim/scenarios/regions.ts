@@ -87,7 +87,7 @@ export const regionScenarios: readonly BuiltIn[] = [
   },
   {
     name: "region-forgets",
-    summary: "Regions let go of their own deleted rows, while nodes fail, stay away and move.",
+    summary: "Regions purge their own deleted rows, while nodes fail, stay away and move.",
     nodes: 8,
     minNodes: 4,
     build: (nodes) => ({

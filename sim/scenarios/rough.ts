@@ -21,7 +21,7 @@ export const roughScenarios: readonly BuiltIn[] = [
   },
   {
     name: "pause",
-    summary: "Processes are frozen for seconds, longer than it takes to believe them dead.",
+    summary: "Processes are frozen for seconds, long enough to be declared down.",
     nodes: 5,
     minNodes: 3,
     build: () => ({
@@ -40,7 +40,7 @@ export const roughScenarios: readonly BuiltIn[] = [
   },
   {
     name: "block",
-    summary: "Network I/O stands still on some nodes while their timers run on.",
+    summary: "Network I/O blocks on some nodes while their timers keep running.",
     nodes: 6,
     minNodes: 3,
     build: () => ({
@@ -59,7 +59,7 @@ export const roughScenarios: readonly BuiltIn[] = [
   },
   {
     name: "lossy-world",
-    summary: "Nodes round the globe over links that lose, double and damage packets.",
+    summary: "Nodes around the globe, over links that lose, duplicate and corrupt packets.",
     nodes: 12,
     minNodes: 2,
     build: () => ({
@@ -79,7 +79,7 @@ export const roughScenarios: readonly BuiltIn[] = [
   {
     name: "deaf-node",
     summary:
-      "One node can send but not receive for two minutes; nobody healthy may be held for dead.",
+      "One node can send but not receive for two minutes; no healthy node may be declared down.",
     nodes: 12,
     minNodes: 3,
     build: (nodes) => ({
@@ -101,7 +101,7 @@ export const roughScenarios: readonly BuiltIn[] = [
   {
     name: "one-address",
     summary:
-      "A node is set up with another's address; for half a minute either gets half of the mail.",
+      "A node is configured with another's address; for half a minute each gets half of the messages.",
     nodes: 6,
     minNodes: 3,
     build: (nodes) => ({
@@ -117,7 +117,8 @@ export const roughScenarios: readonly BuiltIn[] = [
   },
   {
     name: "hostile-peer",
-    summary: "A member sends garbage, torn and damaged messages beside its own.",
+    summary:
+      "A member sends garbage and truncated or corrupted messages besides its normal traffic.",
     nodes: 5,
     minNodes: 3,
     build: () => ({

@@ -6,7 +6,10 @@ import { maxChunksPerVersion } from "../../core/wire/limits.ts";
 import type { Batch } from "./batch.ts";
 import type { PartialVersion, VersionLog } from "./version-log.ts";
 
-/** @returns all chunks of the version if this one completes it. Otherwise null, and `batch` says what became of it. */
+/**
+ * @returns all chunks of the version if this one completes it. Otherwise null, and `batch` records
+ * the outcome.
+ */
 export function assemble(log: VersionLog, chunk: Chunk, batch: Batch): readonly Chunk[] | null {
   const { actor, version, index, count } = chunk;
   if (log.held.has(version)) {

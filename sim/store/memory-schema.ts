@@ -74,9 +74,10 @@ export function followSchema(state: MemoryState): readonly string[] {
 }
 
 /**
- * What has to be written for the cluster to have this schema.
- * `found` records what the node had from its files (SC14).
- * @param author `id` names the version that will say it; `held` and `ahead` are recorded if something is dropped
+ * The rows to write so that the cluster has this schema. `found` records what the node had from its
+ * files (SC14).
+ * @param author `id` names the version that will carry the change; `held` and `ahead` are recorded
+ * if something is dropped
  */
 export function schemaChanges(
   state: MemoryState,
@@ -105,7 +106,10 @@ export function schemaChanges(
   return { found: found.map((row) => opOf(row, undefined)), changed };
 }
 
-/** For each author, up to which version all are applied, and the last one where that is later. */
+/**
+ * For each author, the version up to which all are applied, and the highest applied version if that
+ * is later.
+ */
 export function versionsHeld(
   logs: Iterable<VersionLog>,
   quarantined: readonly StoredVersion[],

@@ -96,13 +96,14 @@ export class MemoryState {
       const worked = table.columns.find((column) => column.defaultExpression !== undefined);
       if (worked !== undefined) {
         throw new RangeError(
-          `column ${worked.name} of ${name}: only the SQLite store works out DEFAULT ${worked.defaultExpression}; write a literal or run with it`,
+          `column ${worked.name} of ${name}: only the SQLite store evaluates DEFAULT ` +
+            `${worked.defaultExpression}; write a literal or use that store`,
         );
       }
       const first = table.constraints[0];
       if (first === undefined || this.#constraintsAllowed) continue;
       throw new RangeError(
-        `table ${name}: only the SQLite store keeps ${first.text}; leave it out or run with it`,
+        `table ${name}: only the SQLite store supports ${first.text}; remove it or use that store`,
       );
     }
     return tables;

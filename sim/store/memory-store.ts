@@ -102,7 +102,7 @@ export class MemoryStore implements Store {
   readonly #unsafe: VersionLog[] = [];
   #collection: Collection = nothingCollected;
   readonly #inserts: MemoryInserts = new Map();
-  /** The same of the stores that this one was made from. */
+  /** The inserts of the stores that this one was made from. */
   readonly #inherited: MemoryInserts = new Map();
   readonly #region: MemoryRegion;
   /** During a rebuild, the store being copied. Versions that it has applied are not held back again. */
@@ -330,7 +330,7 @@ export class MemoryStore implements Store {
       }
       this.#keep(stored);
       const isOwn = log === this.#own || (this.#state.hasRegional && actor === this.regionalActor);
-      // It was written again. Its new rows are among the arrivals.
+      // The version is a rewrite of an earlier one. Its new rows are recorded as arrivals.
       if (isOwn) this.#noteInserts(actor, version, []);
       if (this.#clock.observe(wallMs, hlc, isOwn) === "far") batch.farFuture++;
       if (applied.type === "applied") {

@@ -7,7 +7,7 @@ const followMs = 300;
 export class Address {
   readonly #app: Pick<AppApi, "state" | "loaded" | "other">;
   #timer = 0;
-  /** As this page wrote it last; a change to it is no news. */
+  /** The address that this page last wrote; a change to that value is ignored. */
   #written: string | null = null;
 
   constructor(app: Pick<AppApi, "state" | "loaded" | "other">) {
@@ -18,7 +18,7 @@ export class Address {
     return hash.replace(/^#/, "") === this.#written;
   }
 
-  /** The address follows the state a little later, and never while playing. */
+  /** Updates the address shortly after the state changes, but never during playback. */
   follow(): void {
     clearTimeout(this.#timer);
     if (this.#app.state.playing) return;
@@ -28,7 +28,7 @@ export class Address {
     }, followMs);
   }
 
-  /** Copies the link; what became of it, in words. */
+  /** Copies the link, and returns a status message. */
   async copy(): Promise<string> {
     const url = `${location.href.replace(/[?#].*$/, "")}#${await this.#link()}`;
     try {

@@ -1,4 +1,4 @@
-/** What parts of the page may ask of the whole. */
+/** The interface that components use to call the application. */
 import type { MarkKind } from "../model/marks.ts";
 import type { RunSummary } from "../worker/protocol.ts";
 import type { Actions } from "../views/view.ts";
@@ -8,7 +8,7 @@ import type { Loaded } from "./loaded.ts";
 import type { Source } from "./source.ts";
 import type { AppState, Selection, Side, Theme } from "./state.ts";
 
-/** The open traces with everything that a person has chosen. */
+/** The open traces and all of the user's choices. */
 export interface KeptPage {
   readonly loaded: Loaded;
   readonly other: Loaded | null;
@@ -19,21 +19,21 @@ export interface KeptPage {
 export interface AppApi extends Actions {
   readonly state: AppState;
   readonly loaded: Loaded | null;
-  /** The trace compared with. */
+  /** The second trace of a comparison. */
   readonly other: Loaded | null;
   readonly live: LiveControl;
   readonly run: RunSummary | null;
   readonly theme: Theme;
-  /** What views of that side may do: their events are those of their own trace. */
+  /** The actions for one side's views. Event numbers refer to that side's trace. */
   actionsOf(side: Side): Actions;
-  /** Selects in the trace that the inspector tells of. */
+  /** Selects in the trace that the inspector shows. */
   selectHere(selection: Selection | null): void;
   open(source: Source, side?: Side, token?: string): void;
-  /** Pauses a live trace, or goes on. */
+  /** Pauses or resumes a live trace. */
   toggleLive(): void;
   openFile(file: File, side?: Side): void;
   closeOther(): void;
-  /** What is open and how it is shown, to be put back later; null where nothing is open. */
+  /** Saves what is open and how it is shown, to restore it later; null if nothing is open. */
   keep(): KeptPage | null;
   putBack(kept: KeptPage): void;
   /** By events: 1 to the next, −1 back. */
@@ -53,6 +53,6 @@ export interface AppApi extends Actions {
   showFork(): void;
   showHelp(): void;
   startStory(): void;
-  /** A line that goes away by itself, read out by screen readers. */
+  /** Shows a temporary message, which screen readers announce. */
   say(text: string): void;
 }

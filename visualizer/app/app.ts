@@ -43,7 +43,7 @@ import {
 import { Store } from "./store.ts";
 import { sideState, ViewPanels } from "./view-panels.ts";
 
-/** Between two pictures while playing with reduced motion. */
+/** The interval between frames during playback with reduced motion. */
 const stepMs = 400;
 
 export class App implements AppApi {
@@ -65,10 +65,13 @@ export class App implements AppApi {
   readonly #sources: Sources;
   #a: Loaded | null = null;
   #b: Loaded | null = null;
-  /** What was compared with when another trace was asked for: it goes when that one comes. */
+  /**
+   * The comparison trace at the time another trace was requested; it is closed when the new one
+   * arrives.
+   */
   #leaving: Loaded | null = null;
   #run: RunSummary | null = null;
-  /** State that a link brought, to be put on once its trace is there. */
+  /** State from a link, applied once its trace has loaded. */
   #pending: Partial<AppState> | null = null;
   #frame = 0;
   #lastFrame = 0;
@@ -144,7 +147,7 @@ export class App implements AppApi {
       return false;
     }
     if (link.source.type === "file") {
-      this.say(`This link is about the file ${link.source.name}: drop it here.`);
+      this.say(`This link refers to the file ${link.source.name}: drop it here.`);
       return false;
     }
     if (this.#a !== null && JSON.stringify(this.#a.source) === JSON.stringify(link.source))
@@ -185,7 +188,7 @@ export class App implements AppApi {
     this.#run = run;
     this.live.reset();
     this.set({ ...state, playing: false });
-    // Its connection was closed when another trace came.
+    // Its connection was closed when another trace was opened.
     if (loaded.source.type === "live") this.open(loaded.source);
     this.#invalidate();
   }
@@ -360,7 +363,7 @@ export class App implements AppApi {
     this.#invalidate();
   }
 
-  /** A live trace has grown: who stood at its end stays at its end. */
+  /** Handles growth of a live trace: a cursor at the end stays at the end. */
   #grow(loaded: Loaded, shift: Shift): void {
     const before = this.#a;
     this.#a = loaded;
@@ -369,7 +372,7 @@ export class App implements AppApi {
 
   #linked(side: Side, trouble: string | null): void {
     if (side !== "a" || trouble === this.live.trouble) return;
-    if (this.#a !== null) this.say(trouble ?? "Connected again.");
+    if (this.#a !== null) this.say(trouble ?? "Reconnected.");
     this.live.trouble = trouble;
     this.#invalidate();
   }
@@ -462,7 +465,7 @@ export class App implements AppApi {
     this.#address.follow();
   }
 
-  /** The scene of the side that was selected in last. */
+  /** The scene of the side with the most recent selection. */
   #inspected(scene: Scene): Scene {
     if (this.#b === null || scene.state.side === "a") return scene;
     return { ...scene, loaded: this.#b, state: sideState(scene.state, this.#b) };

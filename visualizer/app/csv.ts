@@ -14,7 +14,7 @@ type Cell = string | number;
 /** A step is a round time of which the window has at most this many. */
 const maxSteps = 1000;
 
-/** A row for each step of the window: what holds at its start, and what is sent a second during it. */
+/** One row per step of the window: the state at its start, and the traffic per second during it. */
 export function seriesCsv({ trace, index, told, end }: Loaded, from: number, to: number): string {
   const hasData = trace.header.module !== "protocol";
   const planes = [...planeNames.entries()].filter(([, name]) => hasData || name !== "swim");

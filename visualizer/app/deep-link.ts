@@ -1,6 +1,6 @@
 /**
- * The address of what is on the screen: source, view, time, zoom, selection. It lives behind the
- * `#`, so that no server sees it; `?trace=` and `?live=` before it name a source as well.
+ * The address of what is on the screen: source, view, time, zoom, selection. It is kept in the URL
+ * fragment, so that no server sees it; `?trace=` and `?live=` before it name a source as well.
  */
 import { initialState, type AppState, type Selection, layouts, viewIds, speeds } from "./state.ts";
 import type { Source } from "./source.ts";
@@ -13,7 +13,7 @@ export interface Link {
   readonly state: Partial<AppState>;
 }
 
-/** Microseconds with fractions cut: windows zoomed by hand carry long tails. */
+/** Rounds to microseconds: windows zoomed by hand have long fractions. */
 function time(us: number): string {
   return String(Math.round(us * 1000) / 1000);
 }
@@ -51,7 +51,7 @@ export async function formatLink(
   return fields.map(([key, value]) => `${key}=${encodeURIComponent(value)}`).join("&");
 }
 
-/** @param search the part from `?`, @param hash the part from `#`. Fields that make no sense are passed over. */
+/** @param search the part from `?`, @param hash the part from `#`. Invalid fields are ignored. */
 export async function parseLink(search: string, hash: string): Promise<Link> {
   const query = new URLSearchParams(search);
   const fields = new URLSearchParams(hash.replace(/^#/, ""));
@@ -191,7 +191,7 @@ async function pack(text: string): Promise<string> {
   return btoa(binary).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 
-/** Null for what `pack` never made. */
+/** Null if the text was not produced by `pack`. */
 async function unpack(text: string): Promise<Readonly<Record<string, unknown>> | null> {
   try {
     const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));

@@ -8,7 +8,7 @@ import type { AppState } from "./state.ts";
 
 export type ExportKind = `${"column" | "page"}.${"svg" | "png"}` | "csv" | "scenario" | "perfetto";
 
-/** Says what came of it. */
+/** Returns a status message. */
 export async function exportView(
   kind: ExportKind,
   loaded: Loaded,

@@ -1,10 +1,10 @@
-/** A scenario with one thing more: what a fork runs. */
+/** Builds the scenario of a fork: the original plus one fault or write. */
 
 export type ForkAddition =
   | {
       readonly kind: "fault";
       readonly fault: Readonly<Record<string, unknown>>;
-      /** What ends it, where that is a fault of its own (restart, resume). */
+      /** The fault that ends it, if a separate one is needed (restart, resume). */
       readonly ending?: Readonly<Record<string, unknown>> | undefined;
     }
   | {
@@ -15,7 +15,7 @@ export type ForkAddition =
       readonly row: Readonly<Record<string, unknown>>;
     };
 
-/** How long the run goes on, at least, after what was added: room to see what comes of it. */
+/** The minimum time that the run continues after the addition, so that its effects are visible. */
 const roomMs = 2000;
 
 /** @param scenario a resolved scenario, as the header of a trace holds it. */

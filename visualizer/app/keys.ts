@@ -59,7 +59,7 @@ export const keyActions: readonly KeyAction[] = [
     keys: ["ArrowLeft"],
     shift: false,
     shown: "←",
-    text: "event before",
+    text: "previous event",
     group: "time",
     act: (app) => app.step(-1),
   },
@@ -73,7 +73,7 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: [","],
     shown: ",",
-    text: "delivery before",
+    text: "previous delivery",
     group: "time",
     act: (app) => app.stepDelivery(-1),
   },
@@ -81,7 +81,7 @@ export const keyActions: readonly KeyAction[] = [
     keys: ["ArrowRight"],
     shift: true,
     shown: "Shift →",
-    text: "a quarter window on",
+    text: "forward by a quarter of the window",
     group: "time",
     act: (app) => pan(app, 0.25),
   },
@@ -89,7 +89,7 @@ export const keyActions: readonly KeyAction[] = [
     keys: ["ArrowLeft"],
     shift: true,
     shown: "Shift ←",
-    text: "a quarter window back",
+    text: "back by a quarter of the window",
     group: "time",
     act: (app) => pan(app, -0.25),
   },
@@ -111,7 +111,7 @@ export const keyActions: readonly KeyAction[] = [
     (jump): KeyAction => ({
       keys: [jump.key],
       shown: jump.key.toUpperCase(),
-      text: `next ${jump.name} (Shift: the one before)`,
+      text: `next ${jump.name} (Shift: previous)`,
       group: "time",
       act: (app, shift) => app.jump(jump.kinds, shift ? -1 : 1),
     }),
@@ -119,7 +119,7 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: ["+", "="],
     shown: "+",
-    text: "zoom in about the cursor",
+    text: "zoom in around the cursor",
     group: "time",
     act: (app) => zoomBy(app, 0.5),
   },
@@ -160,7 +160,7 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: ["b"],
     shown: "B",
-    text: "a second view below, or none",
+    text: "show or hide a second view",
     group: "views",
     act: (app) =>
       app.set({
@@ -175,14 +175,14 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: ["e"],
     shown: "E",
-    text: "through the eyes of the next node",
+    text: "show membership as the next node sees it",
     group: "views",
     act: nextObserver,
   },
   {
     keys: ["n"],
     shown: "N",
-    text: "select the next node (Shift: the one before)",
+    text: "select the next node (Shift: previous)",
     group: "views",
     act: (app, shift) => nextNode(app, shift ? -1 : 1),
   },
@@ -203,7 +203,7 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: ["t"],
     shown: "T",
-    text: "light, dark or as the system",
+    text: "light, dark or system theme",
     group: "views",
     act: (app) => app.nextTheme(),
   },
@@ -232,7 +232,7 @@ export const keyActions: readonly KeyAction[] = [
   {
     keys: ["g"],
     shown: "G",
-    text: "pause a live trace, or go on",
+    text: "pause or resume a live trace",
     group: "trace",
     act: (app) => app.toggleLive(),
   },
@@ -257,7 +257,7 @@ export const keyActions: readonly KeyAction[] = [
     group: "trace",
     act: (app) => app.startStory(),
   },
-  { keys: ["?"], shown: "?", text: "this sheet", group: "trace", act: (app) => app.showHelp() },
+  { keys: ["?"], shown: "?", text: "this help", group: "trace", act: (app) => app.showHelp() },
 ];
 
 function nextObserver(app: AppApi): void {

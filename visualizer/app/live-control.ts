@@ -1,4 +1,6 @@
-/** A live trace on the page: whether it is paused, how its connections are, and what stays chosen as it grows. */
+/**
+ * Controls a live trace: pausing, connection status, and keeping the selection as the trace grows.
+ */
 import type { Shift } from "../model/live-window.ts";
 import { grownWindow } from "./navigation.ts";
 import type { Loaded } from "./loaded.ts";
@@ -10,7 +12,7 @@ interface Growth {
 }
 
 export class LiveControl {
-  /** What is wrong with the connections, in words; null: nothing. */
+  /** A description of connection problems; null if there are none. */
   trouble: string | null = null;
   #paused = false;
   #waiting: Growth | null = null;
@@ -19,7 +21,7 @@ export class LiveControl {
     return this.#paused;
   }
 
-  /** The trace has grown: what is to be shown now, null while paused. */
+  /** Called when the trace has grown. Returns what to show now; null while paused. */
   arrive(loaded: Loaded, shift: Shift): Growth | null {
     const before = this.#waiting?.shift;
     const growth = {
@@ -33,14 +35,14 @@ export class LiveControl {
     return this.#paused ? null : growth;
   }
 
-  /** Pauses, or goes on with what came meanwhile; and says which. */
+  /** Pauses, or resumes with the events received meanwhile. Returns which of the two it did. */
   toggle(): { readonly growth: Growth | null; readonly text: string } {
     this.#paused = !this.#paused;
     const growth = this.#waiting;
     this.#waiting = null;
     return this.#paused
-      ? { growth, text: "Paused: what happens meanwhile is shown when you go on." }
-      : { growth, text: "Going on." };
+      ? { growth, text: "Paused: new events are shown when you resume." }
+      : { growth, text: "Resumed." };
   }
 
   reset(): void {
@@ -50,7 +52,10 @@ export class LiveControl {
   }
 }
 
-/** The state for a trace that has grown from `before`: who stood at its end goes along, all else stays where it was. */
+/**
+ * The state for a trace that has grown from `before`: a cursor at the end follows it, and
+ * everything else stays in place.
+ */
 export function grownState(
   state: AppState,
   before: Loaded,
@@ -75,7 +80,10 @@ export function grownState(
   };
 }
 
-/** The same thing in the trace that has forgotten its oldest events; null if it is forgotten too. */
+/**
+ * The same selection after the trace has dropped its oldest events; null if the selected event was
+ * dropped.
+ */
 function movedSelection(
   selection: Selection | null,
   before: Loaded,

@@ -17,13 +17,13 @@ export class Loaded {
   readonly end: number;
   /** Nodes that the trace knows, grouped by the sides of its partitions: the lanes. */
   readonly lanes: readonly number[];
-  /** Those of them whose data the trace tells, by number; of a live trace by name. */
+  /** The nodes whose data is in the trace, sorted by number; in a live trace, by name. */
   readonly told: readonly number[];
-  /** By node number: names as pictures show them. */
+  /** Display names, by node number. */
   readonly names: readonly string[];
   /** Node number → lane, −1 for none. */
   readonly laneOf: Int32Array;
-  /** Of a run in this page: what the simulator said of it. */
+  /** The hash that the simulator reported, for a run made in this page. */
   readonly traceHash: string | null;
 
   constructor(
@@ -42,7 +42,7 @@ export class Loaded {
     this.members = new MembershipMatrix(trace, index.memberEvents, index.known);
     this.end = Math.max(1, endTime(trace));
     const nodes = trace.nodes.filter(({ known }) => known);
-    // Numbers of a live trace say only who was heard of first.
+    // In a live trace, node numbers reflect only the order of first appearance.
     if (trace.header.source === "live")
       nodes.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
     const numbers = nodes.map(({ n }) => n);

@@ -24,27 +24,30 @@ export function hasView({ trace }: Loaded, view: ViewId): boolean {
   return trace.header.module !== "protocol" || (view !== "members" && view !== "data");
 }
 
-/** The whole run with a little air on both sides. */
+/** The entire run with a small margin on both sides. */
 export function wholeWindow(end: number): readonly [number, number] {
   return [-end * 0.01, end * 1.01];
 }
 
-/** State for a trace that has just been opened: how it is shown stays, what is shown begins anew. */
+/**
+ * The state for a newly opened trace: display options are kept, and position and selection are
+ * reset.
+ */
 export function freshState(
   { view, split, speed, planes, layout, inspector }: AppState,
   loaded: Loaded,
 ): AppState {
   const [from, to] = wholeWindow(loaded.end);
-  // Of a trace that one node tells, what that node believes is all that is known of the others.
+  // In a trace of a single node, that node's view is all that is known of the others.
   const alone = loaded.trace.header.source === "live" && loaded.told.length === 1;
   const observer = alone ? (loaded.told[0] as number) : initialState.observer;
   return { ...initialState, view, split, speed, planes, layout, inspector, observer, from, to };
 }
 
-/** A live trace is shown whole until it is this long; then the window goes along with its end. */
+/** A live trace is shown in full up to this length; after that the window follows its end. */
 const wholeUntilUs = 30_000_000;
 
-/** A live trace has grown from `before` to `end`: the window of who saw its end goes along. */
+/** A live trace has grown from `before` to `end`: a window that included the end follows it. */
 export function grownWindow(
   { from, to }: Pick<AppState, "from" | "to">,
   before: number,

@@ -1,4 +1,4 @@
-/** Moves the time cursor while playing: virtual time by speed, round and round in a loop. */
+/** Moves the time cursor during playback, at the chosen speed and optionally in a loop. */
 import type { AppState } from "./state.ts";
 
 /** A frame longer than this (a hidden tab, a busy machine) does not make the cursor jump. */

@@ -4,11 +4,11 @@ export type Source =
   /** A file that was dropped or chosen: a link can only name it. */
   | { readonly type: "file"; readonly name: string }
   | { readonly type: "url"; readonly url: string }
-  /** A stream that goes on: a node's /v1/trace, or those of several nodes with commas between. */
+  /** A continuous stream: a node's /v1/trace, or a comma-separated list of them. */
   | {
       readonly type: "live";
       readonly url: string;
-      /** So many of the last events are kept; null: as many as is usual. */
+      /** How many of the latest events are kept; null for the default. */
       readonly keep: number | null;
     }
   /** Embedded in this very page. */
@@ -18,6 +18,6 @@ export type Source =
       readonly type: "run";
       readonly scenario: string | Readonly<Record<string, unknown>>;
       readonly seed: string;
-      /** Null: as the scenario has it. */
+      /** Null for the scenario's own number. */
       readonly nodes: number | null;
     };

@@ -1,4 +1,4 @@
-/** Gets traces: starts a worker for each, and cancels the one before on the same side. */
+/** Loads traces: starts a worker for each, and cancels the previous one on the same side. */
 import { formatCount } from "../model/format.ts";
 import type { Shift } from "../model/live-window.ts";
 import type { RunSummary } from "../worker/protocol.ts";
@@ -12,14 +12,14 @@ export interface Arrival {
   readonly run: RunSummary | null;
   /** A new trace, not a longer one of a live stream. */
   readonly first: boolean;
-  /** Of a live trace that has forgotten its oldest events since the last one. */
+  /** How far a live trace has shifted since the last update, by dropping its oldest events. */
   readonly shift: Shift;
 }
 
 export interface SourceEvents {
   onLoading(side: Side, share: number | null, text: string): void;
   onLoaded(side: Side, loaded: Loaded, arrival: Arrival): void;
-  /** How the connections of a live trace are; null: well. */
+  /** Reports connection problems of a live trace; null if there are none. */
   onLink(side: Side, trouble: string | null): void;
   /** `locked`: a source that a token would open. */
   onFailure(why: string, side: Side, locked: Source | null): void;

@@ -1,4 +1,4 @@
-/** What a person has chosen: everything that a deep link restores. */
+/** The user's choices: everything that a deep link restores. */
 import type { Reference } from "../model/diff.ts";
 
 export const viewIds = ["spacetime", "cluster", "members", "convergence", "data"] as const;
@@ -10,7 +10,9 @@ export type Layout = (typeof layouts)[number];
 const themes = ["auto", "light", "dark"] as const;
 export type Theme = (typeof themes)[number];
 
-/** Playback speeds: virtual seconds a real second. The slowest show a message on its way. */
+/**
+ * Playback speeds: virtual seconds per real second. The slowest show single messages in transit.
+ */
 export const speeds = [1 / 512, 1 / 64, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, 8, 16, 32, 64] as const;
 
 /** The open trace, and the one compared with. */
@@ -33,14 +35,17 @@ export interface AppState {
   /** The window of time shown, microseconds. */
   readonly from: number;
   readonly to: number;
-  /** Lanes of the space-time view that are scrolled out at its top; it shows less where it has no room for more. */
+  /**
+   * How many lanes of the space-time view are scrolled out at the top; the view clamps this to its
+   * range.
+   */
   readonly scroll: number;
   readonly selection: Selection | null;
-  /** What is selected in the trace compared with. */
+  /** The selection in the comparison trace. */
   readonly otherSelection: Selection | null;
-  /** The trace whose selection the inspector tells of. */
+  /** The trace whose selection the inspector shows. */
   readonly side: Side;
-  /** The node through whose eyes membership is shown; −1: nobody's, what really is. */
+  /** The node whose view of membership is shown; −1 for the actual state. */
   readonly observer: number;
   readonly layout: Layout;
   /** Eager and lazy links of the broadcast tree are drawn. */
@@ -87,7 +92,10 @@ export const initialState: AppState = {
 /** The shortest window: one microsecond, the trace's own resolution. */
 const minWindowUs = 1;
 
-/** A window moved and cut so that it stays within the run (with a margin of 2 %) and never empties. */
+/**
+ * A window moved and clamped so that it stays within the run (with a margin of 2 %) and never
+ * empties.
+ */
 export function clampWindow(from: number, to: number, end: number): readonly [number, number] {
   const margin = Math.max(1, end * 0.02);
   const length = Math.min(Math.max(to - from, minWindowUs), end + 2 * margin);

@@ -1,4 +1,4 @@
-/** One state, replaced as a whole; whoever listens is told once a change. */
+/** A single state that is replaced on each change; listeners are notified once per change. */
 export class Store<T extends object> {
   #state: T;
   #listeners = new Set<(state: T, before: T) => void>();

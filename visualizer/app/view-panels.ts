@@ -1,4 +1,4 @@
-/** The views on the page: one or two (split), each once a trace (compare). */
+/** The views on the page: one, or two if split, each shown once per trace in a comparison. */
 import type { Palette } from "../draw/palette.ts";
 import { lastAt } from "../model/trace.ts";
 import { h } from "../ui/dom.ts";
@@ -35,7 +35,7 @@ function createView(id: ViewId, app: Actions): View {
   }
 }
 
-/** The state as the trace compared with has it: its own events and its own selection. */
+/** The state for the comparison trace, which has its own events and selection. */
 export function sideState(state: AppState, other: Loaded): AppState {
   return { ...state, event: lastAt(other.trace, state.t), selection: state.otherSelection };
 }
@@ -57,7 +57,7 @@ export class ViewPanels {
     this.#app = app;
   }
 
-  /** The view that was asked for first: what is exported. */
+  /** The primary view, which is the one that is exported. */
   get first(): View | null {
     return this.#panels[0]?.view ?? null;
   }

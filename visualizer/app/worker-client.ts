@@ -31,7 +31,7 @@ function startProgram(): Worker {
   return new Worker(script?.src ?? "", { type: "module", name: "patina" });
 }
 
-/** Starts a worker on `request`; the function given back stops it. */
+/** Starts a worker on `request`; the returned function stops it. */
 export function request(message: Request, listener: Listener): () => void {
   const worker = startProgram();
   let ended = false;

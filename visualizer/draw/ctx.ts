@@ -1,4 +1,7 @@
-/** What views draw with: the part of a canvas context that `SvgContext` records as well, so that every picture can be exported as SVG. */
+/**
+ * The drawing interface of views: the subset of a canvas context that `SvgContext` also implements,
+ * so that every picture can be exported as SVG.
+ */
 export type Ctx = Pick<
   CanvasRenderingContext2D,
   | "save"

@@ -1,9 +1,9 @@
-/** Texts that fit where they stand. */
+/** Truncates labels to fit the available width. */
 import type { Ctx } from "./ctx.ts";
 
 /**
- * The text, or as much of its end as is no wider than `width` in the font that is set: names of
- * machines differ at their ends.
+ * The text, or as much of its end as is no wider than `width` in the current font: machine names
+ * usually differ at their ends.
  */
 export function fitText(ctx: Ctx, text: string, width: number): string {
   if (ctx.measureText(text).width <= width) return text;
@@ -17,7 +17,7 @@ export function fitText(ctx: Ctx, text: string, width: number): string {
   return low === 0 ? "" : `…${text.slice(-low)}`;
 }
 
-/** The text, or as much of its beginning as fits; empty if that is next to nothing. */
+/** The text, or as much of its beginning as fits; empty if almost nothing fits. */
 export function fitStart(ctx: Ctx, text: string, width: number): string {
   const whole = ctx.measureText(text).width;
   if (whole <= width) return text;

@@ -1,4 +1,4 @@
-/** The shapes that stand beside the colours. Each is centred at (x, y) with about the radius given. */
+/** The shapes that accompany the colours. Each is centred at (x, y) with about the given radius. */
 import type { StateName } from "../model/kinds.ts";
 import type { Ctx } from "./ctx.ts";
 import type { Palette } from "./palette.ts";

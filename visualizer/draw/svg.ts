@@ -41,7 +41,7 @@ export class SvgContext implements Ctx {
   #definitions: string[] = [];
   #measure: (font: string, text: string) => TextMetrics;
 
-  /** @param measure how wide a text is in a font, which only a real canvas knows. */
+  /** @param measure returns the width of a text in a font, which needs a real canvas. */
   constructor(measure: (font: string, text: string) => TextMetrics) {
     this.#measure = measure;
   }

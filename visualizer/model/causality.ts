@@ -1,6 +1,6 @@
 /**
- * What an event can have been influenced by and what it can have influenced: Lamport's
- * happened-before (CACM 1978), from the order on each node and from each send to its receives.
+ * The causal past and future of an event: Lamport's happened-before (CACM 1978), from the order on
+ * each node and from each send to its receives.
  */
 import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
@@ -15,7 +15,7 @@ export interface Cone {
   readonly futureCount: number;
 }
 
-/** The cone of `event`; an event on no node (a fault, the end) has none but itself. */
+/** The cone of `event`; an event on no node (a fault, the end) has only itself in it. */
 export function buildCone(trace: Trace, event: number): Cone {
   const { count, kind, node, ref } = trace;
   const nodes = trace.nodes.length;
@@ -56,7 +56,7 @@ export function outcomesOf(trace: Trace, send: number): number[] {
   const first = trace.ref[send] as number;
   if (first < 0) return [];
   const outcomes = [first];
-  // A duplicate follows its original closely; past this many events none is looked for.
+  // A duplicate follows its original closely; the search stops after this many events.
   const last = Math.min(trace.count, first + 200_000);
   for (let i = first + 1; i < last; i++) {
     const kind = trace.kind[i];

@@ -1,4 +1,4 @@
-/** Two traces beside each other: where they part, and what came of it. */
+/** Compares two traces: where they diverge, and how their outcomes differ. */
 import { Kind, planeNames, State } from "./kinds.ts";
 import { endTime, type Trace } from "./trace.ts";
 import { eventsOf, type TraceIndex } from "./trace-index.ts";
@@ -21,7 +21,7 @@ function partAt(a: Trace, b: Trace, event: number): Parting {
   return { kind: "differs", event, t };
 }
 
-/** Names are numbered in the order of their first sight, so equal pasts number them alike. */
+/** Names are numbered in the order of first appearance, so equal prefixes give equal numbers. */
 function sameEvent(a: Trace, b: Trace, i: number): boolean {
   const kind = a.kind[i] as number;
   if (
@@ -71,9 +71,12 @@ export interface Metrics {
   readonly bytesByPlane: readonly number[];
   readonly dropped: number;
   readonly violations: number;
-  /** Most different states that running nodes held at one time. */
+  /** The largest number of different states that running nodes held at one time. */
   readonly mostStates: number;
-  /** From the last write, fault or change of a node's life until all running nodes agree; null if they never do. */
+  /**
+   * From the last write, fault or node start or stop until all running nodes agree; null if they
+   * never do.
+   */
   readonly convergedAfterUs: number | null;
   readonly falseDowns: number;
 }
@@ -127,7 +130,7 @@ function convergedAfter({ agreement }: TraceIndex, disturbed: number): number | 
   return Math.max(0, (t[i] as number) - disturbed);
 }
 
-/** How often a node was held down by somebody while it was running. */
+/** How often a running node was declared down. */
 function countFalseDowns(trace: Trace, index: TraceIndex): number {
   const spans = new Map<number, { from: number; to: number }[]>();
   for (const span of index.timeline.spans)
@@ -138,7 +141,8 @@ function countFalseDowns(trace: Trace, index: TraceIndex): number {
     const about = trace.peer[i] as number;
     if (eventsOf(index, about).length === 0) continue;
     const t = trace.t[i] as number;
-    // News travels: a death noticed up to a minute after the node came back is no false one.
+    // News takes time to spread: a death reported up to a minute after the node returned is not
+    // counted as false.
     const wasDown = (spans.get(about) ?? []).some((span) => span.from <= t && t < span.to + 60e6);
     if (!wasDown) count++;
   }

@@ -25,19 +25,19 @@ export interface HeldSteps {
   readonly start: Int32Array<ArrayBuffer>;
   readonly event: Int32Array<ArrayBuffer>;
   readonly held: Int32Array<ArrayBuffer>;
-  /** Those of them that only its region holds. */
+  /** How many of those versions are regional. */
   readonly regional: Int32Array<ArrayBuffer>;
   /** Commit events of the versions that survive to the end, ascending. */
   readonly committed: Int32Array<ArrayBuffer>;
-  /** Of these, the ones that all nodes share; and by region, its own. */
+  /** The same commits, split into the shared ones and those of each region. */
   readonly shared: Int32Array<ArrayBuffer>;
   readonly ofRegion: readonly Int32Array<ArrayBuffer>[];
   readonly regions: Regions;
-  /** The trace began in the middle: what was written before is known by what others hold. */
+  /** The trace began mid-run, so earlier writes are known only from what other nodes hold. */
   readonly live: boolean;
 }
 
-/** @param told by node, 1 where its data are told. */
+/** @param told by node: 1 if its data is in the trace. */
 export function buildAgreement(trace: Trace, timeline: Timeline, told: Uint8Array): AgreementSteps {
   const nodes = trace.nodes.length;
   const finalHash = findFinalHash(trace, timeline);
@@ -233,7 +233,7 @@ function countAt(steps: HeldSteps, counts: Int32Array, n: number, event: number)
 
 /**
  * Versions written by then that node `n` did not hold just after `event`; those of other regions do
- * not count. Of a live trace: by how many another node held more.
+ * not count. In a live trace: how many more versions another node held.
  */
 export function behind(steps: HeldSteps, n: number, event: number): number {
   const region = regionAt(steps.regions, n, event);

@@ -101,8 +101,8 @@ export class RowBuilder {
   #cellColumn = new IntList();
 
   /**
-   * Takes the changes of a commit.
-   * @returns what is wrong with their shape, or null; then nothing of them was taken.
+   * Adds the changes of a commit.
+   * @returns null, or a description of what is malformed, in which case nothing was added.
    */
   add(version: number, changes: unknown): string | null {
     if (!Array.isArray(changes)) return "changes is not a list";

@@ -21,7 +21,7 @@ export interface Field {
   readonly mono?: boolean;
 }
 
-/** Messages whose kind says little by itself. */
+/** Descriptions for message kinds whose names are not self-explanatory. */
 const messageWords = new Map([
   ["collectOrder", "a step of a tombstone collection"],
   ["collectAnswer", "an answer in a tombstone collection"],
@@ -44,7 +44,7 @@ export function titleOf(trace: Trace, i: number): string {
     case Kind.drop:
       return `${msg} from ${name} to ${peer} is lost`;
     case Kind.member:
-      return `${name} holds ${peer} to be ${stateNames[trace.label[i] as number]}`;
+      return `${name} considers ${peer} ${stateNames[trace.label[i] as number]}`;
     case Kind.commit:
       return `${name} commits ${versionName(trace, i)}`;
     case Kind.apply:
@@ -157,7 +157,7 @@ function messageFields(trace: Trace, i: number, kind: number): Field[] {
   if (data !== undefined) fields.unshift({ name: "data", value: JSON.stringify(data), mono: true });
   if (other < 0) return fields;
   const between = Math.abs((trace.t[i] as number) - (trace.t[other] as number));
-  return [...fields, { name: "on its way for", value: formatDuration(between) }];
+  return [...fields, { name: "in transit for", value: formatDuration(between) }];
 }
 
 /** A module's protocol has datagrams on the plane of gossip, and reliable messages on that of sync. */

@@ -1,4 +1,7 @@
-/** Nodes × rows: what each node lacks or has otherwise than a reference state, at one moment. */
+/**
+ * Nodes × rows: the rows that are missing or differ on each node, compared with a reference state
+ * at one moment.
+ */
 import { heldSince, type HeldIndex, neverLost } from "./held.ts";
 import { regionAt } from "./regions.ts";
 import { type RowReader, sees, type Vision } from "./row-reader.ts";
@@ -13,11 +16,11 @@ export const differenceNames = ["same", "missing", "differs", "extra"] as const;
 export type Reference = "written" | "end";
 
 export interface TableDiff {
-  /** By node: rows missing, differing, and there though the reference has none. */
+  /** By node: the rows that are missing, different, or extra compared with the reference. */
   readonly missing: Int32Array;
   readonly differs: Int32Array;
   readonly extra: Int32Array;
-  /** Rows that live in a reference. */
+  /** Live rows in the reference. */
   readonly rows: number;
 }
 
@@ -26,8 +29,8 @@ export function nodeVision(held: HeldIndex, n: number, event: number): Vision {
 }
 
 /**
- * What is lost for good is no part of a reference: nobody can come to hold it.
- * @param n the node that is compared with it, which is to hold nothing of other regions; −1: none
+ * Permanently lost versions are not part of a reference, since no node can ever get them.
+ * @param n the node compared with the reference, which excludes other regions' rows; −1 for none
  */
 export function referenceVision(
   trace: Trace,
@@ -47,7 +50,10 @@ export function referenceVision(
   return { since, event: isEnd ? 0 : event };
 }
 
-/** The nodes that are compared at one moment; by place in `nodes`, what each has and what it should have. */
+/**
+ * The nodes that are compared at one moment, with the actual and the expected versions of each,
+ * indexed like `nodes`.
+ */
 export interface Comparison {
   readonly nodes: readonly number[];
   readonly visions: readonly Vision[];

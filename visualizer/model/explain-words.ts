@@ -1,4 +1,4 @@
-/** The sentences that tell why a cell shows what it shows; `explain.ts` gathers the facts. */
+/** The sentences that explain a cell's value; `explain.ts` gathers the facts. */
 import type { MergePolicy } from "../../core/crdt/schema.ts";
 import { coveredFrom } from "./covered.ts";
 import { Kind } from "./kinds.ts";
@@ -22,10 +22,12 @@ export function whyShown(
   const winner = candidates.find(({ verdict }) => verdict === "wins");
   const sentences: string[] = [];
   const state = reader.state(question.row, question.vision);
-  if (state.causalLength === 0) sentences.push(`${who} has not heard of this row.`);
+  if (state.causalLength === 0) sentences.push(`${who} has not received any write of this row.`);
   else if (!state.alive && winner !== undefined)
     sentences.push(
-      `${who} has deleted the row: ${winner.name} raised its causal length to ${winner.causalLength}, an even number, and a delete beats every update of the life it ended.`,
+      `${who} has deleted the row: ${winner.name} raised its causal length to ` +
+        `${winner.causalLength}, an even number, and a delete wins over every update made to ` +
+        "the row before it was deleted.",
     );
   else if (winner === undefined) sentences.push(whyDefault(trace, candidates, policy, who));
   else if (question.column < 0) sentences.push(...whyThere(winner, candidates, who));
@@ -33,12 +35,13 @@ export function whyShown(
   const counting = candidates.filter(({ verdict }) => verdict === "counts");
   if (counting.length > 0)
     sentences.push(
-      `It is a counter: ${counting.map(({ name }) => name).join(", ")} ${counting.length === 1 ? "adds" : "all add"} to it, whoever came later.`,
+      `It is a counter: ${counting.map(({ name }) => name).join(", ")} ` +
+        `${counting.length === 1 ? "adds" : "all add"} to it, in any order.`,
     );
   return sentences;
 }
 
-/** A column that no write seen has set in this life of the row. */
+/** Explains a column that no visible write has set since the row was last inserted. */
 function whyDefault(
   { header }: Trace,
   candidates: readonly Candidate[],
@@ -46,12 +49,13 @@ function whyDefault(
   who: string,
 ): string {
   if (header.source === "live")
-    return `What ${who} shows was written before this trace began, or by a node that does not tell.`;
+    return `What ${who} shows was written before this trace began, or by a node that is not traced.`;
   const start = policy === "counter" ? "starts from" : "shows";
   const known = candidates.some(({ verdict }) => verdict === "not received");
   return known
-    ? `${who} ${start} the column's default: no write that sets it in this life of the row has arrived.`
-    : `${who} ${start} the column's default: nobody has set it in this life of the row.`;
+    ? `${who} ${start} the column's default: no write that set it since the row was last ` +
+        "inserted has arrived."
+    : `${who} ${start} the column's default: no write has set it since the row was last inserted.`;
 }
 
 function whyWins(
@@ -75,7 +79,8 @@ function whyWins(
   const lesser = candidates.find(({ verdict }) => verdict === "lesser value");
   if (lesser !== undefined)
     sentences.push(
-      `The column keeps the ${policy === "max" ? "largest" : "smallest"} value, so ${lesser.name} (${lesser.value}) gives way whatever its stamp.`,
+      `The column keeps the ${policy === "max" ? "largest" : "smallest"} value, so ` +
+        `${lesser.name} (${lesser.value}) loses regardless of its stamp.`,
     );
   const old = candidates.filter(({ verdict }) => verdict === "older life" || verdict === "undone");
   if (old.length > 0)
@@ -85,11 +90,13 @@ function whyWins(
   return sentences;
 }
 
-/** Of a row as a whole: the life that it is in. */
+/** Explains the existence of the row itself, by its causal length. */
 function whyThere(winner: Candidate, candidates: readonly Candidate[], who: string): string[] {
   const old = candidates.filter(({ verdict }) => verdict === "older life" || verdict === "undone");
   const life = (winner.causalLength + 1) / 2;
-  const sentence = `${who} has the row, in its ${life === 1 ? "first" : formatOrdinal(life)} life (causal length ${winner.causalLength}); last written by ${winner.name}.`;
+  const sentence =
+    `${who} has the row, inserted for the ${life === 1 ? "first" : formatOrdinal(life)} time ` +
+    `(causal length ${winner.causalLength}); last written by ${winner.name}.`;
   if (old.length === 0) return [sentence];
   return [sentence, `It was deleted and inserted again: ${lifeSentence(old, winner)}`];
 }
@@ -97,7 +104,7 @@ function whyThere(winner: Candidate, candidates: readonly Candidate[], who: stri
 function lifeSentence(old: readonly Candidate[], winner: Candidate): string {
   const count = old.length === 1 ? "the one write" : `the ${old.length} writes`;
   const late = old.some((one) => later(one, winner));
-  return `${count} of earlier lives no longer count${old.length === 1 ? "s" : ""}${late ? ", although one of them has a later stamp" : ""}.`;
+  return `${count} from before the delete no longer count${old.length === 1 ? "s" : ""}${late ? ", although one of them has a later stamp" : ""}.`;
 }
 
 function later(a: Candidate, b: Candidate): boolean {
@@ -116,10 +123,13 @@ function overStamp(winner: Candidate, rival: Candidate): string {
   }
   if (winner.counter !== rival.counter)
     return `${over} in the same millisecond with counter ${rival.counter}; ${winner.name} has ${winner.counter}, and the larger counter wins.`;
-  return `${over} with the very same stamp; then the larger actor id decides: ${winner.actor.slice(0, 8)}… over ${rival.actor.slice(0, 8)}….`;
+  return (
+    `${over} with an identical stamp, so the larger actor id wins: ` +
+    `${winner.actor.slice(0, 8)}… over ${rival.actor.slice(0, 8)}….`
+  );
 }
 
-/** Whether the winner's author had the other write before it when it wrote. */
+/** Whether the winner's author held the other write when it wrote. */
 function whoKnew(
   { versions }: Trace,
   { held }: TraceIndex,
@@ -132,12 +142,13 @@ function whoKnew(
     return holds(heldSince(held, one.author, commit), other.version, commit);
   };
   if (knew(winner, rival)) return `${winner.name} was written by a node that had ${rival.name}.`;
-  // A stamp later than one that is known is the rule; a clock that is far off may break it.
+  // A write normally has a later stamp than those its author held; a badly skewed clock may break
+  // that.
   if (knew(rival, winner)) return `${rival.name} was written by a node that had ${winner.name}.`;
   return "They were concurrent: neither author had the other's write.";
 }
 
-/** At most this many missing writes are told in words; the table lists them all. */
+/** At most this many missing writes are described in sentences; the table lists them all. */
 const maxMissingTold = 3;
 
 /** What node `node` has not received yet, and what becomes of it. */
@@ -184,5 +195,5 @@ function fate(
   );
   if (covered < 0) return "it never arrives within this trace";
   const later = formatDuration((trace.t[covered] as number) - now);
-  return `by ${later} later newer writes have replaced it, so that its content never needs to arrive`;
+  return `newer writes replace it within ${later}, so its content is never sent`;
 }

@@ -14,17 +14,20 @@ import type { TraceIndex } from "./trace-index.ts";
 
 export type Verdict =
   | "wins"
-  /** An addition to a counter: all of them count. */
+  /** An addition to a counter: all additions count. */
   | "counts"
-  /** Of a life that is over. */
+  /** Written at an earlier causal length. */
   | "older life"
-  /** Same life (under `max` or `min`: and same value), smaller stamp or, stamps equal, actor id. */
+  /**
+   * Same causal length (and, under `max` or `min`, same value), but a smaller stamp or, on a tie,
+   * actor id.
+   */
   | "older stamp"
-  /** Same life, a value that `max` or `min` passes over. */
+  /** Same causal length, but a value that loses under `max` or `min`. */
   | "lesser value"
   /** Its actor added again later; that total includes it. */
   | "included"
-  /** Ended a life that began again. */
+  /** A delete that a later insert superseded. */
   | "undone"
   /** Not here yet. */
   | "not received";
@@ -200,12 +203,14 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
   return signed(formatValue(added));
 }
 
-/** An insert: the author of write `w` held no other write of this life of the row when it wrote. */
+/**
+ * Detects an insert: the author of write `w` held no other write of the row at this causal length.
+ */
 function beginsLife(trace: Trace, held: HeldIndex, { row, write }: WrittenCell): boolean {
   const { writeStart, writeVersion, writeLength, cellStart, tables, table } = trace.rows;
   const columns = tables[table[row] as number]?.columns.length ?? 0;
   const written = (cellStart[write + 1] as number) - (cellStart[write] as number);
-  // Of a live trace the insert may have come before it began; an insert lists all columns.
+  // In a live trace the insert may predate the trace. An insert lists all columns.
   if (trace.header.source === "live" && written < columns) return false;
   const commit = trace.versions.commit[writeVersion[write] as number] as number;
   if (commit < 0) return true;
@@ -220,7 +225,7 @@ function beginsLife(trace: Trace, held: HeldIndex, { row, write }: WrittenCell):
   return true;
 }
 
-/** What is asked about, and what decided it. */
+/** The cell in question, and the write that decided it. */
 interface Contest {
   readonly row: number;
   readonly column: number;

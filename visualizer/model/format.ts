@@ -1,4 +1,4 @@
-/** Numbers, times and values as people read them. */
+/** Formats numbers, times and values for display. */
 
 /** A moment of the run, to the microsecond only where that matters: "12.345 s", "1:02.345". */
 export function formatTime(us: number, resolutionUs = 1000): string {

@@ -7,7 +7,10 @@ export type TypedArray =
   | Uint16Array<ArrayBuffer>
   | Uint8Array<ArrayBuffer>;
 
-/** Room for at least `needed` items, keeping what is there; the old array if it is large enough. */
+/**
+ * Returns an array with room for at least `needed` items and the same contents; the old array if it
+ * is large enough.
+ */
 export function grown<T extends TypedArray>(array: T, needed: number): T {
   if (needed <= array.length) return array;
   const size = Math.max(needed, Math.ceil(array.length * 1.5), 64);

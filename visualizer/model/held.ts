@@ -1,10 +1,10 @@
 /**
- * Which node held which version when. A version is held from its commit or apply on; a crash that
- * loses the disk ends that life of the node's data, and a torn disk falls back to an earlier state.
+ * Which node held which version when. A version is held from its commit or apply on. A crash that
+ * loses the disk resets the node's data, and a torn disk reverts it to an earlier state.
  *
- * Not every version comes with an `apply`: some come with a copied disk, some together with the schema
- * that they waited for, and of those that count no more only the number comes. These are held from the
- * first `state` that has them.
+ * Not every version has an `apply` event: some arrive with a copied disk, some with the schema that
+ * they waited for, and fully overwritten ones arrive only as a number. These count as held from the
+ * first `state` that includes them.
  */
 import { Kind } from "./kinds.ts";
 import { isObject } from "./line-fields.ts";
@@ -12,19 +12,19 @@ import { isRebuild } from "./milestones.ts";
 import { buildRegions, type Regions } from "./regions.ts";
 import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";
 
-/** A node's data from one loss of it to the next. */
+/** A node's data between two losses of it. */
 export interface HeldLife {
-  /** Events [from, to) fall into this life. */
+  /** The range of events [from, to) that this period covers. */
   readonly from: number;
   readonly to: number;
-  /** By version id: the event from which it is held, −1 never in this life. */
+  /** By version id: the event from which it is held, or −1 if never in this period. */
   readonly since: Int32Array<ArrayBuffer>;
 }
 
 export interface HeldIndex {
   /** By node number, in order of time; empty where the node holds nothing ever. */
   readonly lives: readonly (readonly HeldLife[])[];
-  /** False: nodes × versions are too many to index; views of data are off. */
+  /** False if there are too many nodes × versions to index; the data views are then disabled. */
   readonly complete: boolean;
 }
 
@@ -34,7 +34,7 @@ const maxPairs = 100_000_000;
 interface OpenLife {
   from: number;
   since: Int32Array<ArrayBuffer>;
-  /** Versions in the order in which they were taken, to fall back from. */
+  /** Versions in the order in which they were received, for reverting after a torn disk. */
   order: number[];
   /** State hash id → how many versions were held then. */
   heldAtHash: Map<number, number>;
@@ -126,7 +126,8 @@ class HeldBuilder {
     const life = this.#life(n, 0);
     const since = life.since[version] as number;
     if (since === -1) life.order.push(version);
-    // Older traces do not say that versions wait: a state had it, and only now it is applied.
+    // Older traces do not mark waiting versions: a state already included this one, but it is
+    // applied only now.
     else if (this.#trace.kind[since] !== Kind.state || this.#trace.kind[event] !== Kind.apply)
       return;
     life.since[version] = event;
@@ -136,7 +137,7 @@ class HeldBuilder {
     return (this.#regions.ofActor[this.#trace.versions.actor[version] as number] as number) >= 0;
   }
 
-  /** Begins a life with some of the versions of the one before. */
+  /** Starts a new period that keeps some of the versions of the previous one. */
   #keepOnly(n: number, event: number, stays: (version: number) => boolean): void {
     const life = this.#life(n, 0);
     this.#close(n, life, event);
@@ -154,7 +155,7 @@ class HeldBuilder {
       life.torn = false;
       const { actor, number } = this.#trace.versions;
       const held = pairFirst(this.#trace.aux[event] as number);
-      // With gaps the heads do not say which versions went: the latest ones, presumably.
+      // With gaps the heads do not say which versions were lost, so assume the latest ones.
       const back = isWhole ? Infinity : (life.heldAtHash.get(hash) ?? held);
       life.order = life.order.filter((version, place) => {
         const head = heads[actor[version] as number] as number;
@@ -206,7 +207,7 @@ class HeldBuilder {
   }
 
   #snapshot(n: number, event: number): void {
-    // A real node cannot say what the snapshot holds: its next state does.
+    // A real node does not report what the snapshot holds; its next state does.
     if (this.#trace.header.source === "live") this.#crash(n, event, 1);
     const { heads } = sideObject(this.#trace, this.#trace.ref[event] as number);
     if (!isObject(heads)) return;
@@ -233,10 +234,13 @@ export function holds(since: Int32Array | null, version: number, event: number):
   return from >= 0 && from <= event;
 }
 
-/** In `lostAt`, of a version that some node holds at the end. */
+/** The value in `lostAt` for a version that some node holds at the end. */
 export const neverLost = 0x7fff_ffff;
 
-/** By version: the event with which its last copy went for good, with a disk or with a node that left. */
+/**
+ * By version: the event at which its last copy was permanently lost, with a disk or with a node
+ * that left.
+ */
 export function lostAt(trace: Trace, held: HeldIndex): Int32Array<ArrayBuffer> {
   const leftAt = new Int32Array(trace.nodes.length).fill(neverLost);
   for (let i = 0; i < trace.count; i++) {

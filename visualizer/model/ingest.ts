@@ -1,6 +1,6 @@
 /**
- * Reads a trace (NDJSON, in pieces cut anywhere) into columns. It goes as far as the file is whole:
- * at the first line that cannot be right it stops, keeps everything before, and says where and why.
+ * Reads a trace (NDJSON, in arbitrary pieces) into columns. At the first invalid line it stops,
+ * keeps everything before it, and reports the position and the reason.
  */
 import { ByteDictionary } from "./byte-dictionary.ts";
 import { Columns } from "./columns.ts";
@@ -22,7 +22,7 @@ import { Labels, Nodes, TextNumbers } from "./names.ts";
 import { SideBuilder } from "./side-builder.ts";
 import { packPair, type Problem, type Trace, type TraceHeader } from "./trace.ts";
 
-/** No whole line of a trace comes near this; a longer one is not a trace. */
+/** No valid line of a trace comes near this length; a file with a longer one is not a trace. */
 const maxLineBytes = 64 * 1024 * 1024;
 const newline = 0x0a;
 
@@ -61,7 +61,10 @@ export class TraceBuilder {
   #problem: Problem | null = null;
   #ended = false;
 
-  /** @param originUs is taken from every time: where a live trace begins that has forgotten its beginning. */
+  /**
+   * @param originUs subtracted from every time: the start of a live trace that has dropped its
+   * oldest events.
+   */
   constructor(originUs = 0) {
     this.#originUs = originUs;
     for (const [code, name] of kindNames.entries())
@@ -73,7 +76,7 @@ export class TraceBuilder {
     return this.#columns.count;
   }
 
-  /** Where reading stopped; nothing after it is taken. */
+  /** Where reading stopped; everything after it is ignored. */
   get problem(): Problem | null {
     return this.#problem;
   }
@@ -99,10 +102,13 @@ export class TraceBuilder {
     if (this.#problem !== null) return;
     const rest = bytes.subarray(start);
     if (rest.length > 0) this.#carry = joined(this.#carry, rest);
-    if ((this.#carry?.length ?? 0) > maxLineBytes) this.#stop("damaged", "a line without end");
+    if ((this.#carry?.length ?? 0) > maxLineBytes) this.#stop("damaged", "a line is too long");
   }
 
-  /** No more bytes will come: judges what is left without a newline. `cut`: the stream broke off. */
+  /**
+   * Call at the end of input: handles a last line without a newline. `cut` says why the stream
+   * broke off, if it did.
+   */
   end(cut: string | null = null): void {
     const rest = this.#carry;
     this.#carry = null;
@@ -111,7 +117,7 @@ export class TraceBuilder {
       this.#line(rest, 0, rest.length);
       const problem = this.#problem as Problem | null;
       if (problem !== null)
-        this.#problem = { ...problem, kind: "truncated", why: "the last line is cut" };
+        this.#problem = { ...problem, kind: "truncated", why: "the last line is truncated" };
     } else if (cut !== null) this.#stop("truncated", cut);
     else if (this.#header === null) this.#stop("damaged", "the file is empty");
   }
@@ -379,7 +385,7 @@ export class TraceBuilder {
       sum += scanner.headVersions.at(i);
       change(actor, scanner.headVersions.at(i));
     }
-    // Authors that the line names no longer: lost with a disk, or left behind in a region.
+    // Authors that the line no longer names: lost with a disk, or left behind in a region.
     for (const actor of this.#namedBy[n] ?? [])
       if (this.#namedAt.get(actor) !== this.#lines) change(actor, 0);
     this.#namedBy[n] = named;

@@ -1,6 +1,6 @@
 /**
- * Event kinds of a trace as small numbers, for columns. The names are those of the trace format;
- * a kind that is not listed here is passed over and counted.
+ * Event kinds of a trace as small numbers, for columns. The names are those of the trace format; a
+ * kind that is not listed here is skipped and counted.
  */
 export const kindNames = [
   "send",
@@ -72,7 +72,7 @@ export const Kind = {
 export const planeNames = ["swim", "gossip", "sync"] as const;
 export type PlaneName = (typeof planeNames)[number];
 
-/** Membership states; `unknown` is what an observer holds before it hears of a member. */
+/** Membership states; `unknown` is an observer's state before it hears of a member. */
 export const stateNames = ["unknown", "alive", "suspect", "down", "left"] as const;
 export type StateName = (typeof stateNames)[number];
 export const State = {
@@ -95,7 +95,7 @@ export const dropReasons = [
 export const viaNames = ["gossip", "sync", "snapshot"] as const;
 export const diskNames = ["kept", "torn", "lost"] as const;
 
-/** Largest node number that is read; a larger one is damage, not a cluster. */
+/** Largest node number that is read; a larger one means that the file is corrupt. */
 export const maxNodeNumber = 65_535;
 
 export function kindName(code: number): KindName {

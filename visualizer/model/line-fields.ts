@@ -1,4 +1,6 @@
-/** Fields of the current line, checked: what is missing or out of range makes the line damaged. */
+/**
+ * Validated fields of the current line: a missing or out-of-range field marks the line as damaged.
+ */
 import type { ByteDictionary } from "./byte-dictionary.ts";
 import { IndexMap } from "./index-map.ts";
 import { diskNames, dropReasons, maxNodeNumber, stateNames, viaNames } from "./kinds.ts";
@@ -30,27 +32,27 @@ export class LineFields {
     const field = Field[name];
     const value = this.#scanner.numbers[field] as number;
     if (!this.#scanner.isNumber(field) || !Number.isFinite(value) || value < 0)
-      throw new DamagedLine(`${name} is missing or no number`);
+      throw new DamagedLine(`${name} is missing or not a number`);
     return value;
   }
 
   node(name: FieldName): number {
     const n = this.number(name);
-    if (!isNodeNumber(n)) throw new DamagedLine(`${name} is no node number`);
+    if (!isNodeNumber(n)) throw new DamagedLine(`${name} is not a node number`);
     return n;
   }
 
   version(name: FieldName): number {
     const version = this.number(name);
     if (!Number.isInteger(version) || version > maxInt)
-      throw new DamagedLine(`${name} is no version number`);
+      throw new DamagedLine(`${name} is not a version number`);
     return version;
   }
 
   /** Dictionary id of a text field. */
   text(name: FieldName): number {
     const field = Field[name];
-    if (!this.#scanner.isText(field)) throw new DamagedLine(`${name} is missing or no text`);
+    if (!this.#scanner.isText(field)) throw new DamagedLine(`${name} is missing or not a string`);
     return this.#scanner.texts[field] as number;
   }
 

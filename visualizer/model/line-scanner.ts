@@ -1,7 +1,7 @@
 /**
- * Reads one flat JSON object from bytes without making strings or objects: what nearly every line
- * of a trace is. Whatever is not flat, plain and short is left to `JSON.parse` by the caller
- * (`scan` answers false), whose result is put into the same slots by `fill`.
+ * Reads one flat JSON object from bytes without making strings or objects. Nearly every line of a
+ * trace is such an object. Anything else is left to `JSON.parse` by the caller (`scan` returns
+ * false), whose result is put into the same slots by `fill`.
  */
 import type { ByteDictionary } from "./byte-dictionary.ts";
 import { IntList } from "./grow.ts";
@@ -49,7 +49,7 @@ const BACKSLASH = 0x5c;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
-/** Digits that a double carries exactly, whatever they are. */
+/** The number of digits that a double always represents exactly. */
 const maxExactDigits = 15;
 
 export class LineScanner {
@@ -118,7 +118,7 @@ export class LineScanner {
     }
   }
 
-  /** Reads a value; the place after it, or −1. */
+  /** Reads a value. Returns the offset after it, or −1. */
   #value(bytes: Uint8Array, at: number, end: number, field: number): number {
     const first = bytes[at];
     if (first === QUOTE) {

@@ -1,14 +1,14 @@
 /**
- * A live trace in bounded memory: the last events, in blocks of lines. When there are too many the
- * oldest blocks go, and what is left is read anew, behind lines that tell what held when it begins:
- * what each node thought of each, and its state.
+ * Keeps a live trace in bounded memory: the latest events, in blocks of lines. When there are too
+ * many, the oldest blocks are dropped and the rest is re-read, preceded by lines that restore each
+ * node's state and membership view at that point.
  */
 import { TraceBuilder } from "./ingest.ts";
 import { isObject, type JsonObject } from "./line-fields.ts";
 
 const blocks = 8;
 
-/** What a trace that has forgotten its oldest events begins with anew: an event's number and time go down by this. */
+/** The amounts by which event numbers and times decrease when a trace drops its oldest events. */
 export interface Shift {
   readonly events: number;
   readonly us: number;
@@ -17,11 +17,11 @@ export interface Shift {
 export const noShift: Shift = { events: 0, us: 0 };
 
 interface Block {
-  /** What held before it. */
+  /** Lines that describe the state before this block. */
   readonly present: readonly string[];
   readonly bytes: Uint8Array[];
   events: number;
-  /** Of its first event. */
+  /** The time of its first event. */
   t: number;
 }
 
@@ -36,7 +36,7 @@ export class LiveWindow {
   #shift: Shift = noShift;
   #originUs = 0;
 
-  /** @param maxEvents are kept at most. */
+  /** @param maxEvents the maximum number of events kept. */
   constructor(maxEvents: number) {
     this.#maxEvents = maxEvents;
   }
@@ -45,14 +45,14 @@ export class LiveWindow {
     return this.#builder;
   }
 
-  /** By how much numbers and times of the events have gone down since this was last asked. */
+  /** How much event numbers and times have decreased since the last call. */
   takeShift(): Shift {
     const shift = this.#shift;
     this.#shift = noShift;
     return shift;
   }
 
-  /** Takes whole lines, each with its newline; the first one ever is the header. */
+  /** Adds complete lines, each with its newline. The very first is the header. */
   push(text: string): void {
     if (text === "") return;
     let events = text;
@@ -87,7 +87,7 @@ export class LiveWindow {
     return block;
   }
 
-  /** A quarter goes at once, so that reading anew is rare. */
+  /** Drops a quarter of the events at once, so that re-reading is rare. */
   #forget(): void {
     const enough = (this.#maxEvents * 3) / 4;
     let kept = this.#blocks.reduce((sum, { events }) => sum + events, 0);
@@ -118,7 +118,7 @@ export class LiveWindow {
   }
 }
 
-/** The lines that say what holds now: of each its last one. */
+/** The lines that describe the current state: the latest one per subject. */
 class Present {
   readonly #last = new Map<string, string>();
   readonly #joined = new Map<number, JsonObject>();
@@ -140,7 +140,7 @@ class Present {
     return [...this.#last.values()];
   }
 
-  /** Those of the header and those that joined. */
+  /** The nodes in the header, and those that joined later. */
   nodes(header: JsonObject | null): unknown[] {
     const nodes = new Map<unknown, unknown>();
     const listed = header?.["nodes"];

@@ -1,12 +1,12 @@
 /**
- * Lives of rows where nodes forget tombstones. A row that is inserted again after that begins with causal length 1
- * anew, though the trace remembers more of it. Lengths are raised to what they would be if nobody had forgotten
- * anything, so that of two lives the later one always has the larger.
+ * Corrects causal lengths where nodes purge tombstones. A row that is re-inserted after a purge
+ * starts again at causal length 1, although the trace has its earlier history. Lengths are raised
+ * to what they would be without purging, so that a later insert always has the larger one.
  */
 import { heldSince, type HeldIndex, holds } from "./held.ts";
 import type { Trace } from "./trace.ts";
 
-/** Changes the lengths of the trace; again, it changes nothing. */
+/** Modifies the trace in place. Calling it again changes nothing. */
 export function raiseLengths(trace: Trace, held: HeldIndex): void {
   const { count, writeStart, writeLength } = trace.rows;
   for (let row = 0; row < count; row++) {
@@ -18,7 +18,7 @@ export function raiseLengths(trace: Trace, held: HeldIndex): void {
         raiseRow(trace, held, from, to);
         break;
       }
-      // Writes stand in the order in which they were committed.
+      // Writes are in commit order.
       if (length % 2 === 0) dead = Math.max(dead, length);
     }
   }
@@ -40,7 +40,7 @@ function raiseRow(trace: Trace, held: HeldIndex, from: number, to: number): void
     if (latest < 0) continue;
     const before = writeLength[latest] as number;
     let more = raised[latest - from] as number;
-    // Its author held the tombstone's version, and knew nothing of it any more.
+    // Its author held the tombstone's version, but had already purged the tombstone.
     if (before % 2 === 0 && (writeLength[w] as number) + more <= before) more = before;
     raised[w - from] = more;
     writeLength[w] = (writeLength[w] as number) + more;

@@ -1,4 +1,7 @@
-/** The moments worth jumping to: faults, divergence, convergence, violations, node life, milestones. */
+/**
+ * The moments worth jumping to: faults, divergence, convergence, violations, node starts and stops,
+ * milestones.
+ */
 import type { AgreementSteps } from "./convergence.ts";
 import { Kind, kindName } from "./kinds.ts";
 import { isRebuild, type Milestone, type MilestoneKind, milestoneTitle } from "./milestones.ts";
@@ -17,7 +20,7 @@ export type MarkKind =
 export interface Mark {
   readonly kind: MarkKind;
   readonly t: number;
-  /** The event it stands for, −1 for divergence and convergence, which are no events. */
+  /** The event it stands for, −1 for divergence and convergence, which are not events. */
   readonly event: number;
   readonly text: string;
 }
@@ -64,7 +67,7 @@ export function buildMarks(
   return marks.sort((a, b) => a.t - b.t || a.event - b.event);
 }
 
-/** Where running nodes stop holding one and the same state, and where they hold one again. */
+/** Marks where running nodes begin to differ, and where they agree again. */
 function addAgreement({ t, distinct, live }: AgreementSteps, add: (mark: Mark) => void): void {
   let apart = false;
   let since = 0;

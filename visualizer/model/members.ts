@@ -1,4 +1,7 @@
-/** Who thought what of whom at a moment: the last `member` event of each (observer, subject). */
+/**
+ * Each node's view of each member at one moment: the last `member` event of each (observer,
+ * subject).
+ */
 import { Kind, type StateName, stateNames } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 
@@ -7,12 +10,14 @@ export const maxMatrixNodes = 2048;
 
 /** In place of a `member` event: the observer never heard of the subject. */
 export const unheard = -1;
-/** In place of a `member` event: the observer has held the subject to be alive since the run began. */
+/**
+ * In place of a `member` event: the observer has considered the subject alive since the run began.
+ */
 export const aliveFromStart = -2;
 
 /**
- * By node: 1 where it was there at the start of a run in which all those knew each other
- * (`start: "warm"`); the trace has no `member` event for that.
+ * By node: 1 if it was present at the start of a run with `start: "warm"`, where all nodes know
+ * each other. The trace has no `member` events for that.
  */
 export function knownFromStart(trace: Trace): Uint8Array<ArrayBuffer> {
   const known = new Uint8Array(trace.nodes.length);
@@ -100,7 +105,7 @@ export function viewOf(
   return last;
 }
 
-/** The state that a `member` event tells, or what stands in its place. */
+/** The state in a `member` event, or the one implied by `unheard` or `aliveFromStart`. */
 export function stateOf(trace: Trace, memberEvent: number): StateName {
   if (memberEvent === aliveFromStart) return "alive";
   return memberEvent < 0

@@ -1,4 +1,6 @@
-/** The rare events by which a cluster lives with change: schemas, collections, rebuilds and moves, each in words. */
+/**
+ * Describes the rare events that change a cluster: schema changes, collections, rebuilds and moves.
+ */
 import { Kind } from "./kinds.ts";
 import { schemaChanges } from "./schema-words.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
@@ -22,7 +24,10 @@ export const milestoneText: Readonly<Record<MilestoneKind, string>> = {
 export interface Milestone {
   readonly kind: MilestoneKind;
   readonly event: number;
-  /** False where it repeats another: all nodes tell of one collection, and real ones of one schema. */
+  /**
+   * False if it repeats another milestone: every node reports the same collection, and real nodes
+   * the same schema change.
+   */
   readonly isFirst: boolean;
 }
 
@@ -43,7 +48,8 @@ export function findMilestones(trace: Trace): Milestone[] {
       isFirst = hash !== schema;
       schema = hash;
     } else if (kind === "schema") {
-      // A real node tells of its new schema just before the commit that made it, which says more.
+      // A real node reports its new schema just before the commit that made it, which is more
+      // informative.
       const last = milestones.at(-1)?.event ?? -1;
       if (trace.kind[last] === Kind.schema && trace.node[last] === trace.node[event])
         milestones.pop();
@@ -72,7 +78,10 @@ function milestoneKind(trace: Trace, i: number): MilestoneKind | null {
   }
 }
 
-/** Whether a `crash` or `restart` only frames a `snapshot`: between them is nothing but what the node writes again. */
+/**
+ * Whether a `crash` or `restart` is only part of a `snapshot` rebuild: between them are only the
+ * node's replayed writes.
+ */
 export function isRebuild({ kind, node }: Trace, i: number): boolean {
   let other = i + 1;
   if (kind[i] === Kind.restart) for (other = i - 1; kind[other] === Kind.commit; ) other--;
@@ -93,7 +102,7 @@ export function milestoneTitle(trace: Trace, i: number): string | null {
       return `${name} applies a schema change: ${change}`;
     }
     case Kind.schema:
-      return `${name} has another schema now`;
+      return `${name} now has a different schema`;
     case Kind.collect:
       return `${name} collects tombstones: all members know of these deletes`;
     case Kind.outdated:
@@ -105,7 +114,7 @@ export function milestoneTitle(trace: Trace, i: number): string | null {
     case Kind.snapshot:
       return `${name} is rebuilt from a snapshot of ${nodeName(trace, trace.peer[i] as number)}`;
     case Kind.restart:
-      return isRebuild(trace, i) ? `${name} goes on with the snapshot, as a fresh author` : null;
+      return isRebuild(trace, i) ? `${name} continues from the snapshot, as a new author` : null;
     case Kind.move:
       return `${name} has moved to region ${String(field("region"))}`;
     default:

@@ -54,7 +54,7 @@ export class Nodes {
   #infos: NodeInfo[] = [];
   #actorNode: number[] = [];
 
-  /** An event speaks of node `n`. */
+  /** Records that an event mentions node `n`. */
   touch(n: number): void {
     if (this.#infos[n]?.known !== true) this.describe(n, `n${n}`, "");
   }

@@ -1,4 +1,4 @@
-/** How a simulated run ended, as its trace tells it. */
+/** How a simulated run ended, according to its trace. */
 import type { Outcome } from "../../sim/verdict.ts";
 import type { Mark } from "./marks.ts";
 import { sideObject, type Trace } from "./trace.ts";

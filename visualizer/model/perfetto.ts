@@ -1,6 +1,6 @@
 /**
- * A trace as JSON for ui.perfetto.dev ("Trace Event Format"): a process a node, a track a plane,
- * messages as flows, faults and outages as slices.
+ * A trace as JSON for ui.perfetto.dev ("Trace Event Format"): one process per node, one track per
+ * plane, messages as flows, faults and outages as slices.
  */
 import { Kind, kindName, planeNames } from "./kinds.ts";
 import { endTime, firstAt, isMessage, type Trace } from "./trace.ts";

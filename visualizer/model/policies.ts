@@ -2,7 +2,10 @@ import { parseSchema } from "../../core/crdt/parse-schema.ts";
 import type { MergePolicy, TableSchema } from "../../core/crdt/schema.ts";
 import type { Trace } from "./trace.ts";
 
-/** What the trace's schema says of its tables. A schema that does not parse leaves everything at last-writer-wins. */
+/**
+ * The merge policies in the trace's schema. A schema that does not parse leaves everything at
+ * last-writer-wins.
+ */
 export class Policies {
   readonly #tables = new Map<string, TableSchema>();
 

@@ -18,9 +18,11 @@ export interface Reach {
   readonly commit: number;
   /** Ascending by delay. */
   readonly arrivals: readonly Arrival[];
-  /** Nodes that are to hold it and whose data the trace tells: what `arrivals` may grow to. */
+  /**
+   * The nodes that should hold it and whose data is in the trace: the maximum length of `arrivals`.
+   */
   readonly total: number;
-  /** Nodes that it knows of without their data, as a live trace does. */
+  /** Nodes whose data is not in the trace, as happens in a live trace. */
   readonly untold: number;
 }
 
@@ -52,7 +54,10 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
   return { version, commit, arrivals, total, untold };
 }
 
-/** The delay within which the share `p` (0 to 1) of the nodes that tell was reached; null if it never was. */
+/**
+ * The delay within which the share `p` (0 to 1) of the traced nodes was reached; null if it never
+ * was.
+ */
 export function reachQuantile(reach: Reach, p: number): number | null {
   const needed = Math.max(1, Math.ceil(p * reach.total));
   return reach.arrivals[needed - 1]?.delay ?? null;

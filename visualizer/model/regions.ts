@@ -8,7 +8,7 @@ export interface Regions {
   readonly names: readonly string[];
   /** By actor: the region that alone holds its versions; −1 where all nodes do. */
   readonly ofActor: Int32Array<ArrayBuffer>;
-  /** By node: where it is from which event on, ascending. */
+  /** By node: its regions, each with the event from which it applies, ascending. */
   readonly stays: readonly (readonly { readonly from: number; readonly region: number }[])[];
 }
 
@@ -41,7 +41,7 @@ export function regionNameAt(regions: Regions, n: number, event: number): string
   return regions.names[regionAt(regions, n, event)] ?? "";
 }
 
-/** Whether node `n` is to hold this version just after `event`. */
+/** Whether node `n` should hold this version just after `event`. */
 export function isMeantFor(
   trace: Trace,
   regions: Regions,

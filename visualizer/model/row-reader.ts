@@ -1,7 +1,7 @@
 /**
- * The state of a row as seen with some of the versions: causal length first, then cell by cell
- * within the life that counts, as `core/crdt/merge.ts` merges. Here the winners are looked up
- * among all writes instead of merged one by one, so that the losers can be shown as well.
+ * The state of a row as seen with some of the versions: causal length first, then cell by cell at
+ * the largest causal length, as `core/crdt/merge.ts` merges. Here the winners are looked up among
+ * all writes instead of merged one by one, so that the losers can be shown as well.
  */
 import { untagValue } from "../../core/trace/tagged-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -21,7 +21,10 @@ export interface Vision {
 export interface CellState {
   readonly column: string;
   readonly value: Value;
-  /** The write that decides; of a counter, its base. −1: the default, written by nobody (in a live trace: before it began). */
+  /**
+   * The deciding write; for a counter, its base. −1 for the default value (in a live trace: a write
+   * from before it began).
+   */
   readonly write: number;
   /** Of a counter: the latest addition of each actor, as writes. */
   readonly additions: readonly number[];
@@ -60,7 +63,7 @@ export class RowReader {
     this.#bestB = new Int32Array(widest);
   }
 
-  /** Key values, as the trace tells them. */
+  /** Key values, as written in the trace. */
   key(row: number): readonly unknown[] {
     return JSON.parse(this.trace.rows.key[row] ?? "[]") as unknown[];
   }
@@ -80,14 +83,16 @@ export class RowReader {
     return length;
   }
 
-  /** True when both visions show the same living row, or none: what they add to a state hash is equal. */
+  /**
+   * True when both visions show the same live row, or none: what they add to a state hash is equal.
+   */
   same(row: number, a: Vision, b: Vision): boolean {
     return this.differingColumns(row, a, b)?.length === 0;
   }
 
   /**
-   * Columns in which the visions differ; null when the row as a whole differs: it is there in one
-   * alone, it is in another life, or (without columns of its own) another write made it.
+   * Columns in which the visions differ; null when the row as a whole differs: it exists in only
+   * one, its causal length differs, or (without columns of its own) another write made it.
    */
   differingColumns(row: number, a: Vision, b: Vision): readonly number[] | null {
     const length = this.causalLength(row, a);
@@ -163,7 +168,7 @@ export class RowReader {
     return [...cellColumn.subarray(cellStart[w], cellStart[w + 1])].map((c) => columns[c] ?? "?");
   }
 
-  /** The latest write without cells of the life `length`, −1 for none (CR05). */
+  /** The latest write without cells at causal length `length`, −1 for none (CR05). */
   #sentinel(row: number, vision: Vision, length: number): number {
     const { writeStart, writeVersion, writeLength, cellStart } = this.trace.rows;
     const { rank } = this.trace.versions;
@@ -180,7 +185,7 @@ export class RowReader {
     return best;
   }
 
-  /** By column the deciding write among those of the life `length`, −1 for none. */
+  /** By column, the deciding write among those at causal length `length`; −1 for none. */
   #winners(row: number, vision: Vision, length: number, best: Int32Array): void {
     const { writeStart, writeVersion, writeLength, cellStart, cellColumn, table } = this.trace.rows;
     const { rank } = this.trace.versions;
@@ -213,7 +218,7 @@ export class RowReader {
     return order === 0 ? later : policy === "max" ? order > 0 : order < 0;
   }
 
-  /** The latest addition of each actor to counter `c` in the life `length`, by actor. */
+  /** The latest addition of each actor to counter `c` at causal length `length`, by actor. */
   #additions(row: number, c: number, length: number, vision: Vision): number[] {
     const { writeStart, writeVersion, writeLength } = this.trace.rows;
     const { actor, rank } = this.trace.versions;
@@ -232,7 +237,10 @@ export class RowReader {
     return [...latest.keys()].sort((a, b) => a - b).map((by) => latest.get(by) as number);
   }
 
-  /** An actor's total at one of its additions: that one and its own earlier ones of the same life. */
+  /**
+   * An actor's total at one of its additions: that one and its own earlier ones at the same causal
+   * length.
+   */
   total(addition: number, c: number): Value {
     const { writeVersion, writeLength, writeStart } = this.trace.rows;
     const { actor, rank } = this.trace.versions;

@@ -62,7 +62,7 @@ class Narrator {
     this.#first = first;
   }
 
-  /** @returns null for rows that are no part of the schema */
+  /** @returns null for rows that are not part of the schema */
   tell(rows: readonly Row[]): string | null {
     const told = rows.filter(({ kind }) => kind === canaryKind || schemaKinds.has(kind));
     if (told.length === 0) return null;
@@ -72,7 +72,7 @@ class Narrator {
       .flatMap((row) => this.#phrase(row) ?? []);
     for (const { kind, owner, id, cells } of told)
       if (cells.has("name")) this.#names.set(`${kind} ${owner} ${id}`, String(cells.get("name")));
-    if (phrases.length === 0) return "the cluster takes it over as it is";
+    if (phrases.length === 0) return "the cluster adopts it unchanged";
     const more = phrases.length - maxPhrases;
     return phrases.slice(0, maxPhrases).join(", ") + (more > 0 ? ` and ${more} more` : "");
   }

@@ -1,4 +1,4 @@
-/** Names as pictures show them: without the domain that all nodes share. */
+/** Display names of nodes, without the domain that all of them share. */
 export function shortNames(names: readonly string[]): string[] {
   const [first = ""] = names;
   let domain = "";
@@ -9,7 +9,7 @@ export function shortNames(names: readonly string[]): string[] {
       break;
     }
   }
-  // Addresses share their endings by chance.
+  // A common suffix of IP addresses is a coincidence, not a domain.
   if (names.length < 2 || domain === "" || /^[.\d:]+$/.test(domain)) return [...names];
   return names.map((name) => name.slice(0, -domain.length));
 }

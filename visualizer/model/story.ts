@@ -1,4 +1,6 @@
-/** What a run comes to: who was cut from whom, how far the data drifted, and when it met again. */
+/**
+ * Summarizes a run: which nodes were partitioned, how far the data diverged, and when it converged.
+ */
 import { behind } from "./convergence.ts";
 import { countUpTo } from "./count-up-to.ts";
 import { formatCount, formatDuration } from "./format.ts";
@@ -8,7 +10,7 @@ import { isNetworkFault, statusesAt, statusText, type Timeline } from "./timelin
 import { endTime, lastAt, nodeName, type Trace } from "./trace.ts";
 import type { TraceIndex } from "./trace-index.ts";
 
-/** A time in which, without a break, the network had a fault or some node was down. */
+/** An uninterrupted period in which the network had a fault or some node was down. */
 export interface Episode {
   readonly from: number;
   /** Infinity if it lasted to the end. */
@@ -23,7 +25,10 @@ export interface Episode {
 
 type Known = Pick<TraceIndex, "timeline" | "told" | "held" | "heldSteps" | "lostAt" | "regions">;
 
-/** Nodes × versions × episodes that are looked at to find when the data met again; the longest come first. */
+/**
+ * The limit on nodes × versions × episodes examined to find when the data converged. The longest
+ * episodes go first.
+ */
 const maxWork = 10_000_000;
 
 export function buildStory(trace: Trace, index: Known): Episode[] {
@@ -53,7 +58,7 @@ function disturbedTimes(
   const all = [
     ...bands.filter(isNetworkFault),
     ...spans
-      // A node that is gone for good would make one episode of the rest of the run.
+      // A permanently lost node would turn the rest of the run into one episode.
       .filter(({ status, to }) => status !== "absent" && to < Infinity)
       .map((span) => ({ ...span, text: `${nodeName(trace, span.n)} ${statusText[span.status]}` })),
   ].sort((a, b) => a.from - b.from);
@@ -139,7 +144,7 @@ export function behindText(versions: number): string {
   return `${formatCount(versions)} version${versions === 1 ? "" : "s"} behind`;
 }
 
-/** Null where the episode has nothing to say of it. */
+/** Null if the episode has no convergence time to report. */
 export function meetingText({ to, metAt }: Episode): string | null {
   if (metAt === null) return null;
   if (metAt === Infinity) return "not caught up by the end";

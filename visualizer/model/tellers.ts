@@ -1,11 +1,12 @@
 /**
- * Nodes whose data and beliefs a trace tells. A simulated trace tells of all; a live one only of the nodes
- * that it comes from: of the others it has messages, but neither what they hold nor whom they hold to be alive.
+ * Finds the nodes whose data and membership view are in a trace. A simulated trace covers all
+ * nodes. A live trace covers only the nodes that it comes from; for the others it has only
+ * messages.
  */
 import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 
-/** A live trace begins with what its node believes of the others, whether or not anything is written. */
+/** A live trace begins with its node's view of the others, whether or not anything is written. */
 const ofTellers: ReadonlySet<number> = new Set([Kind.member, Kind.state, Kind.commit, Kind.apply]);
 
 /** By node number: 1 where the trace comes from the node. */

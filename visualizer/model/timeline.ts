@@ -1,10 +1,16 @@
-/** What holds for a while: faults in force, nodes that are down, paused, gone or not yet there. */
+/**
+ * States that last for a while: active faults, and nodes that are down, paused, gone or not yet
+ * joined.
+ */
 import { diskNames, Kind } from "./kinds.ts";
 import { isObject } from "./line-fields.ts";
 import { heldDownSpans, seenCuts } from "./witnesses.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
-/** `down` and `suspect` are what other nodes hold a silent one to be: all that a live trace can tell of it. */
+/**
+ * `down` and `suspect` are other nodes' view of a silent node, which is all that a live trace knows
+ * about it.
+ */
 export type NodeStatus = "crashed" | "paused" | "left" | "absent" | "down" | "suspect";
 
 export const statusText: Readonly<Record<NodeStatus | "up", string>> = {
@@ -13,7 +19,7 @@ export const statusText: Readonly<Record<NodeStatus | "up", string>> = {
   paused: "paused",
   left: "left",
   absent: "not there yet",
-  down: "held to be down",
+  down: "considered down",
   suspect: "suspected",
 };
 
@@ -42,7 +48,10 @@ export interface FaultBand {
   readonly text: string;
 }
 
-/** Of the network between nodes; others are about a node and are shown on it. */
+/**
+ * Whether the fault affects the network between nodes. Other faults affect one node and are shown
+ * on it.
+ */
 export function isNetworkFault({ kind }: FaultBand): boolean {
   return kind === "partition" || kind === "link";
 }
@@ -160,7 +169,10 @@ function readGroups(groups: unknown): number[][] {
     .map((group) => group.filter((n) => typeof n === "number") as number[]);
 }
 
-/** What an operator does is a fault to a scenario. @returns that in words; null for a real fault */
+/**
+ * Scenarios express operator commands as faults. @returns a description of the command; null for a
+ * real fault
+ */
 export function orderText(
   trace: Trace,
   { kind, node, region }: Readonly<Record<string, unknown>>,

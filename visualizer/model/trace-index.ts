@@ -1,4 +1,6 @@
-/** Everything that is derived from a trace once, where it is read (in a worker), and then only looked up. */
+/**
+ * Indexes that are built once, in the worker that reads the trace, and afterwards only looked up.
+ */
 import {
   type AgreementSteps,
   buildAgreement,
@@ -35,17 +37,20 @@ export interface TraceIndex {
   readonly known: Uint8Array<ArrayBuffer>;
   /** By block of events: the earliest send among the messages that end in it, Infinity for none. */
   readonly earliestSend: Float64Array<ArrayBuffer>;
-  /** What happens to a node's data and beliefs, ascending: commits, applies, parts held, members, calls. */
+  /**
+   * Events that change a node's data or view, ascending: commits, applies, buffered parts, members,
+   * calls.
+   */
   readonly markEvents: Int32Array<ArrayBuffer>;
-  /** What begins and ends a node's life, and violations, ascending: few, and never to be missed. */
+  /** Node starts and stops, and violations, ascending. They are few, and are always drawn. */
   readonly lifeEvents: Int32Array<ArrayBuffer>;
   /** Sends that never ended. */
   readonly unfinished: Int32Array<ArrayBuffer>;
   readonly timeline: Timeline;
-  /** By node: 1 where the trace tells its data. */
+  /** By node: 1 if its data is in the trace. */
   readonly told: Uint8Array<ArrayBuffer>;
   readonly held: HeldIndex;
-  /** By version: the event with which it was lost for good, else `neverLost`. */
+  /** By version: the event at which it was permanently lost, or `neverLost`. */
   readonly lostAt: Int32Array<ArrayBuffer>;
   readonly regions: Regions;
   /** Ascending. */
@@ -55,7 +60,7 @@ export interface TraceIndex {
   readonly marks: readonly Mark[];
   readonly story: readonly Episode[];
   readonly module: ModuleEvents;
-  /** Of the whole run, for the minimap. */
+  /** The traffic of the entire run, for the minimap. */
   readonly traffic: Traffic;
 }
 

@@ -1,5 +1,5 @@
 /**
- * A trace in columns: one slot an event in each, 35 bytes together, and side tables for what is
+ * A trace in columns: each has one slot per event, 35 bytes in total, and side tables for what is
  * rare or irregular. Plain data throughout, so that a worker can hand it over without copying.
  */
 import { countUpTo } from "./count-up-to.ts";
@@ -21,7 +21,7 @@ export interface NodeInfo {
   readonly n: number;
   readonly name: string;
   readonly region: string;
-  /** False for a gap in the numbering: no event speaks of it. */
+  /** False for a gap in the numbering: no event mentions the node. */
   readonly known: boolean;
 }
 
@@ -84,7 +84,7 @@ export interface Trace {
   readonly hashes: readonly string[];
   /** Whole lines of the events that columns do not hold. */
   readonly side: SideLines;
-  /** Of a module's protocol: by send event, the side index of its line, which has the message. */
+  /** For a module's protocol: by send event, the side index of its line, which has the message. */
   readonly sendLines: ReadonlyMap<number, number>;
   readonly versions: VersionTable;
   readonly heads: HeadChanges;
@@ -103,14 +103,14 @@ export interface SideLines {
   readonly offsets: Int32Array<ArrayBuffer>;
 }
 
-/** One slot a version, in the order in which the trace first speaks of them. */
+/** One slot per version, in order of first mention in the trace. */
 export interface VersionTable {
   readonly count: number;
   readonly actor: Int32Array<ArrayBuffer>;
   readonly number: Int32Array<ArrayBuffer>;
   /** Index of its commit event, −1 if the trace does not have it. */
   readonly commit: Int32Array<ArrayBuffer>;
-  /** Side index of the commit line, −1 with it. */
+  /** Side index of the commit line; −1 if there is none. */
   readonly side: Int32Array<ArrayBuffer>;
   /** Stamp: milliseconds and counter. */
   readonly ms: Float64Array<ArrayBuffer>;
@@ -128,7 +128,7 @@ export interface HeadChanges {
 
 export interface TracedTable {
   readonly name: string;
-  /** Columns seen in writes, in the order of their first sight. */
+  /** Columns seen in writes, in the order of first appearance. */
   readonly columns: readonly string[];
 }
 
@@ -151,7 +151,7 @@ export interface RowTable {
 
 const pairBase = 2 ** 26;
 
-/** Two counts below 2^26 in one double; larger ones are cut to that. */
+/** Two counts below 2^26 in one double; larger ones are clamped. */
 export function packPair(a: number, b: number): number {
   return Math.min(a, pairBase - 1) * pairBase + Math.min(b, pairBase - 1);
 }

@@ -1,13 +1,16 @@
 /**
- * What a live trace knows of nodes that do not tell it anything themselves: a node that was killed
- * sends no last word, but the nodes that are followed hold it to be suspect, down or gone.
+ * What a live trace knows about nodes that do not report anything themselves. A killed node reports
+ * nothing, but the traced nodes consider it suspect, down or gone.
  */
 import { Kind, State } from "./kinds.ts";
 import { tellers } from "./tellers.ts";
 import type { FaultBand, NodeSpan } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
 
-/** A followed node that told something this recently runs, whatever others hold it to be: they may be cut off. */
+/**
+ * A traced node that reported something this recently is running, whatever the others think: they
+ * may be partitioned from it.
+ */
 const toldUs = 2_000_000;
 
 const statusOf: Readonly<Record<number, NodeSpan["status"]>> = {
@@ -16,7 +19,7 @@ const statusOf: Readonly<Record<number, NodeSpan["status"]>> = {
   [State.left]: "left",
 };
 
-/** Spans in which the last word on a node, of those that are followed, is that it does not run. */
+/** Spans in which the traced nodes' latest view of a node is that it is not running. */
 export function heldDownSpans(trace: Trace): NodeSpan[] {
   const spans: NodeSpan[] = [];
   const told = tellers(trace);
@@ -57,12 +60,12 @@ export function heldDownSpans(trace: Trace): NodeSpan[] {
 
 type Cut = Pick<FaultBand, "from" | "to" | "event" | "groups">;
 
-/** Finding the sides takes the square of this for each change of a belief. */
+/** Finding the sides costs the square of this for each membership change. */
 const maxCutNodes = 64;
 
 /**
- * A live trace has no lines for faults. A dead node suspects nobody, so followed nodes that suspect each other are cut
- * off; the sides are the nodes that still hold each other to be alive.
+ * A live trace has no lines for faults. A dead node suspects nobody, so traced nodes that suspect
+ * each other are cut off; the sides are the nodes that still consider each other alive.
  */
 export function seenCuts(trace: Trace): Cut[] {
   const told = tellers(trace);

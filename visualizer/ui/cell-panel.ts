@@ -1,4 +1,4 @@
-/** A cell opened: what it shows at one node, every candidate, and in words why the winner won. */
+/** The panel for one cell: its value on one node, every candidate write, and why the winner won. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Selection } from "../app/state.ts";
 import { nodeVision, referenceVision } from "../model/diff.ts";

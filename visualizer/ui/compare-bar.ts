@@ -1,4 +1,4 @@
-/** Two traces beside each other: where they part, and what came of each. */
+/** The comparison bar: where two traces diverge, and the outcome of each. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { firstDifference, type Metrics, metricsOf, type Parting } from "../model/compare.ts";
@@ -51,7 +51,7 @@ export class CompareBar {
       return h(
         "p",
         {},
-        h("strong", {}, "Event for event the same."),
+        h("strong", {}, "The traces are identical."),
         ` ${formatCount(a.trace.count)} events each.`,
       );
     const { event, t } = parting;
@@ -60,7 +60,7 @@ export class CompareBar {
     return h(
       "p",
       {},
-      h("strong", {}, `The same up to ${formatTime(t, 1)}`),
+      h("strong", {}, `Identical up to ${formatTime(t, 1)}`),
       ` (${formatCount(event)} events). Then A: ${tell(a)}. B: ${tell(b)}. `,
       textButton("Go there", () => {
         this.#app.moveTo(t);
@@ -70,7 +70,7 @@ export class CompareBar {
   }
 }
 
-/** A row a trace, a column a measure. */
+/** One row per trace, one column per measure. */
 function metricsTable(a: Loaded, b: Loaded): HTMLElement {
   const left = metricsOf(a.trace, a.index);
   const right = metricsOf(b.trace, b.index);
@@ -85,8 +85,8 @@ function metricsTable(a: Loaded, b: Loaded): HTMLElement {
       name,
       (m) => formatBytes(m.bytesByPlane[plane] ?? 0),
     ]),
-    ["lost on the way", (m) => formatCount(m.dropped)],
-    ["held down though running", (m) => formatCount(m.falseDowns)],
+    ["lost in transit", (m) => formatCount(m.dropped)],
+    ["declared down while running", (m) => formatCount(m.falseDowns)],
     ["violations", (m) => formatCount(m.violations)],
     ["length", (m) => formatTime(m.durationUs)],
   ];

@@ -1,4 +1,4 @@
-/** The foot of the page: transport buttons, jumps, speed, and the minimap. */
+/** The bottom bar: playback buttons, jumps, speed, and the minimap. */
 import type { AppApi } from "../app/app-api.ts";
 import { speeds } from "../app/state.ts";
 import { formatTime } from "../model/format.ts";

@@ -56,7 +56,9 @@ export function icon(path: string): SVGSVGElement {
   return svg;
 }
 
-/** On a narrow page the inspector is a sheet over the view: it comes when something is selected. */
+/**
+ * On a narrow page the inspector is a sheet over the view: it appears when something is selected.
+ */
 export function isNarrow(): boolean {
   return window.innerWidth <= 820;
 }

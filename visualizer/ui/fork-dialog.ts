@@ -1,4 +1,6 @@
-/** What would have happened otherwise: a fault or a write added at the cursor, and the run made again beside this one. */
+/**
+ * The fork dialog: adds a fault or a write at the cursor, and reruns the scenario beside this run.
+ */
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { AppApi } from "../app/app-api.ts";
 import { forkScenario, type ForkAddition } from "../app/fork.ts";
@@ -17,7 +19,7 @@ const kinds = [
   ["crash", "crash a node"],
   ["restart", "restart a node"],
   ["pause", "pause a node"],
-  ["resume", "let a paused node go on"],
+  ["resume", "resume a paused node"],
   ["slow", "slow a node down"],
   ["clock", "make a clock jump"],
   ["leave", "a node leaves"],
@@ -54,7 +56,8 @@ export class ForkDialog extends Dialog {
         ? h(
             "p",
             { class: "lead" },
-            `At ${formatTime(this.#atMs * 1000)}, with the same seed: everything before is the same, everything after may differ.`,
+            `At ${formatTime(this.#atMs * 1000)}, with the same seed: earlier events stay ` +
+              "the same, later ones may differ.",
           )
         : h(
             "p",
@@ -98,16 +101,14 @@ export class ForkDialog extends Dialog {
         break;
       }
       case "heal":
-        this.#fields.replaceChildren(
-          h("p", {}, "Every partition and cut link in force is lifted."),
-        );
+        this.#fields.replaceChildren(h("p", {}, "All active partitions and link cuts are lifted."));
         this.#read = () => ({ kind: "fault", fault: { kind, atMs } });
         break;
       case "crash": {
         const disk = choice(
           [
             ["kept", "kept"],
-            ["torn", "torn: the last commits are gone"],
+            ["torn", "torn: the last commits are lost"],
             ["lost", "lost"],
           ],
           "kept",

@@ -1,4 +1,4 @@
-/** The sheet behind "?": every key, and every sign with its meaning. */
+/** The help dialog opened by "?": every key, and every symbol with its meaning. */
 import { type KeyAction, keyActions } from "../app/keys.ts";
 import type { Ctx } from "../draw/ctx.ts";
 import { milestoneGlyph } from "../draw/milestone-glyph.ts";
@@ -46,7 +46,8 @@ export class HelpDialog extends Dialog {
       h(
         "p",
         { class: "hint" },
-        "In the views: wheel zooms time about the pointer, dragging moves it, Shift and wheel moves it too, Alt and wheel scrolls lanes, a click selects, two fingers zoom.",
+        "In the views: the wheel zooms time around the pointer, dragging or Shift+wheel " +
+          "pans, Alt+wheel scrolls the lanes, a click selects, and a pinch zooms.",
       ),
     );
   }
@@ -76,13 +77,13 @@ function signs(palette: Palette): HTMLElement[] {
       (ctx) => milestoneGlyph(ctx, kind, 20, 10, 8, palette),
     ]),
     ...stateNames.map((name): [string, (ctx: Ctx) => void] => [
-      name === "unknown" ? "not heard of yet" : `held to be ${name}`,
+      name === "unknown" ? "not heard of yet" : `considered ${name}`,
       (ctx) => stateGlyph(ctx, name, 20, 10, 6, palette),
     ]),
   ];
   const differences: [string, string, string][] = [
     ["∅", "missing", "a row that the node lacks"],
-    ["≠", "differs", "a row that it has otherwise"],
+    ["≠", "differs", "a row that differs on the node"],
     ["+", "extra", "a row that is deleted elsewhere"],
   ];
   const pictures = list.flatMap(([text, draw]) => [h("dt", {}, sign(draw)), h("dd", {}, text)]);

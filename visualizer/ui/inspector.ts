@@ -1,4 +1,4 @@
-/** The side panel: what is selected, what it follows from and leads to, and the events around the cursor. */
+/** The side panel: the selection, its causes and effects, and the events around the cursor. */
 import type { AppApi } from "../app/app-api.ts";
 import { buildCone, outcomesOf } from "../model/causality.ts";
 import { behind, heldCount } from "../model/convergence.ts";
@@ -48,7 +48,7 @@ export class Inspector {
 
   update(scene: Scene): void {
     const { state, loaded } = scene;
-    // A selection of an event says the same at any time; others are told as of the cursor.
+    // An event's details are the same at any time; other selections are shown as of the cursor.
     const moving = state.selection?.type === "event" ? 0 : state.event;
     const key = [loaded, state.selection, moving, state.reference, state.observer, scene.palette];
     if (key.some((part, i) => part !== this.#key[i])) {
@@ -203,7 +203,7 @@ export class Inspector {
         },
         { name: "versions behind", value: told && status === "up" ? formatCount(lag) : "–" },
         {
-          name: "holds others to be",
+          name: "sees the others as",
           value: told
             ? [...counts].map(([name, count]) => `${count} ${name}`).join(", ") || "–"
             : notTold,
@@ -214,7 +214,7 @@ export class Inspector {
         "div",
         { class: "actions" },
         textButton(
-          state.observer === n ? "Look from outside again" : "Look through its eyes",
+          state.observer === n ? "Show the actual state again" : "Show its view of the cluster",
           () => this.#app.set({ observer: state.observer === n ? -1 : n }),
           {},
           "eye",
@@ -233,7 +233,12 @@ export class Inspector {
     const { header } = trace;
     const fields = [
       ...(header.source === "live"
-        ? [{ name: "told by", value: loaded.told.map((n) => nodeName(trace, n)).join(", ") || "–" }]
+        ? [
+            {
+              name: "reported by",
+              value: loaded.told.map((n) => nodeName(trace, n)).join(", ") || "–",
+            },
+          ]
         : [
             { name: "scenario", value: header.scenario ?? "–" },
             { name: "seed", value: header.seed ?? "–", mono: true },
@@ -245,7 +250,7 @@ export class Inspector {
       { name: "events", value: formatCount(trace.count) },
       { name: "length", value: formatTime(loaded.end) },
     ];
-    // Of one node alone nothing tells whether it is behind.
+    // With a single traced node, there is no way to know whether it is behind.
     if (loaded.told.length > 1 && header.module !== "protocol") {
       const value = most === 0 ? "nobody" : `${formatCount(most)} version${most === 1 ? "" : "s"}`;
       fields.push({ name: "furthest behind now", value });
@@ -268,7 +273,7 @@ export class Inspector {
         h(
           "p",
           { class: "note" },
-          `${formatCount(count)} events of the unknown kind “${kind}” were passed over.`,
+          `${formatCount(count)} events of the unknown kind “${kind}” were skipped.`,
         ),
       );
     return [
@@ -282,12 +287,12 @@ export class Inspector {
       h(
         "p",
         { class: "hint" },
-        "Click a message, a mark or a node to see what it is, where it comes from and what follows from it.",
+        "Click a message, a mark or a node to see its details, its causes and its effects.",
       ),
     ];
   }
 
-  /** How a simulated run ended, with its violations, each a way to where it happened. */
+  /** How a simulated run ended, with its violations, each linked to where it happened. */
   #verdict(trace: Trace, index: TraceIndex): Child[] {
     const found = index.marks.filter(({ kind }) => kind === "violation");
     const outcome = outcomeOf(trace, found);
@@ -330,7 +335,7 @@ export class Inspector {
     ];
   }
 
-  /** Where there is little room the event at the cursor, and the one after it, are in sight all the same. */
+  /** Keeps the event at the cursor, and the next one, visible even if there is little room. */
   #reveal(): void {
     const list = this.#events;
     const now = this.#now;

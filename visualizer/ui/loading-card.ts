@@ -39,7 +39,7 @@ export class LoadingCard {
   fail(why: string): void {
     this.root.hidden = false;
     this.root.classList.add("failed");
-    setText(this.#title, "That did not work");
+    setText(this.#title, "Could not open the trace");
     setText(this.#text, why);
     this.#bar.hidden = true;
     setText(this.#button, "Close");

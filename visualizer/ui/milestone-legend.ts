@@ -1,4 +1,7 @@
-/** The milestones that a trace has: sign, meaning and number of each kind, and a way to the next one. */
+/**
+ * The milestones that a trace has: sign, meaning and number of each kind, and a link to the next
+ * one.
+ */
 import type { AppApi } from "../app/app-api.ts";
 import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { formatCount } from "../model/format.ts";

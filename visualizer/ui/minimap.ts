@@ -72,7 +72,7 @@ export class Minimap extends CanvasView {
       this.#drawAgreement(ctx, loaded, bottom + 2, palette);
     this.#drawAxis(ctx, size, end, palette);
     this.#drawMarks(ctx, index.marks, end, bottom, palette);
-    // Collections first: there are many, and they are not to hide what is rare.
+    // Draw collections first: there are many, and they must not hide rarer marks.
     const collections = index.marks.filter(({ kind }) => kind === "collect");
     for (const { kind, t } of new Set([...collections, ...index.marks]))
       if (isMilestoneKind(kind)) milestoneGlyph(ctx, kind, this.#x(t, end), top + 7, 6.5, palette);
@@ -125,7 +125,10 @@ export class Minimap extends CanvasView {
     }
   }
 
-  /** One state among running nodes: full; the more there are, the more it turns to the colour of difference. */
+  /**
+   * Full when all running nodes have one state; the more states there are, the closer to the colour
+   * for differences.
+   */
   #drawAgreement(ctx: Ctx, loaded: Scene["loaded"], y: number, palette: Palette): void {
     const { t, distinct, live } = loaded.index.agreement;
     for (let i = 0; i < t.length; i++) {
@@ -166,7 +169,7 @@ export class Minimap extends CanvasView {
       if (isMilestoneKind(mark.kind)) continue;
       const x = this.#x(mark.t, end);
       if (mark.kind !== "violation" && (mark.kind === "divergence" || x - lastX < 4)) continue;
-      // Agreement between two writes is no news; what lasts is.
+      // Ignore brief agreement between two writes; mark only agreement that lasts.
       const apart = marks.slice(i, i + 40).find(({ kind }) => kind === "divergence");
       if (mark.kind === "convergence" && (apart?.t ?? Infinity) - mark.t < end / 50) continue;
       lastX = x;

@@ -24,7 +24,7 @@ export class RunDialog extends Dialog {
   readonly #loss: HTMLInputElement;
   readonly #latency: readonly [HTMLInputElement, HTMLInputElement];
   readonly #duration: HTMLInputElement;
-  /** The JSON was touched: it is run, not the built-in name. */
+  /** The JSON was edited, so it is run instead of the built-in scenario. */
   #edited = false;
 
   constructor(app: AppApi) {
@@ -160,7 +160,7 @@ export class RunDialog extends Dialog {
     this.close();
   }
 
-  /** A built-in one as it stands is named; a changed one is carried whole. */
+  /** An unchanged built-in scenario is referenced by name; a changed one is included in full. */
   #source(seed: string): Source {
     const json = this.#parsed();
     if (this.#edited && json !== null && parseScenario(json, "scenario").ok)

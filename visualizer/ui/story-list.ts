@@ -1,4 +1,4 @@
-/** The story of a run in the inspector: each line leads to its time. */
+/** The summary of a run in the inspector: each line links to its time. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { titleOf } from "../model/describe.ts";

@@ -33,7 +33,7 @@ function earlyCommit({ trace, index }: Loaded, before: number): number {
   return index.heldSteps.committed.find((event) => (trace.t[event] as number) > wanted) ?? 0;
 }
 
-/** A cell that both sides wrote in one life of its row, as seen shortly before healing. */
+/** A cell that both sides wrote at the same causal length, as seen shortly before healing. */
 function contested(loaded: Loaded, t: number): { row: number; column: number } | null {
   const { trace, index, rows, lanes } = loaded;
   const event = lastAt(trace, t);
@@ -64,7 +64,8 @@ export const storySteps: readonly StoryStep[] = [
   {
     title: "Five nodes, five databases",
     text: () =>
-      "Each lane is a node with a whole copy of the database on its own disk. Time runs to the right. There is no leader and no server in the middle: whoever is asked to write, writes.",
+      "Each lane is a node with a full copy of the database on its own disk. Time runs to " +
+      "the right. There is no leader and no server in the middle: every node accepts writes.",
     show(app, loaded) {
       const at = splitOf(loaded).from * 0.3;
       app.set({ view: "spacetime", split: null, selection: null, planes: 7 });
@@ -75,7 +76,10 @@ export const storySteps: readonly StoryStep[] = [
   {
     title: "A write spreads",
     text: () =>
-      "The diamond is a transaction, committed on one node. It leaves at once, as gossip, and within milliseconds every other node has applied it (the dots). What is shaded behind the diamond is all that this write could know of; what is shaded after it is all that it could influence.",
+      "The diamond is a transaction, committed on one node. It is broadcast at once, and " +
+      "within milliseconds every other node has applied it (the dots). The shaded area " +
+      "before the diamond is everything that could have influenced this write; the shaded " +
+      "area after it is everything that it could influence.",
     show(app, loaded) {
       const event = earlyCommit(loaded, splitOf(loaded).from);
       const t = loaded.trace.t[event] as number;
@@ -87,7 +91,8 @@ export const storySteps: readonly StoryStep[] = [
   {
     title: "The network is cut",
     text: (loaded) =>
-      `At ${seconds(splitOf(loaded).from)} the network falls into two sides. Messages across the cut never arrive: each cross is one of them.`,
+      `At ${seconds(splitOf(loaded).from)} the network splits into two sides. Messages ` +
+      "across the cut never arrive: each cross is one of them.",
     show(app, loaded) {
       const { from } = splitOf(loaded);
       app.set({ view: "spacetime", split: null, selection: null, planes: 7 });
@@ -98,7 +103,9 @@ export const storySteps: readonly StoryStep[] = [
   {
     title: "Neither side stops",
     text: () =>
-      "Both sides go on taking writes. Seen from above: messages run within each side, and across the cut they die halfway. Under each node stands how many versions it is behind.",
+      "Both sides keep accepting writes. In this view, messages travel within each side, " +
+      "and those that cross the cut are dropped halfway. The number under each node is how " +
+      "many versions it is behind.",
     show(app, loaded) {
       const { from, to } = splitOf(loaded);
       app.set({
@@ -114,9 +121,11 @@ export const storySteps: readonly StoryStep[] = [
     },
   },
   {
-    title: "They think each other dead",
+    title: "Each side thinks the other is down",
     text: () =>
-      "Each row is what one node believes of the others. Nobody answers across the cut, so each side first suspects the other, then holds it to be down. Wrong, and harmless: belief decides whom to talk to, never what the data are.",
+      "Each row is one node's view of the others. No answers cross the cut, so each side " +
+      "first suspects the other, then declares it down. That is wrong but harmless: " +
+      "membership decides which nodes to talk to, and never affects the data.",
     show(app, loaded) {
       const { from, to } = splitOf(loaded);
       app.set({ view: "members", split: null, selection: null });
@@ -135,10 +144,12 @@ export const storySteps: readonly StoryStep[] = [
     },
   },
   {
-    title: "One key, two truths",
+    title: "One key, two values",
     aside: true,
     text: () =>
-      "Just before healing: rows against nodes. Where a sign stands, that node lacks the row or shows something else. The row that is open was written on both sides; the panel lists every candidate and says which one wins wherever the sides meet, and why.",
+      "Just before healing: rows against nodes. A mark means that the node lacks the row or " +
+      "has different values. The selected row was written on both sides; the panel lists " +
+      "every candidate and says which one wins once the sides reconnect, and why.",
     show(app, loaded) {
       const { to } = splitOf(loaded);
       const t = to - 1000;
@@ -162,7 +173,9 @@ export const storySteps: readonly StoryStep[] = [
   {
     title: "Healed",
     text: (loaded) =>
-      `At ${seconds(splitOf(loaded).to)} the cut is gone. The nodes find each other again, compare what they hold, and fetch exactly what is missing (the dashed lines, and the squares where it is applied).`,
+      `At ${seconds(splitOf(loaded).to)} the cut heals. The nodes find each other again, ` +
+      "compare what they hold, and fetch exactly what is missing (the dashed lines, and the " +
+      "squares where it is applied).",
     show(app, loaded) {
       const { to } = splitOf(loaded);
       const agreed = agreedAt(loaded);
@@ -172,9 +185,11 @@ export const storySteps: readonly StoryStep[] = [
     },
   },
   {
-    title: "The same again, everywhere",
+    title: "All nodes agree again",
     text: (loaded) =>
-      `${seconds(agreedAt(loaded) - splitOf(loaded).to)} after healing every node holds the same rows, to the last bit of metadata, whatever the order in which each of them received the changes.`,
+      `${seconds(agreedAt(loaded) - splitOf(loaded).to)} after healing every node holds the ` +
+      "same rows, to the last bit of metadata, regardless of the order in which each of " +
+      "them received the changes.",
     show(app, loaded) {
       const agreed = agreedAt(loaded);
       app.set({
@@ -189,9 +204,10 @@ export const storySteps: readonly StoryStep[] = [
     },
   },
   {
-    title: "Now you",
+    title: "Your turn",
     text: () =>
-      "Press Fork and cut something else at this moment; the other future is laid beside this one. Run opens every scenario with any seed. ? shows the keys.",
+      "Press Fork to inject a different fault at this moment; the new run is shown beside " +
+      "this one. Run starts any scenario with any seed. Press ? for the keyboard shortcuts.",
     show(app, loaded) {
       app.set({ view: "spacetime", split: null, selection: null, planes: 7 });
       app.fit();

@@ -1,4 +1,4 @@
-/** The card that tells the story, over the views that it moves. */
+/** The card of the guided tour, shown over the views that it controls. */
 import type { AppApi, KeptPage } from "../app/app-api.ts";
 import { h, setText } from "./dom.ts";
 import { storySteps } from "./story-steps.ts";
@@ -15,7 +15,7 @@ export class Story {
   readonly #back: HTMLButtonElement;
   readonly #next: HTMLButtonElement;
   #step = -1;
-  /** The run was asked for and is not there yet. */
+  /** The run was requested and has not loaded yet. */
   #waiting = false;
   /** What was open before, to be put back at the end. */
   #before: KeptPage | null = null;
@@ -57,7 +57,7 @@ export class Story {
     this.#before = null;
     this.#step = -1;
     this.root.hidden = true;
-    // Whoever opened another trace meanwhile keeps that one.
+    // If the user opened another trace meanwhile, keep that one.
     if (before !== null && (this.#waiting || this.#isOpen())) this.#app.putBack(before);
     this.#waiting = false;
   }

@@ -1,4 +1,4 @@
-/** A line that goes away by itself, and is read out by screen readers. */
+/** A temporary message, which screen readers announce. */
 import { h, setText } from "./dom.ts";
 
 const shownForMs = 4000;

@@ -1,4 +1,6 @@
-/** Asks for the token that a node wants. It stays in this tab's memory: no address ever holds it. */
+/**
+ * Asks for the token that a node wants. It stays in this tab's memory: it is never put in a URL.
+ */
 import type { AppApi } from "../app/app-api.ts";
 import type { Source } from "../app/source.ts";
 import type { Side } from "../app/state.ts";
@@ -28,7 +30,7 @@ export class TokenDialog extends Dialog {
           },
         },
         row(
-          field("Token", token, "Kept in this tab only. patina token create makes one."),
+          field("Token", token, "Kept in this tab only. patina token create creates one."),
           textButton("Connect", connect),
         ),
       ),

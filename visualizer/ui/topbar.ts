@@ -1,4 +1,4 @@
-/** The head of the page: what is open, and everything that can be done with it. */
+/** The top bar: the open trace, and all actions on it. */
 import type { AppApi } from "../app/app-api.ts";
 import type { ExportKind } from "../app/export.ts";
 import { h, icon, setText } from "./dom.ts";
@@ -28,7 +28,7 @@ export class Topbar {
     const fork = textButton(
       "Fork",
       () => app.showFork(),
-      { title: "Try what would have happened otherwise (K)" },
+      { title: "Rerun with an extra fault or write (K)" },
       "fork",
     );
     const exportMenu = new Menu("Export", "download", [
@@ -86,7 +86,7 @@ export class Topbar {
     const state = trouble !== null ? "no connection" : paused ? "paused" : "live";
     setText(this.#liveText, state);
     this.#live.dataset["state"] = state;
-    const label = paused ? "Show what happens again (G)" : "Pause what is shown (G)";
+    const label = paused ? "Resume the live view (G)" : "Pause the live view (G)";
     this.#live.title = trouble ?? label;
     this.#live.setAttribute("aria-label", `${state}. ${label}`);
   }

@@ -112,8 +112,8 @@ export class ViewBar {
       const current = id === state.view ? "page" : "false";
       if (tab.getAttribute("aria-current") === current) continue;
       tab.setAttribute("aria-current", current);
-      // On a narrow page the tabs scroll. Where they do not, scrolling would still move the place
-      // from which Tab goes on.
+      // On a narrow page the tabs scroll. Where they do not, scrolling would still move the
+      // starting point for the Tab key.
       const bar = tab.parentElement;
       if (current === "page" && bar !== null && bar.scrollWidth > bar.clientWidth)
         tab.scrollIntoView({ block: "nearest", inline: "nearest" });

@@ -49,7 +49,8 @@ export class Welcome {
         h(
           "p",
           {},
-          "Patina replays what a replicated database did, message by message: who knew what and when, why two nodes differ, and why a value won.",
+          "Patina replays what a replicated database did, message by message: which node " +
+            "had which data when, why two nodes differ, and why a value won.",
         ),
         h(
           "div",

@@ -2,7 +2,7 @@
 import { type Child, h, icon, type Props } from "./dom.ts";
 import { type IconName, icons } from "./icons.ts";
 
-/** A button of an icon alone; `label` is its name for everybody who does not see it. */
+/** An icon-only button; `label` is its accessible name. */
 export function iconButton(
   name: IconName,
   label: string,

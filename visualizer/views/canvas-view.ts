@@ -9,7 +9,7 @@ import { lightPalette } from "../draw/palette.ts";
 import { h } from "../ui/dom.ts";
 import type { Actions, Scene, View } from "./view.ts";
 
-/** Canvases are not made finer than this; past it nothing is seen but time is spent. */
+/** The maximum pixel ratio; a higher one costs time without a visible gain. */
 const maxPixelRatio = 2;
 
 export abstract class CanvasView implements View {
@@ -43,7 +43,7 @@ export abstract class CanvasView implements View {
     this.#observer.observe(this.root);
   }
 
-  /** What the base shows depends on: it is drawn again when one of these is another. */
+  /** The inputs of the base layer: it is redrawn when one of them changes. */
   protected abstract baseKey(scene: Scene): readonly unknown[];
   protected abstract drawBase(ctx: Ctx, size: Size, scene: Scene): void;
   protected abstract drawOverlay(ctx: Ctx, size: Size, scene: Scene): void;
@@ -79,7 +79,7 @@ export abstract class CanvasView implements View {
     this.#paint(this.#overlay, (ctx) => this.drawOverlay(ctx, size, scene));
   }
 
-  /** Draws the base again whatever its key says. */
+  /** Redraws the base even if its key is unchanged. */
   protected invalidate(): void {
     this.#drawnKey = [];
     this.drawSoon();

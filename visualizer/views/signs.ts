@@ -7,7 +7,10 @@ import { Kind, planeNames } from "../model/kinds.ts";
 import { isNetworkFault } from "../model/timeline.ts";
 import type { Scene } from "./view.ts";
 
-/** For the planes among `messages`, which are events, and for a lost one if there is any. */
+/**
+ * The legend signs for the planes of the events in `messages`, and for a lost message if there is
+ * one.
+ */
 export function messageSigns(
   { loaded: { trace }, palette }: Scene,
   messages: readonly number[],

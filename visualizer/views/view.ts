@@ -15,7 +15,7 @@ export interface Scene {
 
 export interface Actions {
   set(change: Partial<AppState>): void;
-  /** Moves the cursor; `event` where the last event at `t` is not the one meant. */
+  /** Moves the cursor; pass `event` to select one other than the last event at `t`. */
   moveTo(t: number, event?: number): void;
   /** Selects, and moves the cursor to an event that is selected. */
   select(selection: Selection | null): void;
@@ -29,7 +29,7 @@ export interface View {
   update(scene: Scene): void;
   /** Where there are more lanes than room. */
   scrollLanes?(by: number): void;
-  /** The view for print; null for one that is no picture. */
+  /** The view for print; null if the view is not a picture. */
   figure(width: FigureWidth): Figure | null;
   /** The view is taken off the page. */
   close(): void;

@@ -5,13 +5,13 @@ import { LiveWindow } from "../model/live-window.ts";
 import { buildIndex } from "../model/trace-index.ts";
 import type { Reply } from "./protocol.ts";
 
-/** So many events are kept, the last ones: some 50 MB with their text. */
+/** How many of the latest events are kept: about 50 MB with their text. */
 const maxLiveEvents = 300_000;
 
 const tellEveryMs = 400;
 const retryMs = [500, 1000, 2000, 5000, 10_000] as const;
 
-/** The node wants a token, or a better one. */
+/** The node requires a token, or one with more rights. */
 class Unauthorized extends Error {}
 
 export interface LiveRequest {
@@ -70,7 +70,7 @@ class Follower {
       } catch (error) {
         if (error instanceof Unauthorized) throw error;
         why = error instanceof Error ? error.message : String(error);
-        // A single address that never worked is a mistake; one that worked will come back.
+        // A single address that never worked is probably wrong; one that worked before is retried.
         if (attempt === 0 && this.#request.urls.length === 1 && !this.#window.builder.begun)
           throw error;
       }
@@ -105,7 +105,7 @@ class Follower {
       }
     } catch (error) {
       if (error instanceof LiveError) throw error;
-      throw new Error("the connection broke off", { cause: error });
+      throw new Error("the connection was lost", { cause: error });
     } finally {
       await reader.cancel().catch(() => {});
     }
@@ -117,7 +117,7 @@ class Follower {
     this.#post({ type: "link", trouble: all.length === 0 ? null : all.join(" · ") });
   }
 
-  /** Hands over what is new, but never so often that more than a tenth of the time goes into it. */
+  /** Sends new events to the page, but rarely enough to take at most a tenth of the time. */
   tell(): void {
     if (!this.#fresh || performance.now() < this.#next) return;
     this.#window.push(this.#merge.ready(performance.now() * 1000));
@@ -147,14 +147,14 @@ async function openLive(
     response = await fetch(url, { headers, cache: "no-store" });
   } catch {
     throw new Error(
-      `${url} cannot be reached from this page. Either nothing answers there, or this page's security policy or that server's CORS headers forbid it. patina replay --live ADDRESS follows any node.`,
+      `${url} cannot be reached from this page. Either nothing answers there, or this ` +
+        "page's security policy or that server's CORS headers forbid it. patina replay --live " +
+        "ADDRESS works with any node.",
     );
   }
   if (response.status === 401)
     throw new Unauthorized(
-      token === null
-        ? `${hostOf(url)} asks for a token.`
-        : `${hostOf(url)} does not take this token.`,
+      token === null ? `${hostOf(url)} asks for a token.` : `${hostOf(url)} rejected this token.`,
     );
   if (response.status === 403)
     throw new Unauthorized(`This token has no right to the live trace of ${hostOf(url)}.`);

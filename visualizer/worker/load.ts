@@ -7,7 +7,7 @@ export interface LoadProgress {
   readonly events: number;
 }
 
-/** Reads to the end, or as far as the trace is whole. */
+/** Reads to the end, or to the first invalid line. */
 export async function loadStream(
   source: ReadableStream<Uint8Array>,
   onProgress: (progress: LoadProgress) => void,

@@ -1,4 +1,4 @@
-/** What the page and its worker say to each other. */
+/** The messages between the page and its worker. */
 import type { Shift } from "../model/live-window.ts";
 import type { Trace } from "../model/trace.ts";
 import type { TraceIndex } from "../model/trace-index.ts";
@@ -10,7 +10,7 @@ export type Request =
       readonly type: "live";
       readonly urls: readonly string[];
       readonly token: string | null;
-      /** So many of the last events are kept; null: as many as is usual. */
+      /** How many of the latest events are kept; null for the default. */
       readonly maxEvents: number | null;
     }
   | {
@@ -21,7 +21,7 @@ export type Request =
       readonly nodes: number | null;
     };
 
-/** What the simulator said of a run. */
+/** The simulator's summary of a run. */
 export interface RunSummary {
   readonly traceHash: string;
   readonly ok: boolean;
@@ -46,10 +46,10 @@ export type Reply =
       /** False: a live stream, more will come. */
       readonly final: boolean;
       readonly run: RunSummary | null;
-      /** Of a live trace that has forgotten its oldest events since the last reply. */
+      /** How far a live trace has shifted since the last reply, by dropping its oldest events. */
       readonly shift: Shift;
     }
-  /** How the connections of a live trace are; null: well. */
+  /** Connection problems of a live trace; null if there are none. */
   | { readonly type: "link"; readonly trouble: string | null }
   | {
       readonly type: "failed";

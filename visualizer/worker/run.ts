@@ -10,7 +10,7 @@ export type RunRequest = Extract<Request, { type: "run" }>;
 
 /** Lines are encoded in bunches of about this many characters. */
 const bunchCharacters = 65_536;
-/** Virtual time between two looks at the progress. */
+/** Virtual time between two progress reports. */
 const stepUs = 250_000;
 
 /** @throws Error with one readable line for a scenario that is unknown or not valid. */
@@ -61,6 +61,6 @@ export function resolveScenario({ scenario, nodes }: Omit<RunRequest, "type" | "
   if (builtIn !== null) return buildScenario(builtIn, nodes ?? builtIn.nodes);
   const near = suggestScenario(scenario);
   throw new Error(
-    `There is no built-in scenario ${scenario}.${near === null ? "" : ` Did you mean ${near}?`}`,
+    `No such built-in scenario: ${scenario}.${near === null ? "" : ` Did you mean ${near}?`}`,
   );
 }

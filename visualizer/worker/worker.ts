@@ -1,4 +1,4 @@
-/** The page's worker: reads, runs and indexes, so that the page never stands still. */
+/** The page's worker: reads, runs and indexes, so that the page never freezes. */
 import { TraceBuilder } from "../model/ingest.ts";
 import { buildIndex } from "../model/trace-index.ts";
 import { formatBytes, formatCount } from "../model/format.ts";
@@ -100,7 +100,7 @@ function run(request: Extract<Request, { type: "run" }>, post: Post): void {
 function deliver(builder: TraceBuilder, post: Post, summary: RunSummary | null): void {
   if (!builder.begun) {
     const why = builder.problem?.why ?? "the first line is not a trace header";
-    throw new Error(`This is no trace: ${why}.`);
+    throw new Error(`This is not a trace: ${why}.`);
   }
   const trace = builder.snapshot();
   post({

@@ -20,7 +20,7 @@ export function forkCases(here: Here): void {
         const line = page.locator(".compare-line");
         await line.waitFor();
         await eventually(() => line.textContent()).toMatch(
-          /The same up to 1\.500000 s.*B: fault: crash/,
+          /Identical up to 1\.500000 s.*B: fault: crash/,
         );
         await eventually(() => page.locator(".panel").count()).toBe(2);
         await eventually(() => page.locator(".metrics tbody tr").count()).toBe(2);
@@ -88,7 +88,7 @@ export function forkCases(here: Here): void {
         await page.getByRole("checkbox", { name: /Compare with/ }).check();
         await page.getByLabel("From this machine").setInputFiles(world.split.path);
         await eventually(() => page.locator(".compare-line").textContent()).toContain(
-          "Event for event the same.",
+          "The traces are identical.",
         );
       },
     );

@@ -50,7 +50,7 @@ export function liveCases(here: Here): void {
       node.refuse(true);
       await eventually(() => badge(page)).toBe("no connection");
       await eventually(() => page.locator(".live-badge").getAttribute("title")).toMatch(
-        /the connection broke off|cannot be reached/,
+        /the connection was lost|cannot be reached/,
       );
       node.refuse(false);
       await eventually(() => badge(page)).toBe("live");
@@ -72,7 +72,7 @@ export function liveCases(here: Here): void {
       await dialog.getByLabel("Token").fill("wrong");
       await page.keyboard.press("Enter");
       await eventually(() => dialog.locator("p").first().textContent()).toMatch(
-        /does not take this token/,
+        /rejected this token/,
       );
       await dialog.getByLabel("Token").fill("secret");
       await dialog.getByRole("button", { name: "Connect" }).click();

@@ -39,7 +39,7 @@ export function nodeCases(here: Here): void {
       await eventually(async () => {
         await page.keyboard.press("End");
         return await page.locator(".inspector").textContent();
-      }).toMatch(/not running now\s*n2 \((suspected|held to be down)\)/);
+      }).toMatch(/not running now\s*n2 \((suspected|considered down)\)/);
       expect((await linkOf(page)).get("live")).toBe("../v1/trace");
       expect(complaints).toEqual([]);
       await close();

@@ -50,7 +50,7 @@ export function sourceCases(here: Here): void {
         await drop(2);
         await one.locator(".compare-line").waitFor();
         await eventually(() => one.locator(".compare-line").textContent()).toContain(
-          "Event for event the same.",
+          "The traces are identical.",
         );
       },
       { empty: true },
@@ -95,7 +95,7 @@ export function sourceCases(here: Here): void {
         const card = one.locator(".loading.failed");
         await card.waitFor();
         await eventually(() => card.textContent()).toContain(
-          "This is no trace: the line is not JSON.",
+          "This is not a trace: the line is not JSON.",
         );
         await card.getByRole("button", { name: "Close" }).click();
         await one.locator("#welcome-file").setInputFiles(world.split.path);

@@ -21,7 +21,7 @@ export function storyCases(here: Here): void {
           await settle(page);
           seen.push((await card.locator("p").textContent()) ?? "");
           views.add((await page.locator('.tab[aria-current="page"]').textContent()) ?? "");
-          if (step.title === "One key, two truths")
+          if (step.title === "One key, two values")
             await eventually(() => page.locator(".explanation").textContent()).toMatch(
               /the later stamp wins|larger (counter|actor)/,
             );

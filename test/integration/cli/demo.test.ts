@@ -35,7 +35,7 @@ test("the demo tells what was cut, how far the sides drifted, and that all agree
 
   // The real cluster after it.
   expect(stderr).toMatch(/n2 was killed \(kill -9 \d+\); the others accepted 50 rows meanwhile/);
-  expect(stdout).toContain("✓ All 3 nodes hold the same 80 rows, n2 included");
+  expect(stdout).toContain("✓ All 3 nodes hold the same 80 rows, including n2");
   const rows = [...stdout.matchAll(/^ +(n\d) +80 +([0-9a-f]{16}) +http:/gm)];
   expect(rows.map(([, name]) => name)).toEqual(["n0", "n1", "n2"]);
   expect(new Set(rows.map(([, , hash]) => hash)).size).toBe(1);

@@ -144,7 +144,7 @@ test("--once writes each file once; a broken one keeps its old text, its rights 
   );
   expect(checked).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining("check of the new file ended with 1"),
+    stderr: expect.stringContaining("check of the new file exited with code 1"),
   });
   expect([readdirSync(at("real")), text("real/file"), existsSync(at("ran"))]).toEqual([
     ["file"],

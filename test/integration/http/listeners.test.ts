@@ -207,7 +207,7 @@ describe("TLS", () => {
     expect(untrusted).not.toMatch(/Node\.js/);
     const plain = await startPlain();
     const scheme = await why(`https://${plain.address}`);
-    expect(scheme).toMatch(/does not speak https:\/\/ there \(perhaps http:\/\/ is meant\)$/);
+    expect(scheme).toMatch(/does not use https:\/\/ \(try http:\/\/\)$/);
   });
 
   test("a reload shows the certificate that is in the file now to new connections", async () => {

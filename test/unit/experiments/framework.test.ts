@@ -59,7 +59,9 @@ test("the page fills each gap, and tells of gaps and values that do not meet", (
   expect(() => pageOf(doubling, "{{totl}}{{claims}}{{run}}", results)).toThrow("{{totl}}");
   expect(() => pageOf(doubling, "{{claims}}{{run}}", results)).toThrow("no gap asks for total");
   const wrong = resultsOf(doubling, plan, done.slice(1), "v1");
-  expect(pageOf(doubling, "{{total}}{{claims}}{{run}}", wrong)).toContain("✗ **not so:** All add");
+  expect(pageOf(doubling, "{{total}}{{claims}}{{run}}", wrong)).toContain(
+    "✗ **not confirmed:** All add",
+  );
 });
 
 test("CSV quotes what needs it and leaves empty what a row lacks", () => {

@@ -60,7 +60,7 @@ test.each(withResults)(
     expect(page).toContain("## What differs");
     expect(page).toContain(results.command);
     for (const { text, holds } of results.claims)
-      expect(page).toContain(`${holds ? "✓" : "not so:**"} ${text}`);
+      expect(page).toContain(`${holds ? "✓" : "not confirmed:**"} ${text}`);
   },
 );
 

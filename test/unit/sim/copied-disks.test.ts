@@ -37,7 +37,7 @@ test("SI34: says of which node a disk is the copy", () => {
   const join = { kind: "join", atMs: 1, unnoticed: true };
   expect(parseScenario({ nodes: 2, durationMs: 10, faults: [join] }, "x")).toMatchObject({
     ok: false,
-    error: expect.stringContaining("copyOf is missing"),
+    error: expect.stringContaining("requires copyOf"),
   });
 });
 

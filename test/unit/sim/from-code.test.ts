@@ -57,7 +57,7 @@ describe("SQL", () => {
       ["INSERT INTO seat VALUES (1, '')", "CHECK constraint failed"],
       [["INSERT INTO seat VALUES (?, ?)", [1]], "Too few parameter"],
       ["SELECT 1; SELECT 2", "more than one statement"],
-      [7, "a statement is"],
+      [7, "a statement must be"],
     ] as const;
     const twice = {
       kind: "ops",

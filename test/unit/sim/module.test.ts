@@ -413,7 +413,7 @@ test("shrinking turns off what is not needed, and the result runs only with the 
   const scenario = defineScenario(small?.scenario as ScenarioFile);
   expect(scenario.durationMs).toBeLessThan(1200);
   expect(runScenario(scenario, options).ok).toBe(false);
-  expect(() => runScenario(scenario, { seed: 1 })).toThrow("is for a module, and none is given");
+  expect(() => runScenario(scenario, { seed: 1 })).toThrow("requires a module, but none was given");
 });
 
 describe("mistakes", () => {
@@ -429,7 +429,7 @@ describe("mistakes", () => {
     [{ always: { a: true } }, {}, "always.a: must be a function"],
     [{ always: { a: async () => await Promise.resolve(true) } }, {}, "always.a: must not be async"],
     [client(async () => await Promise.resolve()), {}, "clients.c: must be a generator"],
-    [() => ({}), {}, "a module is an object"],
+    [() => ({}), {}, "a module must be an object"],
     [{ settings: { swim: { period: 1 } } }, {}, 'did you mean "periodMs"?'],
     [{ settings: { swim: { periodMs: 200 } } }, {}, "must be more than probeTimeoutMs (500)"],
     [{ settings: { sync: { digestIntervalMs: 0 } } }, {}, "0 is out of range"],
@@ -509,7 +509,7 @@ describe("mistakes", () => {
       }),
     ],
     ["sleep: must be a number of milliseconds, not NaN", step((c) => c.sleep(NaN))],
-    ["there is no node 2", step((c) => c.query(2, "SELECT 1"))],
+    ["no such node: 2", step((c) => c.query(2, "SELECT 1"))],
     ["the first argument is a node", step((c) => c.query("SELECT 1" as never, ""))],
     ["use --store sqlite", step((c) => c.query(0, "SELECT 1"))],
     ['did you mean "partition"?', step((c) => c.fault({ kind: "partion" as never }))],
@@ -558,7 +558,7 @@ describe("mistakes", () => {
     ],
     ['no parameter ":b"', step((c) => c.query(0, "SELECT :a, ':b' -- :b", { a: 1, ":b": 2 }))],
     [
-      "options are for the whole transaction",
+      "options apply to the entire transaction",
       step((c) => c.transaction(0, [["SELECT 1", [], { wait: 1 }] as never])),
     ],
     [

@@ -312,7 +312,7 @@ describe("mistakes", () => {
   test.each<[SimModule, RegExp]>([
     [starting(() => JSON.parse("{")), /^protocol.start on n0: .*\(own-protocol.test.ts:\d+\)$/],
     [starting((node) => node.send(1, "ping")), /a message is an object such as/],
-    [starting((node) => node.send(2, { kind: "m" })), /there is no node 2/],
+    [starting((node) => node.send(2, { kind: "m" })), /no such node: 2/],
     [
       starting((node) => node.send(1, { kind: "m", seen: new Set() })),
       /"seen" is an instance of Set/,
@@ -377,7 +377,7 @@ describe("mistakes", () => {
   ])("what concerns Patina's protocol is refused: %j %j", (module, scenario, path) => {
     const attempt = () => run({ ...returning({}), ...module }, scenario);
     expect(attempt).toThrow(`${path}: `);
-    expect(attempt).toThrow("is for Patina's protocol");
+    expect(attempt).toThrow("applies only to Patina's protocol");
   });
 });
 

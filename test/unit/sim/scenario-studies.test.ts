@@ -41,7 +41,7 @@ test.each<[JsonObject, string]>([
   [{ faults: [cut([0.5, 0.2])] }, "add up to 0.7"],
   [{ faults: [cut([0.5, 0.5, "rest"])] }, 'nothing is left for "rest"'],
   [{ nodes: 1, faults: [cut([0.5, 0.5])] }, "2 groups need as many nodes"],
-  [{ faults: [{ ...cut([0.5, 0.5]), untilMs: 2000, stays: true }] }, "has no end"],
+  [{ faults: [{ ...cut([0.5, 0.5]), untilMs: 2000, stays: true }] }, "cannot have an end time"],
   [{ faults: [gone, { kind: "restart", atMs: 2000, node: 0 }] }, "would end the crash of node 0"],
   [{ window: { fromMs: 4000 } }, "window: is empty"],
   [{ network: { latencyMatrix: [[0, 1], [1]] } }, "latencyMatrix[1]: has 1 delays"],
@@ -75,7 +75,7 @@ test("SI13: with more nodes, a cut still cuts, regions go on, and joiners keep t
   expect(bridges(larger, true)).toEqual([]);
   expect(runScenario(larger, { seed: 1 }).partitions[0]?.versionsApart).toBeGreaterThan(10);
   // Node 3 is not taken for the joiner.
-  expect(() => define(resized(file, 3))).toThrow("there is no node");
+  expect(() => define(resized(file, 3))).toThrow("no such node");
 });
 
 test("SI13: cuts that cannot be scaled are named", () => {

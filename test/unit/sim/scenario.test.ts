@@ -35,7 +35,7 @@ test.each([
   [{ ...small, nodes: 2.5 }, "nodes: must be a whole number, not 2.5"],
   [{ ...small, nodes: 0 }, "nodes: 0 is out of range; it must be from 1 to 16000"],
   [{ ...small, nodes: [] }, "nodes: must not be empty"],
-  [{ ...small, nodes: [{}, { name: "n0" }] }, 'nodes[1].name: "n0" is the name of node 0 already'],
+  [{ ...small, nodes: [{}, { name: "n0" }] }, 'nodes[1].name: "n0" is already the name of node 0'],
   [{ ...small, durationMs: "10" }, 'durationMs: must be a number, not "10"'],
   [{ ...small, durationMs: 0 }, "durationMs: 0 is out of range"],
   [
@@ -51,10 +51,10 @@ test.each([
   [{ ...small, network: { latencyMs: { min: 9, max: 1 } } }, "min 9 is above max 1; swap them"],
   [{ ...small, network: { latencyMs: { min: 1, p99: 1 } } }, "network.latencyMs: must be {"],
   [{ ...small, network: { latencyMs: { median: 5, p99: 1 } } }, "median 5 is above p99 1"],
-  [{ ...small, network: { latencyMs: { geo: "mars" } } }, 'the one model known is "world"'],
+  [{ ...small, network: { latencyMs: { geo: "mars" } } }, 'the only supported model is "world"'],
   [
     { ...small, nodes: [{ region: "fre" }], network: { latencyMs: { geo: "world" } } },
-    'nodes[0].region: "fre" is no region of the world model; did you mean "fra"?',
+    'nodes[0].region: "fre" is not a region of the world model; did you mean "fra"?',
   ],
   [{ ...small, schema: ["CREATE TABLE t (a)"] }, "schema: "],
   [{ ...small, schema: "x" }, "schema: must be a list"],
@@ -78,11 +78,11 @@ test.each([
   ],
   [
     { ...small, workload: [{ kind: "random", ratePerSec: 1, table: "kw" }] },
-    'workload[0].table: there is no table "kw"; did you mean "kv"?',
+    'workload[0].table: no such table: "kw"; did you mean "kv"?',
   ],
   [
     { ...small, workload: [{ kind: "random", ratePerSec: 1, nodes: [0, 3] }] },
-    "workload[0].nodes[1]: there is no node 3; nodes are numbered 0 to 2",
+    "workload[0].nodes[1]: no such node: 3; nodes are numbered 0 to 2",
   ],
   [
     { ...small, workload: [{ kind: "random", ratePerSec: 1, mix: { insert: 0 } }] },
@@ -93,7 +93,7 @@ test.each([
   [ops(["delete", "kv"]), 'workload[0].ops[0]: must be ["delete", table, key]'],
   [ops(["insert", "kv", { k: "a", w: 1 }]), "workload[0].ops[0][2].w: unknown key"],
   [ops(["insert", "kv", { v: "a" }]), "workload[0].ops[0][2].k: is required"],
-  [ops(["delete", "kv", { k: null }]), "workload[0].ops[0][2].k: a key is never null"],
+  [ops(["delete", "kv", { k: null }]), "workload[0].ops[0][2].k: a key must not be null"],
   [ops(["update", "kv", { k: "a" }, { k: "b" }]), "workload[0].ops[0][3].k: unknown key"],
   [
     ops(["upsert", "kv", { k: "a", n: true }]),
@@ -106,10 +106,13 @@ test.each([
   [faults({ kind: "heal" }), "faults[0].atMs: is required"],
   [faults({ kind: "heal", atMs: 10_001 }), "faults[0].atMs: 10001 is after the end"],
   [faults({ kind: "heal", atMs: 1, node: 1 }), "faults[0].node: unknown key"],
-  [faults({ kind: "crash", atMs: 1, node: 3 }), "faults[0].node: there is no node 3"],
+  [faults({ kind: "crash", atMs: 1, node: 3 }), "faults[0].node: no such node: 3"],
   [faults({ kind: "crash", atMs: 1, node: -1 }), "faults[0].node: -1 is out of range"],
   [faults({ kind: "crash", atMs: 1, node: 1, disk: "gone" }), 'disk: "gone" is not known'],
-  [faults({ kind: "partition", atMs: 1, groups: [[0, 1]] }), "a partition has at least two groups"],
+  [
+    faults({ kind: "partition", atMs: 1, groups: [[0, 1]] }),
+    "a partition needs at least two groups",
+  ],
   [
     faults({ kind: "partition", atMs: 1, groups: [[0], []] }),
     "groups[1]: a group must not be empty",
@@ -123,7 +126,7 @@ test.each([
         [1, 2],
       ],
     }),
-    "faults[0].groups[1]: node 1 is in group 0 already; a node is in one group",
+    "faults[0].groups[1]: node 1 is already in group 0; a node can be in only one group",
   ],
   [
     faults({ kind: "partition", atMs: 5, untilMs: 2, groups: [[0], [1]] }),
@@ -131,13 +134,13 @@ test.each([
   ],
   [
     faults({ kind: "link", atMs: 1, from: 0, to: 0, cut: true }),
-    "a link has two ends, not 0 twice",
+    "a link needs two different nodes, not 0 twice",
   ],
   [faults({ kind: "link", atMs: 1, from: 0, to: 1 }), "needs one of loss, latencyMs and cut"],
   [faults({ kind: "clock", atMs: 1, node: 0 }), "faults[0].jumpMs: is required"],
   [faults({ kind: "slow", atMs: 1, node: 0, factor: 0 }), "faults[0].factor: 0 is out of range"],
-  [faults({ kind: "join", atMs: 1, bootstrap: 3 }), "faults[0].bootstrap: there is no node 3"],
-  [faults({ kind: "join", atMs: 1, address: 3 }), "faults[0].address: there is no node 3"],
+  [faults({ kind: "join", atMs: 1, bootstrap: 3 }), "faults[0].bootstrap: no such node: 3"],
+  [faults({ kind: "join", atMs: 1, address: 3 }), "faults[0].address: no such node: 3"],
   [faults({ kind: "random", fromMs: 9, toMs: 2 }), "faults[0].fromMs: 9 is after toMs 2"],
   [faults({ kind: "random", kinds: ["crsh"] }), 'faults[0].kinds[0]: "crsh" is not known; did you'],
 ])("SI13: %j is refused: %s", (json, error) => {
@@ -206,7 +209,7 @@ test.each([
       { kind: "crash", atMs: 5, node: 1 },
       { kind: "crash", atMs: 9, node: 1 },
     ],
-    "faults[1].node: node 1 is crashed already; restart it first at 9 ms (since faults[0])",
+    "faults[1].node: node 1 has already crashed; restart it first at 9 ms (since faults[0])",
   ],
   [[{ kind: "restart", atMs: 5, node: 1 }], "faults[0].node: node 1 is running; crash it first"],
   [[{ kind: "resume", atMs: 5, node: 1 }], "node 1 is running, not paused"],
@@ -215,14 +218,14 @@ test.each([
       { kind: "crash", atMs: 5, node: 1 },
       { kind: "pause", atMs: 6, node: 1 },
     ],
-    "node 1 is crashed; only a running node is paused",
+    "node 1 is crashed; only a running node can be paused",
   ],
   [
     [
       { kind: "pause", atMs: 5, node: 1 },
       { kind: "leave", atMs: 6, node: 1 },
     ],
-    "node 1 is paused; only a running node leaves",
+    "node 1 is paused; only a running node can leave",
   ],
   [
     [
@@ -237,7 +240,7 @@ test.each([
       { kind: "leave", atMs: 5, node: 1 },
       { kind: "bitrot", atMs: 6, node: 1 },
     ],
-    "node 1 is left; its data rots unseen",
+    "node 1 is left; corruption would go unnoticed",
   ],
   [
     [

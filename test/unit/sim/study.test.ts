@@ -69,7 +69,7 @@ test.each<[Record<string, unknown[]>, string]>([
   [{ "workload.atMs": [1] }, "name an entry from workload.0 to workload.0"],
   [{ "faults.0.atMs": [1] }, "faults is an empty list"],
   [{ "durationMs.x": [1] }, "durationMs is 1000, which has no keys"],
-  [{ "params.x": [1] }, "is for a module"],
+  [{ "params.x": [1] }, "requires a module"],
   [{ "__proto__.x": [1] }, "unknown key"],
   [{ network: [{}], "network.loss": [0] }, 'is a part of "network"'],
   [{ nodes: [2, 0] }, "nodes: 0 is out of range"],

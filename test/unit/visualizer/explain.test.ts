@@ -69,7 +69,7 @@ describe("explanations", () => {
     );
   });
 
-  test("a delete beats every update of the life it ended", () => {
+  test("a delete wins over every update made to the row before it was deleted", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 1 }),
       commit(2, 1, 1, { ms: 2, cl: 2, cells: [] }),
@@ -78,7 +78,7 @@ describe("explanations", () => {
     const told = ask(trace, 0);
     expect(told.value).toBe("deleted");
     expect(told.sentences[0]).toBe(
-      "The merge has deleted the row: n1:1 raised its causal length to 2, an even number, and a delete beats every update of the life it ended.",
+      "The merge has deleted the row: n1:1 raised its causal length to 2, an even number, and a delete wins over every update made to the row before it was deleted.",
     );
     expect(verdicts(told)).toEqual(["n1:1 wins", "n0:2 older life", "n0:1 older life"]);
   });
@@ -93,10 +93,10 @@ describe("explanations", () => {
     const told = ask(trace, 0);
     expect(told.value).toBe("'born again'");
     expect(told.sentences.at(-1)).toBe(
-      "The row was deleted and inserted again, so its causal length is 3: the 3 writes of earlier lives no longer count, although one of them has a later stamp.",
+      "The row was deleted and inserted again, so its causal length is 3: the 3 writes from before the delete no longer count, although one of them has a later stamp.",
     );
     expect(ask(trace, -1).sentences[0]).toBe(
-      "The merge has the row, in its 2nd life (causal length 3); last written by n1:2.",
+      "The merge has the row, inserted for the 2nd time (causal length 3); last written by n1:2.",
     );
     expect(verdicts(told)).toContain("n1:1 undone");
   });
@@ -134,14 +134,14 @@ describe("explanations", () => {
       { t: 7000, k: "state", n: 1, hash: "0000000000000001", heads, gaps: 0, rows: 1 },
     );
     expect(ask(trace, 0, 1, 2).sentences.at(-1)).toBe(
-      "n1 has not received n0:1 ('x'), written 5 ms ago; by 1 ms later newer writes have replaced it, so that its content never needs to arrive.",
+      "n1 has not received n0:1 ('x'), written 5 ms ago; newer writes replace it within 1 ms, so its content is never sent.",
     );
   });
 
   test("a row that a node never heard of", () => {
     const told = ask(traceOf(commit(1, 0, 1)), -1, 2);
     expect(told.value).toBe("no such row");
-    expect(told.sentences[0]).toBe("n2 has not heard of this row.");
+    expect(told.sentences[0]).toBe("n2 has not received any write of this row.");
   });
 
   test("a write that another node lacks is called an update where its author had the row", () => {
@@ -185,12 +185,12 @@ describe("explanations", () => {
     expect(counter.value).toBe("16");
     expect(verdicts(counter)).toEqual(["n0:1 wins", "n1:2 counts", "n2:1 counts", "n1:1 included"]);
     expect(counter.sentences.at(-1)).toBe(
-      "It is a counter: n1:2, n2:1 all add to it, whoever came later.",
+      "It is a counter: n1:2, n2:1 all add to it, in any order.",
     );
     const highest = ask(trace, 1);
     expect(highest.value).toBe("7");
     expect(highest.sentences).toContain(
-      "The column keeps the largest value, so n2:1 (5) gives way whatever its stamp.",
+      "The column keeps the largest value, so n2:1 (5) loses regardless of its stamp.",
     );
   });
 });

@@ -1,4 +1,4 @@
-/** Where nodes stand: on a ring, on the map, or pulled together by what they say to each other. */
+/** Node positions: on a ring, on the map, or by a force layout based on their traffic. */
 import { forceCollide, forceLink, forceManyBody, forceSimulation, forceX, forceY } from "d3-force";
 import { geoEqualEarth, type GeoProjection } from "d3-geo";
 import type { Loaded } from "../../app/loaded.ts";
@@ -16,7 +16,7 @@ interface Spots {
 export interface Places extends Spots {
   /** Names have room beside all nodes. */
   readonly named: boolean;
-  /** The widest name that lies over none of its neighbours. */
+  /** The widest name that overlaps none of its neighbours. */
   readonly nameWidth: number;
 }
 
@@ -32,7 +32,9 @@ function nodeRadius(count: number, frame: Frame): number {
   return Math.max(2.5, Math.min(20, (room * 0.9) / Math.max(6, count) + 2));
 }
 
-/** Names stand centred below their nodes: two that are about as high share the way between them. */
+/**
+ * Names are centred below their nodes; two at about the same height share the space between them.
+ */
 function nameRoom({ lanes }: Loaded, frame: Frame, { x, y }: Spots): number {
   let room = frame.width / 2;
   for (const [i, n] of lanes.entries()) {
@@ -72,7 +74,7 @@ export function placeNodes(loaded: Loaded, layout: Layout, frame: Frame): Places
   return { ...places, nameWidth: places.named ? nameRoom(loaded, frame, places) : minNameWidth };
 }
 
-/** Nodes with names that find room without a ring's order. */
+/** The most nodes whose names fit without a ring layout. */
 const maxNamed = 60;
 
 function ringPerimeter({ width, height }: Frame): number {
@@ -110,7 +112,10 @@ export function worldProjection(frame: Frame): GeoProjection {
   );
 }
 
-/** Nodes of one region stand in a sunflower around it; nodes without a known region in a row below. */
+/**
+ * Nodes of one region are arranged in a sunflower pattern around it; nodes without a known region
+ * in a row below.
+ */
 function placeMap(loaded: Loaded, frame: Frame, { x, y, radius }: Spots): void {
   const project = worldProjection(frame);
   const inRegion = new Map<string, number>();
@@ -204,7 +209,7 @@ function extent(values: readonly number[]): { size: number; middle: number } {
   return { size: max - min, middle: (min + max) / 2 };
 }
 
-/** The pairs that exchanged most messages of the data planes, three a node. */
+/** The pairs that exchanged most messages of the data planes, three per node. */
 function busiestPairs({ trace, lanes, laneOf }: Loaded): { a: number; b: number; count: number }[] {
   const counts = new Map<number, number>();
   const stride = Math.max(1, Math.ceil(trace.count / maxCounted));

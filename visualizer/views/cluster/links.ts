@@ -9,7 +9,7 @@ export interface TreeLink {
   readonly eager: boolean;
 }
 
-/** A link of which nothing was heard for this long is not drawn. */
+/** A link that has been unused for this long is not drawn. */
 const memoryUs = 10_000_000;
 const maxLooked = 60_000;
 

@@ -210,7 +210,7 @@ export class ClusterView extends CanvasView {
       const done = Math.min(1, (state.t - sent) / Math.max(1, arrives - sent));
       if (done < 0) continue;
       const dropped = trace.kind[end] === Kind.drop;
-      // Without motion a message is its whole way at once.
+      // With reduced motion, a message is drawn along its entire path.
       const share = dropped ? Math.min(done, 0.5) : scene.reducedMotion ? 1 : done;
       const age = Math.max(0, state.t - arrives) / trail;
       const plane = planeNames[trace.labels[trace.label[end] as number]?.plane ?? -1] ?? "other";
@@ -273,12 +273,12 @@ export class ClusterView extends CanvasView {
     ctx.globalAlpha = 1;
     const told = state.observer === n || this.#hovered === n;
     if (!places.named && !told) return;
-    // Who does not run lags and cannot help it.
+    // The lag of a node that is not running is not shown.
     const lag = look.status === "up" ? behind(loaded.index.heldSteps, n, state.event) : 0;
     ctx.font = font(12, 600);
     ctx.textAlign = "center";
     ctx.textBaseline = "top";
-    // Pointed at, a name is shown whole.
+    // On hover, a name is shown in full.
     const name = told
       ? nodeName(loaded.trace, n)
       : fitText(ctx, loaded.names[n] ?? "", places.nameWidth);
@@ -397,7 +397,7 @@ function tipLines(scene: Scene, n: number): string[] {
     statusText[look.status],
     ...(state.observer >= 0 && state.observer !== n
       ? [
-          `${nodeName(loaded.trace, state.observer)} holds it to be ${look.state}${look.incarnation >= 0 ? `, incarnation ${look.incarnation}` : ""}`,
+          `${nodeName(loaded.trace, state.observer)} considers it ${look.state}${look.incarnation >= 0 ? `, incarnation ${look.incarnation}` : ""}`,
         ]
       : []),
     ...(local === null ? [] : [local.text]),
@@ -462,7 +462,7 @@ function drawLegend(
   const lags = (n: number): boolean =>
     (looks[n] as Look).status === "up" && behind(loaded.index.heldSteps, n, state.event) > 0;
   if (loaded.told.some(lags)) notes.push(["−3: versions behind", null]);
-  if (state.tree) notes.push(["eager: gets versions", []], ["lazy: is told of them", [1.5, 4]]);
+  if (state.tree) notes.push(["eager: gets versions", []], ["lazy: gets announcements", [1.5, 4]]);
   if (size.width <= 360) return;
   for (const [text, dash] of notes) {
     ctx.fillStyle = palette.soft;
@@ -472,7 +472,7 @@ function drawLegend(
   }
 }
 
-/** A live trace knows of other nodes what those that are followed hold them to be. */
+/** A live trace knows other nodes only as the traced nodes see them. */
 function witnesses({ told, trace }: Scene["loaded"]): string {
   if (told.length === 1) return `${nodeName(trace, told[0] as number)} sees them`;
   return told.length === 0 ? "they were heard of" : "the followed nodes see them";

@@ -178,7 +178,7 @@ export const statesChart: Chart = {
   },
 };
 
-/** A line a node for a few; for many the furthest behind, the ninth decile and the median. */
+/** One line per node up to this many; above it, the maximum, the 90th percentile and the median. */
 const maxLines = 12;
 
 export const behindChart: Chart = {
@@ -190,7 +190,7 @@ export const behindChart: Chart = {
     const sampled = columns({ ...box }, scene, many ? 6 : 2.5).map(({ x, t }) => {
       const event = lastAt(trace, t);
       const statuses = statusesAt(index.timeline, trace.nodes.length, t);
-      // A node that is down lags and cannot help it: it counts again once it runs.
+      // The lag of a node that is down is ignored until it runs again.
       const lag = (n: number): number =>
         statuses[n] === "up" ? behind(index.heldSteps, n, event) : 0;
       return { x, lags: lanes.map(lag) };

@@ -65,7 +65,7 @@ export function drawReach(ctx: Ctx, box: Box, scene: Scene): void {
   drawRemark(ctx, plot, reach, palette);
 }
 
-/** After how long half, nine in ten and ninety-nine in a hundred had it; equal times share a label. */
+/** The times until 50 %, 90 % and 99 % of the nodes had it; equal times share a label. */
 function drawQuantiles(
   ctx: Ctx,
   plot: Box,
@@ -104,7 +104,7 @@ function drawQuantiles(
   }
 }
 
-/** What the curve does not say by itself. */
+/** A note on what the curve does not show. */
 function drawRemark(
   ctx: Ctx,
   plot: Box,
@@ -117,7 +117,7 @@ function drawRemark(
     arrivals.length < total
       ? `${total - arrivals.length} of ${total} nodes do not hold it by the end`
       : "",
-    untold > 0 ? `what ${untold} more hold, this trace does not tell` : "",
+    untold > 0 ? `this trace has no data for ${untold} more` : "",
   ].filter((text) => text !== "");
   ctx.fillStyle = palette.soft;
   ctx.textAlign = "right";

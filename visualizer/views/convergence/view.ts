@@ -28,7 +28,7 @@ const left = 62;
 const right = 16;
 const axis = 20;
 const gap = 8;
-/** A chart lower than this is left out: five stripes say nothing. */
+/** A chart lower than this is omitted, because it would be unreadable. */
 const minChart = 62;
 
 interface Arrangement {
@@ -204,7 +204,7 @@ function tipLines({ loaded }: Scene, t: number): string[] {
       : `${agreement.final[step]} of ${agreement.live[step]} running nodes at the final state`,
     step < 0 ? "" : `${agreement.distinct[step]} different states`,
     worst < 0
-      ? "nobody is behind"
+      ? "no node is behind"
       : `${nodeName(trace, worst)} is furthest behind: ${formatCount(most)} versions`,
   ].filter((line) => line !== "");
 }

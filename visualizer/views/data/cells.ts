@@ -12,7 +12,7 @@ export function differenceName(code: number): (typeof differenceNames)[number] {
   return differenceNames[code] ?? "same";
 }
 
-/** Nodes shown at most; of more, those that are furthest from the reference. */
+/** The most nodes shown; if there are more, those furthest from the reference. */
 export const maxNodes = 48;
 
 export const isDifferent = (code: number): boolean => code !== Difference.same;

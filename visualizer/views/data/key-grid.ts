@@ -1,4 +1,7 @@
-/** Keys × nodes of one table: only the rows in sight exist as elements, and cells change only where they must. */
+/**
+ * Keys × nodes of one table: only visible rows exist as elements, and only changed cells are
+ * updated.
+ */
 import type { Loaded } from "../../app/loaded.ts";
 import { Difference } from "../../model/diff.ts";
 import { formatValue } from "../../model/format.ts";
@@ -29,7 +32,7 @@ interface Line {
   readonly cells: HTMLButtonElement[];
   /** The columns in which any node differs. */
   readonly apart: HTMLElement;
-  /** Of each cell, as it was set last. */
+  /** The label last set on each cell. */
   readonly labels: string[];
   row: number;
 }
@@ -73,7 +76,9 @@ export class KeyGrid {
     this.#draw();
   }
 
-  /** A column a node, and one for what differs; made anew only when there are more or fewer. */
+  /**
+   * One column per node, and one for the differing columns; rebuilt only when their number changes.
+   */
   #arrange({ loaded }: Scene, lanes: readonly number[]): void {
     if (lanes.length !== this.#names.length) {
       this.#names = lanes.map(() => h("span", { class: "grid-cell", role: "columnheader" }));
@@ -201,7 +206,7 @@ export class KeyGrid {
   }
 }
 
-/** The columns in which some node has the row otherwise than the reference: "v, n". */
+/** The columns in which some node differs from the reference: "v, n". */
 function apartText(
   { rows, trace }: Loaded,
   row: number,

@@ -1,4 +1,4 @@
-/** Tables × nodes: how many rows of each table each node lacks or has otherwise. */
+/** Tables × nodes: how many rows of each table are missing or differ on each node. */
 import { schemaTable } from "../../../core/crdt/schema-rows.ts";
 import type { TableDiff } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";

@@ -16,7 +16,9 @@ import { type GridContent, KeyGrid } from "./key-grid.ts";
 import { rowsByTable } from "./key-order.ts";
 import { Overview, tableTitle } from "./overview.ts";
 
-/** While playing the differences are told this often; every frame would be unreadable anyway. */
+/**
+ * During playback the differences are updated this often; every frame would be unreadable anyway.
+ */
 const playingEveryMs = 120;
 
 export class DataView implements View {
@@ -37,7 +39,7 @@ export class DataView implements View {
       {
         class: "view data-view",
         role: "group",
-        "aria-label": "Data: what each node lacks or has otherwise",
+        "aria-label": "Data: rows that are missing or differ on each node",
       },
       h("div", { class: "data-top" }, this.#summary),
       this.#overview.root,
@@ -143,7 +145,7 @@ function openTable({ loaded, state }: Scene): number {
   return chosen >= 0 || tables.length === 0 ? chosen : 0;
 }
 
-/** Rows that each node lacks or has otherwise, in all tables together. */
+/** Rows that are missing or differ on each node, summed over all tables. */
 function apartByNode(diffs: readonly TableDiff[], nodes: number): Int32Array {
   const apart = new Int32Array(nodes);
   for (const { missing, differs, extra } of diffs)
@@ -156,7 +158,7 @@ function apartByNode(diffs: readonly TableDiff[], nodes: number): Int32Array {
   return apart;
 }
 
-/** All nodes in their order; of many those that differ, and then as many others as there is room for. */
+/** All nodes in order; if there are too many, those that differ, then as many others as fit. */
 function shownLanes(apart: Int32Array): number[] {
   const lanes = Array.from(apart, (_, lane) => lane);
   if (lanes.length <= maxNodes) return lanes;
@@ -169,7 +171,8 @@ function shownLanes(apart: Int32Array): number[] {
 function summarise({ loaded, state }: Scene, nodes: readonly number[], apart: Int32Array): string {
   const told =
     loaded.trace.header.source === "live"
-      ? ` Told by ${loaded.told.map((n) => nodeName(loaded.trace, n)).join(", ")}; what was written before this trace began, or elsewhere, is not in it.`
+      ? ` Reported by ${loaded.told.map((n) => nodeName(loaded.trace, n)).join(", ")}; what ` +
+        "was written before this trace began, or elsewhere, is not in it."
       : "";
   const others = loaded.told.length - nodes.length;
   const away = others === 0 ? "" : ` Not compared: ${others} that left or will join later.`;

@@ -1,4 +1,7 @@
-/** Membership matrix: a row for each observer, a column for each subject, what the one believes of the other. */
+/**
+ * Membership matrix: a row for each observer, a column for each subject, and in each cell the
+ * observer's view of the subject.
+ */
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
@@ -291,7 +294,7 @@ function tipLines(scene: Scene, [row, column]: readonly [number, number]): strin
   const event = members.last[observer * members.nodes + subject] as number;
   const title = `${nodeName(trace, observer)} about ${nodeName(trace, subject)}`;
   if (event === aliveFromStart) return [title, "alive, since the run began"];
-  if (loaded.index.told[observer] !== 1) return [title, "what it believes is not in this trace"];
+  if (loaded.index.told[observer] !== 1) return [title, "its view is not in this trace"];
   if (event < 0) return [title, "has not heard of it"];
   return [
     title,

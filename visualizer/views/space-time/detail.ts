@@ -1,4 +1,7 @@
-/** What a window of time shows beside the story: messages and marks appear once there is room to tell them apart. */
+/**
+ * The detail drawn in a window of time: messages and marks appear once there is room to distinguish
+ * them.
+ */
 import type { Loaded } from "../../app/loaded.ts";
 import type { AppState } from "../../app/state.ts";
 import { countUpTo } from "../../model/count-up-to.ts";
@@ -7,7 +10,7 @@ import { type Sort, sortOf } from "./draw-marks.ts";
 import { maxLines, type VisibleMessages, visibleMessages } from "./messages.ts";
 
 export interface Detail {
-  /** Without any if they are hidden. */
+  /** Empty if messages are hidden. */
   readonly messages: VisibleMessages;
   /** From 0, hidden, to 1. */
   readonly opacity: number;
@@ -17,11 +20,11 @@ export interface Detail {
 
 /** In a window this short messages are shown however many they are: zooming in further would not thin them out. */
 const closeUs = 50_000;
-/** Without messages, a sort of marks is shown if each has this much of a lane. */
+/** Without messages, a kind of mark is shown if each mark has this many pixels of its lane. */
 const markPx = 14;
 /** Marks of one sort nearer than this on one lane are drawn once. */
 const cullPx = 3;
-/** Marks looked at, at most; past it every k-th. */
+/** The most marks examined; above it, only every k-th. */
 const maxLooked = 150_000;
 /** These only follow from messages, and say little without them. */
 const withMessages: readonly Sort[] = ["applyGossip", "applySync", "buffer", "member"];

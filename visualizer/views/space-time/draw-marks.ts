@@ -1,4 +1,7 @@
-/** What happens on a node: commits, applies, membership, calls, notes, life, milestones and violations, as shapes on its lane. */
+/**
+ * What happens on a node: commits, applies, membership, calls, notes, starts and stops, milestones
+ * and violations, as shapes on its lane.
+ */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
 import { fillSign, type LegendItem, strokeSign } from "../../draw/legend.ts";
@@ -13,9 +16,9 @@ import type { Detail } from "./detail.ts";
 import type { Geometry } from "./geometry.ts";
 import type { VisibleMessages } from "./messages.ts";
 
-/** Past this many of a sort, marks are ticks; shapes would run into one band. */
+/** Above this many of one kind, marks are drawn as ticks; shapes would merge into one band. */
 const maxShapes = 900;
-/** What a shape needs of its lane. */
+/** The lane width that a shape needs. */
 const shapePx = 14;
 const maxHalos = 300;
 

@@ -8,7 +8,10 @@ import { bandsAt } from "../../model/timeline.ts";
 import type { Detail } from "./detail.ts";
 import type { Geometry } from "./geometry.ts";
 
-/** A message that was dropped at once leans as if it had been on its way this long, so that it can be told from the grid. */
+/**
+ * A message that was dropped at once is slanted as if it had travelled this long, to distinguish it
+ * from the grid.
+ */
 const leanUs = 4000;
 const maxLeanPx = 14;
 /** Up to this many messages get arrow heads and dashes; more would be noise. */
@@ -40,7 +43,10 @@ export function lineOf(loaded: Loaded, event: number, g: Geometry): Line | null 
 
 const sets = new WeakMap<readonly number[], ReadonlySet<number>>();
 
-/** Kept, because a side may have a thousand nodes and is asked for each lost message in each frame. */
+/**
+ * Cached, because a side may have a thousand nodes and is asked for each lost message in each
+ * frame.
+ */
 function setOf(group: readonly number[]): ReadonlySet<number> {
   const set = sets.get(group) ?? new Set(group);
   sets.set(group, set);
@@ -159,7 +165,7 @@ function drawDrops(
   }
 }
 
-/** On their way for ever, as far as the trace tells: a stub that fades. */
+/** Messages that never arrive within the trace are drawn as fading stubs. */
 function drawUnfinished(
   ctx: Ctx,
   { trace }: Loaded,

@@ -13,7 +13,10 @@ import { axisHeight, captionRow, type Geometry } from "./geometry.ts";
 
 export const driftAlpha = 0.38;
 export const localAlpha = 0.28;
-/** A lane is filled by no fewer versions than this: single writes under way are no drift. */
+/**
+ * The minimum number of versions that fills a lane, so that single writes in transit do not look
+ * like drift.
+ */
 const leastScale = 10;
 const samplePx = 1.5;
 
@@ -96,7 +99,10 @@ export function drawLocals(
   }
 }
 
-/** Above the lanes, each where it happened and as far as there is room: violations, faults, meetings, notes. */
+/**
+ * Above the lanes, each where it happened and as far as there is room: violations, faults,
+ * convergence, notes.
+ */
 export function drawCaptions(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Palette): void {
   const { trace, index } = loaded;
   const captions = new Captions(ctx, g);
@@ -160,7 +166,8 @@ export function drawPeak(ctx: Ctx, { index }: Loaded, g: Geometry, palette: Pale
   const text = behindText(peak.versions);
   ctx.font = font(11, 600);
   const width = ctx.measureText(text).width + 8;
-  // Clear of the marks, and of the word on a node that was down: above it, or in a narrow lane after it.
+  // Clear of the marks, and of the label of a node that was down: above it, or in a narrow lane
+  // after it.
   const rise = Math.min(21, g.laneHeight / 2 - 7);
   const wasDown = index.timeline.spans.some(({ n, from }) => n === peak.n && from < peak.t);
   const isAfter = g.x(peak.t) - width - 4 < g.left || (wasDown && rise < 14);

@@ -59,7 +59,7 @@ export class Geometry {
     return this.top + (lane + 0.5) * this.laneHeight - this.scroll;
   }
 
-  /** The lane at a height, cut to those that are there. */
+  /** The lane at a y coordinate, clamped to the existing lanes. */
   laneAt(y: number): number {
     const lane = Math.floor((y - this.top + this.scroll) / this.laneHeight);
     return Math.min(this.lanes - 1, Math.max(0, lane));

@@ -1,4 +1,4 @@
-/** The legend of space-time: only what is to be seen in the window. */
+/** The legend of the space-time view: only what is visible in the window. */
 import { fillSign, type LegendItem, areaSign, lineSign } from "../../draw/legend.ts";
 import { milestoneGlyph } from "../../draw/milestone-glyph.ts";
 import { hatch, stateGlyph } from "../../draw/shapes.ts";

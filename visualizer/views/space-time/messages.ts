@@ -5,7 +5,7 @@ import { Kind } from "../../model/kinds.ts";
 import { firstAt } from "../../model/trace.ts";
 import { blockEvents } from "../../model/trace-index.ts";
 
-/** Above this many, lines are no longer told apart: only a sample is kept. */
+/** Above this many, lines can no longer be distinguished, so only a sample is kept. */
 export const maxLines = 6_000;
 
 export interface VisibleMessages {
@@ -65,7 +65,7 @@ export function visibleMessages(
   };
 }
 
-/** Of a live trace nearly all sends are such: the node that receives them tells of it elsewhere. */
+/** In a live trace nearly all sends are unfinished: the receive is in the other node's trace. */
 function unfinishedIn(
   { t }: Loaded["trace"],
   sends: Int32Array,

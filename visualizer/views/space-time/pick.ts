@@ -8,7 +8,7 @@ import { markRise, milestoneRise } from "./draw-marks.ts";
 import type { Geometry } from "./geometry.ts";
 
 const reachPx = 8;
-/** A mark is taken before a line that is a little nearer. */
+/** A mark is preferred to a line that is slightly nearer. */
 const markBonusPx = 4;
 
 /** The nearest mark or message within reach; −1 for none. A message is given as its receive or drop, near its send as the send. */

@@ -1,4 +1,7 @@
-/** Space-time: a lane a node, time to the right, messages as lines from send to receive. */
+/**
+ * Space-time view: one lane per node, time from left to right, messages as lines from send to
+ * receive.
+ */
 import type { AppState } from "../../app/state.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "../../draw/legend.ts";
@@ -110,7 +113,7 @@ export class SpaceTimeView extends CanvasView {
     return legendOf(scene, this.#detailOf(scene));
   }
 
-  /** By the width on the screen, so that a figure shows what was seen when it was asked for. */
+  /** Uses the on-screen width, so that an exported figure shows what was visible. */
   #detailOf({ loaded, state }: Scene): Detail {
     return detailOf(loaded, state, this.size.width);
   }
@@ -162,7 +165,7 @@ export class SpaceTimeView extends CanvasView {
     this.#highlight(ctx, g, scene, selection.event, scene.palette.accent, 3);
   }
 
-  /** What the event can know of (accent) and what it can have caused (copper), lane by lane. */
+  /** The event's causal past (accent) and future (copper), lane by lane. */
   #drawCone(ctx: Ctx, g: Geometry, { loaded, palette }: Scene, event: number): void {
     const { trace } = loaded;
     if (this.#cone?.event !== event) this.#cone = buildCone(trace, event);
@@ -302,7 +305,7 @@ function drawCursor(ctx: Ctx, g: Geometry, { state, palette }: Scene): void {
   ctx.fillText(text, left + width / 2, 12.5);
 }
 
-/** Microseconds are told only where they can be seen. */
+/** Microseconds are shown only when zoomed in far enough. */
 function cursorResolution(g: Pick<Geometry, "resolution">): AppState["t"] {
   return g.resolution < 50 ? 1 : 1000;
 }
