@@ -3,7 +3,7 @@ import type { TaskFailure } from "./host/task.ts";
 import type { ErrorReport } from "./result.ts";
 
 /** The most different messages kept. */
-const mostErrors = 20;
+const maxErrors = 20;
 
 export class SqlErrors {
   readonly #byMessage = new Map<string, { count: number } & Omit<ErrorReport, "count">>();
@@ -11,7 +11,7 @@ export class SqlErrors {
   add({ code, error }: TaskFailure, nodeName: string, atUs: number): void {
     const known = this.#byMessage.get(error);
     if (known !== undefined) known.count++;
-    else if (this.#byMessage.size < mostErrors) {
+    else if (this.#byMessage.size < maxErrors) {
       this.#byMessage.set(error, { error, code, count: 1, atMs: atUs / 1000, nodeName });
     }
   }

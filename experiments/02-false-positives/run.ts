@@ -33,10 +33,9 @@ function patinaClaim(summary: Summary): Claim {
   const swim = (io: Io): number => lineOf(summary, io, "SWIM").byHealthy.median;
   return {
     text:
-      "With Patina's own settings, healthy members declared another healthy member down at " +
-      `most ${count(patina("stalls"))} times when activities stall and ` +
-      `${count(patina("waits"))} times when messages wait; plain SWIM did so ` +
-      `${count(swim("stalls"))} and ${count(swim("waits"))} times (the goal: at most 0.1 % of that).`,
+      `With Patina's own settings, the worst run has ${count(patina("stalls"))} false positives at healthy members ` +
+      `when activities stall and ${count(patina("waits"))} when messages wait; plain SWIM has ` +
+      `${count(swim("stalls"))} and ${count(swim("waits"))} (the goal: at most 0.1 % of that).`,
     holds: (["stalls", "waits"] as const).every((io) => patina(io) <= swim(io) / 1000),
   };
 }

@@ -52,7 +52,7 @@ const steadyMs = 10_000;
  * The client gives up on a query that the node ends more often than this, each time soon after it
  * started.
  */
-const mostEndings = 4;
+const maxEndings = 4;
 
 export class LiveFollower<Row> {
   readonly #connection: Connection;
@@ -152,7 +152,7 @@ export class LiveFollower<Row> {
   #retryableError(error: unknown): PatinaError | null {
     if (error instanceof OutOfStepError) {
       this.#subscription = null;
-      return ++this.#endings > mostEndings ? null : new PatinaError("unknown", error.message, 200);
+      return ++this.#endings > maxEndings ? null : new PatinaError("unknown", error.message, 200);
     }
     if (!(error instanceof PatinaError)) return null;
     const { status, code } = error;
@@ -174,7 +174,7 @@ export class LiveFollower<Row> {
     if (code === "slow_consumer" || code === "shutting_down") return error;
     this.#subscription = null;
     if (code === "unknown" && !this.#wasLive) return null;
-    return ++this.#endings > mostEndings ? null : error;
+    return ++this.#endings > maxEndings ? null : error;
   }
 
   async #follow(node: URL): Promise<void> {

@@ -35,7 +35,7 @@ interface Entry<Row> extends LiveRow {
 }
 
 /** Changes buffered for a slow caller (or one per row, if that is more). Beyond that, a diff is computed instead. */
-const mostKept = 1000;
+const maxKept = 1000;
 
 /** The stream does not match the client's rows, for example it names an unknown row: a change was missed. */
 export class OutOfStepError extends Error {
@@ -139,7 +139,7 @@ export class LiveRows<Row> {
   #bufferChanges(changes: readonly RowChange<Row>[]): void {
     // The first `take` reports all rows as inserts anyway.
     if (this.#changes === null || this.#seen === null) return;
-    const most = Math.max(mostKept, this.#entries.length);
+    const most = Math.max(maxKept, this.#entries.length);
     if (this.#changes.length + changes.length > most) this.#changes = null;
     else for (const change of changes) this.#changes.push(change);
   }

@@ -41,7 +41,7 @@ const pictureMs = 16;
  * A refused query is retried, because the table or the right may be added later. Retries are less
  * frequent if the node had to run the query to refuse it.
  */
-const retryMs = { first: 1000, most: 5000, mostIfCostly: 60_000 };
+const retryMs = { first: 1000, most: 5000, maxIfCostly: 60_000 };
 const cheapRefusals: ReadonlySet<string> = new Set(["sql", "forbidden", "unauthorized"]);
 
 class SharedQuery {
@@ -121,9 +121,9 @@ class SharedQuery {
   }
 
   #retryLater(error: Error): void {
-    const { first, most, mostIfCostly } = retryMs;
+    const { first, most, maxIfCostly } = retryMs;
     const isCheap = cheapRefusals.has((error as PatinaError).code);
-    const ms = Math.min(first * 2 ** this.#refusals++, isCheap ? most : mostIfCostly);
+    const ms = Math.min(first * 2 ** this.#refusals++, isCheap ? most : maxIfCostly);
     this.#retryTimer = setTimeout(() => (this.#follower = this.#follow()), ms);
   }
 

@@ -27,7 +27,7 @@ const streamBytes = 16 * 1024;
 /** Memory of a reader process, and of each query it has open. */
 const readerBytes = 48 * mib;
 const openQueryBytes = 6 * mib;
-const mostOpen = 32;
+const maxOpenPerReader = 32;
 const leastOpen = 4;
 const workerBytes = 128 * mib;
 
@@ -110,7 +110,7 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   const one = readerBytes + leastOpen * openQueryBytes;
   const readers = Math.max(1, Math.min(most, Math.floor(room / one)));
   const open = Math.floor((room / readers - readerBytes) / openQueryBytes);
-  return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(mostOpen, open)) };
+  return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(maxOpenPerReader, open)) };
 }
 
 /** The memory that live queries may keep, in bytes as `live/process/results/row-bytes.ts` estimates them. */
@@ -121,13 +121,13 @@ export interface LiveRoom {
 }
 
 /** V8 limits the heap of a process, however much memory the machine has. */
-const mostLive: LiveRoom = { allBytes: 1024 * mib, oneBytes: 384 * mib };
+const maxLive: LiveRoom = { allBytes: 1024 * mib, oneBytes: 384 * mib };
 
 export function fitLive(memoryBytes: number): LiveRoom {
   const left = memoryBytes - idleBytes;
   return {
-    allBytes: Math.min(mostLive.allBytes, Math.floor(left / 4)),
-    oneBytes: Math.min(mostLive.oneBytes, Math.floor(left / 12)),
+    allBytes: Math.min(maxLive.allBytes, Math.floor(left / 4)),
+    oneBytes: Math.min(maxLive.oneBytes, Math.floor(left / 12)),
   };
 }
 

@@ -4,8 +4,8 @@
 import { parseTraceLine, type TraceEvent } from "../../core/trace/trace-event.ts";
 import type { Fault, Scenario } from "../../sim/scenario/scenario.ts";
 
-const mostLines = 60;
-const mostCharacters = 200;
+const maxLines = 60;
+const maxCharacters = 200;
 
 /** @param trace the lines of the run's trace */
 export function storyOf({ nodes, network }: Scenario, trace: readonly string[]): string[] {
@@ -22,10 +22,10 @@ export function storyOf({ nodes, network }: Scenario, trace: readonly string[]):
   const loss = network.loss > 0 ? `, ${Math.round(network.loss * 100)} % loss` : "";
   return [
     `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}${latency}${loss}`,
-    ...(lines.length > mostLines
-      ? [`(${lines.length - mostLines} earlier lines are in the trace)`]
+    ...(lines.length > maxLines
+      ? [`(${lines.length - maxLines} earlier lines are in the trace)`]
       : []),
-    ...lines.slice(-mostLines),
+    ...lines.slice(-maxLines),
   ];
 }
 
@@ -82,5 +82,5 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
 
 function short(text: string): string {
   const line = text.replace(/\s+/g, " ");
-  return line.length > mostCharacters ? `${line.slice(0, mostCharacters - 1)}…` : line;
+  return line.length > maxCharacters ? `${line.slice(0, maxCharacters - 1)}…` : line;
 }

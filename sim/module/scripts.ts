@@ -45,7 +45,7 @@ export interface Stage {
 }
 
 /** A script that is resumed this often without time passing is assumed to be in an endless loop. */
-const mostStepsAtOnce = 100_000;
+const maxStepsAtOnce = 100_000;
 
 class Forgotten extends ScenarioError {}
 
@@ -253,7 +253,7 @@ export class RunningScript extends SimView implements Client {
     const { nowUs } = this.#stage.seen.world.kernel;
     this.#stepsAtOnce = nowUs === this.#stepUs ? this.#stepsAtOnce + 1 : 0;
     this.#stepUs = nowUs;
-    if (this.#stepsAtOnce < mostStepsAtOnce) return;
+    if (this.#stepsAtOnce < maxStepsAtOnce) return;
     throw new ScenarioError("", "loops without letting time pass: sleep for more than 0 ms");
   }
 }

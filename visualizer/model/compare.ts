@@ -72,7 +72,7 @@ export interface Metrics {
   readonly dropped: number;
   readonly violations: number;
   /** The largest number of different states that running nodes held at one time. */
-  readonly mostStates: number;
+  readonly maxStates: number;
   /**
    * From the last write, fault or node start or stop until all running nodes agree; null if they
    * never do.
@@ -112,7 +112,7 @@ export function metricsOf(trace: Trace, index: TraceIndex): Metrics {
     bytesByPlane,
     dropped,
     violations,
-    mostStates: index.agreement.distinct.reduce((most, x) => Math.max(most, x), 0),
+    maxStates: index.agreement.distinct.reduce((most, x) => Math.max(most, x), 0),
     convergedAfterUs: convergedAfter(index, disturbed),
     falseDowns: countFalseDowns(trace, index),
   };

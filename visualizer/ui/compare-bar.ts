@@ -78,7 +78,7 @@ function metricsTable(a: Loaded, b: Loaded): HTMLElement {
     convergedAfterUs === null ? "never" : formatDuration(convergedAfterUs);
   const measures: [string, (metrics: Metrics) => string][] = [
     ["agree after", converged],
-    ["most states", (m) => formatCount(m.mostStates)],
+    ["most states", (m) => formatCount(m.maxStates)],
     ["commits", (m) => formatCount(m.commits)],
     ["messages", (m) => formatCount(m.messages)],
     ...planeNames.map((name, plane): [string, (metrics: Metrics) => string] => [

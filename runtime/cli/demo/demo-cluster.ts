@@ -13,7 +13,7 @@ import { formatCount, formatDuration, median, plural } from "../format.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** More processes than this would only be slow on one machine. */
-const mostProcesses = 10;
+const maxProcesses = 10;
 
 export interface ClusterNode {
   readonly name: string;
@@ -70,7 +70,7 @@ export class DemoCluster {
   /** @param dir the demo's folder; the cluster gets a subfolder of it. */
   constructor(dir: string, count: number, terminal: Terminal) {
     this.#dir = join(dir, "cluster");
-    this.#count = Math.min(count, mostProcesses);
+    this.#count = Math.min(count, maxProcesses);
     this.#terminal = terminal;
   }
 

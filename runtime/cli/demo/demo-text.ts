@@ -13,7 +13,7 @@ import type { Moment } from "../sim/timeline.ts";
 /** Strips wider than this are no easier to read. */
 const widestStrip = 100;
 /** Maximum nodes shown in the picture and the list of hashes; the rest are only counted. */
-const mostNodesShown = 12;
+const maxNodesShown = 12;
 
 export function demoText(story: DemoStory, columns: number, paint: Paint): string[] {
   return ["", ...picture(story, columns, paint), "", ...verdict(story, paint), ""];
@@ -30,7 +30,7 @@ export function groupText(scenario: Scenario, group: readonly number[]): string 
 function picture(story: DemoStory, columns: number, paint: Paint): string[] {
   const { moments } = story;
   const label =
-    Math.max(9, ...story.nodes.slice(0, mostNodesShown).map(({ name }) => name.length)) + 2;
+    Math.max(9, ...story.nodes.slice(0, maxNodesShown).map(({ name }) => name.length)) + 2;
   const width = Math.max(20, Math.min(widestStrip, columns - label - 2));
   const endMs = pictureEndMs(story);
   const strip = slots(
@@ -40,7 +40,7 @@ function picture(story: DemoStory, columns: number, paint: Paint): string[] {
   );
   const most = Math.max(1, ...moments.flatMap(({ missing }) => missing.map((n) => n ?? 0)));
   const side = sideOf(story.result);
-  const shown = story.nodes.slice(0, mostNodesShown);
+  const shown = story.nodes.slice(0, maxNodesShown);
   const lines = shown.map(({ name }, n) => {
     const cells = strip
       .map((moment) => shadeMissing(moment?.missing[n] ?? undefined, most))
@@ -182,11 +182,11 @@ function trafficTable(result: RunResult): string[] {
 }
 
 function hashLines(story: DemoStory): string[] {
-  const shown = story.nodes.slice(0, mostNodesShown).map(({ name, hash }) => [name, hash]);
+  const shown = story.nodes.slice(0, maxNodesShown).map(({ name, hash }) => [name, hash]);
   const lines = formatTable([["node", "state hash"], ...shown], ["left", "left"]).map(
     (line) => `  ${line}`,
   );
-  const rest = story.nodes.slice(mostNodesShown);
+  const rest = story.nodes.slice(maxNodesShown);
   if (rest.length > 0) {
     const same = rest.filter(({ hash }) => hash === story.nodes[0]?.hash).length;
     lines.push(

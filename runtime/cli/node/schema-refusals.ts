@@ -13,7 +13,7 @@ import {
 } from "../../store/sql/schema-source.ts";
 
 /** Further refusals would only be repetitive. */
-const mostTold = 50;
+const maxReported = 50;
 
 /**
  * @param stored the database's current `CREATE` statements. If a change to an object is refused, its stored form is
@@ -28,7 +28,7 @@ export function schemaRefusals(
 ): string[] {
   const told: string[] = [];
   const without = new Without(sources, stored);
-  for (let tries = 0; tries < mostTold; tries++) {
+  for (let tries = 0; tries < maxReported; tries++) {
     try {
       apply(without.sources);
       break;

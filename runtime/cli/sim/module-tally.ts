@@ -27,7 +27,7 @@ interface MetricSummary {
   readonly values?: readonly number[];
 }
 
-const mostErrors = 20;
+const maxErrors = 20;
 
 export class ModuleTally {
   readonly #errors = new Map<string, ErrorTotal>();
@@ -81,7 +81,7 @@ export class ModuleTally {
   totals(isShard: boolean): ModuleTotals {
     const errors = [...this.#errors.values()]
       .toSorted((a, b) => b.count - a.count || (a.error < b.error ? -1 : 1))
-      .slice(0, isShard ? undefined : mostErrors);
+      .slice(0, isShard ? undefined : maxErrors);
     const metrics = Array.from(this.#metrics, ([name, all]) => {
       const values = all.toSorted((a, b) => a - b);
       const summary = { median: median(values), least: values[0], most: values.at(-1) };

@@ -8,7 +8,7 @@ import type { ModuleTotals } from "./module-tally.ts";
 
 type Fact = readonly [name: string, text: string];
 
-const mostErrors = 5;
+const maxErrors = 5;
 
 export function runFacts(result: RunResult, paint: Paint): Fact[] {
   const { calls, filtered, sometimes = {}, metrics = {} } = result;
@@ -100,7 +100,7 @@ function errorFacts({ errors = [] }: Pick<ModuleTotals, "errors">, paint: Paint)
   const sorted = errors.toSorted(
     (a, b) => Number(isMistake(b.code)) - Number(isMistake(a.code)) || b.count - a.count,
   );
-  const lines = sorted.slice(0, mostErrors).map(({ error, code, count }) => {
+  const lines = sorted.slice(0, maxErrors).map(({ error, code, count }) => {
     const line = `${formatCount(count)} × ${escapeForTerminal(error)}`;
     return isMistake(code) ? paint("red", line) : line;
   });

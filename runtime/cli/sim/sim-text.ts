@@ -9,7 +9,7 @@ import type { SweepReport } from "./sweep-report.ts";
 import type { Paint } from "../terminal.ts";
 
 /** Maximum violations and failed runs listed; `--json` has them all. */
-const mostListed = 10;
+const maxListed = 10;
 
 /** One run: the verdict, then what happened. */
 export function runText(result: TaskResult, files: readonly string[], paint: Paint): string[] {
@@ -124,7 +124,7 @@ function mark(ok: boolean, paint: Paint): string {
 }
 
 function violationLines(result: TaskResult, paint: Paint): string[] {
-  const lines = result.violations.slice(0, mostListed).map(({ check, atMs, nodeName, detail }) => {
+  const lines = result.violations.slice(0, maxListed).map(({ check, atMs, nodeName, detail }) => {
     const where = nodeName === undefined ? "" : ` on ${nodeName}`;
     return `  ${paint("red", check)} at ${formatDuration(atMs)}${where}: ${detail}`;
   });
@@ -203,7 +203,7 @@ export function failedLines(
   paint: Paint,
   where: (result: TaskResult) => string = () => "",
 ): string[] {
-  const listed = some.slice(0, mostListed);
+  const listed = some.slice(0, maxListed);
   const lines = listed.flatMap((result) => [
     `run ${result.run}${where(result)}: ${verdict(result, paint)}`,
     ...doublecheckLines(result, paint),

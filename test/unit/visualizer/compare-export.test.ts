@@ -56,7 +56,7 @@ describe("measures", () => {
       falseDowns: 0,
     });
     expect(metrics.convergedAfterUs).toBeGreaterThan(0);
-    expect(metrics.mostStates).toBeGreaterThan(1);
+    expect(metrics.maxStates).toBeGreaterThan(1);
   });
 });
 
