@@ -36,7 +36,7 @@ export const crowds: Readonly<Record<string, Crowd>> = {
 export interface CrowdFigures extends CrowdResult {
   /** The longest wait of each of `probeNames`, in ms. Infinity if one failed. */
   readonly longestMs: readonly number[];
-  readonly maxBytes: number;
+  readonly peakBytes: number;
 }
 
 export const probeNames = ["new connection", "write", "line", "new subscription"] as const;
@@ -69,7 +69,7 @@ class Probes {
   readonly #node: NodeProcess;
   readonly #longestMs = probeNames.map(() => 0);
   readonly #loops: Promise<void>[] = [];
-  #maxBytes = 0;
+  #peakBytes = 0;
   #isOver = false;
 
   private constructor(node: NodeProcess) {
@@ -110,7 +110,7 @@ class Probes {
       await sleep(100);
     });
     this.#repeat(() => {
-      this.#maxBytes = Math.max(this.#maxBytes, measureMemory(this.#node.pid)?.bytes ?? 0);
+      this.#peakBytes = Math.max(this.#peakBytes, measureMemory(this.#node.pid)?.bytes ?? 0);
       return sleep(200);
     });
   }
@@ -142,10 +142,10 @@ class Probes {
     this.#longestMs.fill(0);
   }
 
-  async stop(): Promise<Pick<CrowdFigures, "longestMs" | "maxBytes">> {
+  async stop(): Promise<Pick<CrowdFigures, "longestMs" | "peakBytes">> {
     this.#isOver = true;
     await Promise.all(this.#loops);
-    return { longestMs: this.#longestMs, maxBytes: this.#maxBytes };
+    return { longestMs: this.#longestMs, peakBytes: this.#peakBytes };
   }
 }
 

@@ -245,7 +245,7 @@ async function besideCrowds(
       const answered = `${(found.tookMs / 1000).toFixed(1)} s, ${found.refused} refused`;
       rows.push(
         [`  beside ${what}`, `${waits.join("; ")} ms`, "", ""],
-        ["    their answers; peak memory", `${answered}; ${formatBytes(found.maxBytes)}`, "", ""],
+        ["    their answers; peak memory", `${answered}; ${formatBytes(found.peakBytes)}`, "", ""],
       );
     } finally {
       await cluster.dispose();

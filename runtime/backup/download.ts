@@ -59,7 +59,7 @@ export async function download(
 ): Promise<void> {
   const place = shownAddress(address);
   const { url, login } = requestOf(address);
-  let [bytes, maxBytes, idle] = [0, 0, 0];
+  let [bytes, furthestBytes, idle] = [0, 0, 0];
   /** Identifies the file that the bytes so far came from; "" if the server sends no ETag or Last-Modified. */
   let validator = "";
   for (;;) {
@@ -112,8 +112,8 @@ export async function download(
       why = (cause as NodeJS.ErrnoException | undefined)?.code ?? message;
     }
     // Compared with the furthest attempt, or a download that keeps starting over would never end.
-    idle = bytes > maxBytes ? 0 : idle + 1;
-    maxBytes = Math.max(maxBytes, bytes);
+    idle = bytes > furthestBytes ? 0 : idle + 1;
+    furthestBytes = Math.max(furthestBytes, bytes);
     if (idle >= maxIdle) throw new BackupError("failed", `could not download ${place}: ${why}`);
     retrying(`${place}: ${why}; trying again`);
     await sleep(pauseMs * 2 ** idle);

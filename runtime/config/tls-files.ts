@@ -35,7 +35,7 @@ function readPem(key: string, path: string): string {
     return readFileSync(path, "utf8");
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const why = code === "ENOENT" ? "there is no such file" : `cannot be read: ${code}`;
+    const why = code === "ENOENT" ? "no such file" : `cannot be read: ${code}`;
     throw new ConfigError(`${key}: ${path}: ${why}`);
   }
 }

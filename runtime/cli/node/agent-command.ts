@@ -48,7 +48,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
   const log = startLog({ ...logging, name });
   const ending = new Ending();
   const manager = serviceManager(process.env, (why) =>
-    log.log.warn({ why }, "the service manager cannot be told how the node is"),
+    log.log.warn({ why }, "could not report the node's state to the service manager"),
   );
   ending.listen();
   if (flags.untilStdinEnds === true) ending.withStdin();
@@ -63,7 +63,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
     alive: () => manager.alive(),
     everyMs: manager.watchdogMs,
     giveUp: (what) => {
-      log.log.fatal({}, `${what} is stuck: the node ends, to be started again`);
+      log.log.fatal({}, `${what} is stuck: exiting so that the node is restarted`);
       process.exit(exitCodes.failure);
     },
   });
@@ -104,7 +104,7 @@ export async function agentCommand(flags: AgentFlags, terminal: Terminal): Promi
   if (code !== exitCodes.ok) return await end(code);
   log.log.info({ signal: ending.signal }, "stopping");
   const bound = setTimeout(() => {
-    log.log.error({}, "the stop took too long and is cut short");
+    log.log.error({}, "graceful shutdown timed out; exiting now");
     process.exit(exitCodes.failure);
   }, stopBoundMs);
   await agent.stop();
@@ -137,7 +137,7 @@ async function start(
       log,
       version: programVersion(),
       failed: (error) => {
-        log.log.fatal({ why: error.message }, "the node cannot go on");
+        log.log.fatal({ why: error.message }, "fatal error; the node is exiting");
         ending.end(failureCodes[error.code]);
       },
     });

@@ -59,7 +59,7 @@ test.each<[string, Files, number, RegExp]>([
   ["another's key", { cert: "certs/b.pem" }, 3, /tls\.key_file: .*a\.key: .*does not belong/],
   ["another authority's", { ca: "others/ca.pem" }, 3, /tls\.cert_file: .*not of this cluster's/],
   ["one for another address", { cert: "certs/far.pem", key: "certs/far.key" }, 3, /covers 10\.0/],
-  ["a file that is not there", { cert: "certs/c.pem" }, 3, /cert_file: .*there is no such file/],
+  ["a file that is not there", { cert: "certs/c.pem" }, 3, /cert_file: .*no such file/],
   ["a table without a key", { schema: "keyless.sql" }, 7, /keyless\.sql:1: .*no primary key/],
 ])("%s is refused by config check and by the node alike", async (_what, files, code, why) => {
   for (const command of [["config", "check"], ["agent"]]) {

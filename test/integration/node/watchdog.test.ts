@@ -40,7 +40,7 @@ test("a network thread that stands still ends the node, and its next start has e
   writeFileSync(file, "");
   expect(await node.exited).toEqual({ code: 1, signal: null });
   expect(cluster.log(0)).toMatch(/the network thread stands still/);
-  expect(cluster.log(0)).toMatch(/is stuck: the node ends, to be started again/);
+  expect(cluster.log(0)).toMatch(/is stuck: exiting so that the node is restarted/);
 
   const again = await cluster.start(0);
   expect(await again.rows("SELECT k FROM kv")).toEqual([["a"]]);
