@@ -14,7 +14,7 @@ import { type RegionTally, Round } from "./round.ts";
 /** A round that takes longer than this is abandoned. */
 const roundMs = 20_000;
 /** The minimum and maximum delay before a region's request starts another round. It doubles while rounds fail. */
-const [leastPauseMs, maxPauseMs] = [10_000, 120_000];
+const [minPauseMs, maxPauseMs] = [10_000, 120_000];
 
 /** Sends an order to these members; the leader also carries it out itself. */
 type Give = (now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]) => void;
@@ -29,7 +29,7 @@ export class Leader {
   /** The highest round number that this node has seen. */
   #latest: number;
   #triedMs = -Infinity;
-  #pauseMs = leastPauseMs;
+  #pauseMs = minPauseMs;
 
   constructor(options: CollectorOptions, kept: KeptCollection, give: Give) {
     this.#options = options;
@@ -162,7 +162,7 @@ export class Leader {
         round.waiting.delete(from);
         if (round.waiting.size > 0) return;
         this.end();
-        this.#pauseMs = leastPauseMs;
+        this.#pauseMs = minPauseMs;
         tell(round.members.length, null, out);
         this.#give(now, { type: "free", round: round.id }, round.members, out);
         return;

@@ -13,12 +13,12 @@ export interface BufferedClock extends ClockEntry {
 }
 
 /** The initial size of the hash table; a power of two. */
-const leastSlots = 256;
+const minSlots = 256;
 
 export class ClockIndex {
   #list: BufferedClock[] = [];
   /** Open addressing by row key. Each slot is the list index + 1 of the row's latest clock, or 0 if free. */
-  #slots = new Int32Array(leastSlots);
+  #slots = new Int32Array(minSlots);
   /** How many list entries are in the hash table. */
   #hashed = 0;
   /** Sorted by key. A clock in the list overrides a span for its row. */

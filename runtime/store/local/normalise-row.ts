@@ -94,13 +94,13 @@ function heldExtremes(
   return held;
 }
 
-const leastInteger = -(2n ** 63n);
+const minInteger = -(2n ** 63n);
 
 /** Whether a key column may hold a REAL that must become an INTEGER; see `normaliseKey`. */
 function isKeyReal({ keyAffinities }: TablePlan, key: readonly Value[]): boolean {
   return key.some((value, i) => {
     if (typeof value !== "number" && typeof value !== "bigint") return false;
-    return keyAffinities[i] === "blob" || value === leastInteger;
+    return keyAffinities[i] === "blob" || value === minInteger;
   });
 }
 

@@ -16,13 +16,13 @@ import type { Db, StatementCache } from "../file/db.ts";
 import type { TablePlan } from "./table-plan.ts";
 
 /** Generated keys are above those that users choose by hand, and small enough for JavaScript numbers and our clocks. */
-const leastKey = 2 ** 48;
+const minKey = 2 ** 48;
 const maxKey = maxRangeKey;
 /** A table's first key falls in a range of this size. That leaves enough keys above it for 200,000 opens. */
 const firstRoom = 2 ** 51;
 const nextRoom = 2 ** 34;
 /** If fewer keys than this are free before the next existing row, the run moves elsewhere. */
-const leastFree = 2 ** 16;
+const minFree = 2 ** 16;
 
 export const keyTableSql =
   "CREATE TABLE IF NOT EXISTS patina_key (n INTEGER PRIMARY KEY, next INTEGER NOT NULL)";
@@ -81,7 +81,7 @@ export class KeyRuns {
       this.#runs.set(table, run);
     }
     run.end = this.#firstTaken(run);
-    while (run.end - run.next < leastFree) {
+    while (run.end - run.next < minFree) {
       run.next = this.#skipAhead(plan, run.end);
       run.end = this.#firstTaken(run);
     }
@@ -124,13 +124,13 @@ export class KeyRuns {
   #begin(plan: TablePlan): number {
     const saved = this.#statements.pluck("SELECT next FROM patina_key WHERE n = ?").get(plan.n);
     if (saved !== undefined) return this.#skipAhead(plan, saved as number);
-    return leastKey + this.#random(plan, 0, firstRoom);
+    return minKey + this.#random(plan, 0, firstRoom);
   }
 
   #skipAhead(plan: TablePlan, from: number): number {
     const next = from + 1 + this.#random(plan, from, nextRoom);
-    if (next < maxKey - leastFree) return next;
-    return leastKey + this.#random(plan, next, firstRoom);
+    if (next < maxKey - minFree) return next;
+    return minKey + this.#random(plan, next, firstRoom);
   }
 
   /** A number in [0, `limit`), different for each `from`. `limit` is a power of two up to 2^51. */

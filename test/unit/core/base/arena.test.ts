@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Arena } from "../../../../core/base/arena.ts";
 
-test("arrays of an arena are zeros of the length asked for, and none shares a place with another", () => {
+test("arena arrays are zero-filled, have the requested length, and do not overlap", () => {
   const arena = new Arena();
   const lengths = [0, 1, 7, 1000, 1024, 5000, 3];
   const arrays = lengths.map((length) => arena.take(length));

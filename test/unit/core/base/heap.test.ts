@@ -4,7 +4,7 @@ import { InvariantError } from "../../../../core/base/assert.ts";
 import { Heap, KeyedHeap } from "../../../../core/base/heap.ts";
 
 describe("keyed heap", () => {
-  test("items leave by key, equals in the order in which they came, over any mix of push and pop", () => {
+  test("items are popped by key, equal keys in insertion order, over any mix of push and pop", () => {
     const step = fc.oneof(fc.integer({ min: 0, max: 5 }), fc.constant("pop" as const));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
@@ -26,11 +26,11 @@ describe("keyed heap", () => {
     );
   });
 
-  test("a key without an order is a broken invariant", () => {
+  test("a NaN key is a broken invariant", () => {
     expect(() => new KeyedHeap<string>().push(Number.NaN, "x")).toThrow(InvariantError);
   });
 
-  test("a cleared heap begins anew", () => {
+  test("a cleared heap can be reused", () => {
     const heap = new KeyedHeap<string>();
     heap.push(2, "old");
     heap.clear();

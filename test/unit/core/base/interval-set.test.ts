@@ -49,7 +49,7 @@ describe("interval set", () => {
     expect(new IntervalSet().gapsBelow(2)).toEqual([[1, 2]]);
   });
 
-  test("a copy lives its own life", () => {
+  test("a copy is independent of its original", () => {
     const set = IntervalSet.of([[1, 2]]);
     const copy = set.clone();
     copy.add(9);

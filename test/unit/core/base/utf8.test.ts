@@ -65,7 +65,7 @@ describe("UTF-8", () => {
     expect(decodeUtf8(Uint8Array.from(bytes))).toBeNull();
   });
 
-  test("long text keeps its pairs whole where the decoder works in pieces", () => {
+  test("long text keeps its surrogate pairs intact across the decoder's batches", () => {
     for (const pad of [4094, 4095, 4096, 4097, 8191]) {
       const ascii = "x".repeat(pad);
       expect(decodeUtf8(encoder.encode(ascii))).toBe(ascii);
@@ -74,7 +74,7 @@ describe("UTF-8", () => {
     }
   });
 
-  test("part of an array is decoded alone, and text is written where it is told to", () => {
+  test("decoding and encoding respect the given offsets", () => {
     const target = new Uint8Array(8).fill(0x2e);
     expect(writeUtf8("né", target, 2)).toBe(5);
     expect(decodeUtf8(target)).toBe("..né...");

@@ -15,7 +15,7 @@ describe("ticks", () => {
     expect(clock.tick(noon + 7, null)).toEqual({ ms: noon + 7, counter: 0 });
   });
 
-  test("HL03: within one millisecond, and while the wall clock stands back, the counter rises", () => {
+  test("HL03: the counter rises within one millisecond, and while the wall clock is behind", () => {
     const clock = new HybridClock();
     clock.tick(noon, null);
     expect(clock.tick(noon, null)).toEqual({ ms: noon, counter: 1 });
@@ -81,7 +81,7 @@ describe("the far future", () => {
     expect(compareHlc(second, first)).toBeGreaterThan(0);
   });
 
-  test("HL06: a far stamp that an actor has from the one that it was before is not made again", () => {
+  test("HL06: a far stamp from the node's former actor is not issued again", () => {
     const clock = new HybridClock();
     const far = { ms: 1e12, counter: farCounter };
     expect(clock.observe(1000, { ms: 1e12, counter: farCounter + 3 }, true)).toBe("far");
@@ -112,7 +112,7 @@ describe("the far future", () => {
     expect(clock.tick(noon + 55_000, cell)).toEqual({ ms: noon + 60_000, counter: 3 });
   });
 
-  test("HL01: a node whose own clock once ran ahead goes on from there", () => {
+  test("HL01: a node whose clock once ran ahead continues from there", () => {
     const clock = new HybridClock();
     clock.tick(noon + year, null);
     expect(clock.tick(noon, null)).toEqual({ ms: noon + year, counter: 1 });
@@ -122,7 +122,7 @@ describe("the far future", () => {
     });
   });
 
-  test("HL08: above the last stamp of all there is none, and the clock has not changed", () => {
+  test("HL08: no stamp exists above the maximum, and the clock stays unchanged", () => {
     const clock = new HybridClock();
     clock.tick(noon, null);
     const before = clock.save();
@@ -149,7 +149,7 @@ describe("state and order", () => {
     expect(restored.tick(noon, cell)).toEqual({ ms: noon + year, counter: 0x8001 });
   });
 
-  test("HL07: what is no saved clock is refused loudly", () => {
+  test("HL07: an invalid saved clock throws", () => {
     expect(() => new HybridClock({ ...initialClock, ms: -1 })).toThrow(InvariantError);
     expect(() => new HybridClock({ ...initialClock, farCounter: 0x10000 })).toThrow(InvariantError);
     expect(() => new HybridClock().tick(Number.NaN, null)).toThrow(InvariantError);

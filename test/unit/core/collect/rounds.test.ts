@@ -49,7 +49,7 @@ const told = (cluster: Cluster): number =>
   cluster.sent.filter(({ effect }) => kinds.includes(effect.kind)).length;
 
 describe("a round of collection", () => {
-  test("CT01, CT08: all members agree on what all of them hold, and say nothing of it before", () => {
+  test("CT01, CT08: all members agree on the versions that all hold, and report nothing earlier", () => {
     const cluster = withTombstone({ nodes: 4 });
     expect(told(cluster)).toBe(0);
     for (let n = 0; n < 4; n++) cluster.handle(n, { type: "collect" });
@@ -68,7 +68,7 @@ describe("a round of collection", () => {
     expect(Math.min(...eras(cluster))).toBeGreaterThan(first?.era ?? 0);
   });
 
-  test("CT03: a node that has met nobody since its start begins none, and names whom it waits for", () => {
+  test("CT03: a node that has met no member since its start begins no round, and names the member it waits for", () => {
     const cluster = new Cluster({ config: forgets, nodes: 2 });
     cluster.loses = () => true;
     cluster.restart(1);
@@ -78,7 +78,7 @@ describe("a round of collection", () => {
     expect(whys(cluster, 1)).toEqual([expect.stringContaining(`waiting for ${seed}`)]);
   });
 
-  test("CT01: a member agrees once it holds what anybody held", () => {
+  test("CT01: a member agrees once it holds every version that any member held", () => {
     const cluster = withTombstone({ nodes: 3 });
     // One version does not get to the third node for a while.
     cluster.loses = ({ to, effect }) =>
@@ -97,7 +97,7 @@ describe("a round of collection", () => {
   });
 
   test.each(["collectOrder", "collectAnswer"])(
-    "CT01: nothing is forgotten where a %s does not get through, and the next round goes on from there",
+    "CT01: nothing is collected if a %s is lost, and the next round continues from there",
     (kind) => {
       for (let lost = 0; lost < 12; lost++) {
         const cluster = withTombstone({ nodes: 3 });
@@ -123,20 +123,23 @@ describe("a round of collection", () => {
     },
   );
 
-  test.each([0, 2])("CT04: node %i restarts amid a round, and is heard again at once", (n) => {
-    const cluster = withTombstone({ nodes: 3 });
-    cluster.loses = ({ effect }) => effect.kind === "collectAnswer";
-    cluster.handle(0, { type: "collect" });
-    cluster.run(100);
-    cluster.heal();
-    cluster.restart(n);
-    cluster.run(500);
-    cluster.put(n, "b");
-    cluster.run(2000);
-    expect(cluster.agrees).toBe(true);
-  });
+  test.each([0, 2])(
+    "CT04: node %i restarts during a round, and its data is accepted again at once",
+    (n) => {
+      const cluster = withTombstone({ nodes: 3 });
+      cluster.loses = ({ effect }) => effect.kind === "collectAnswer";
+      cluster.handle(0, { type: "collect" });
+      cluster.run(100);
+      cluster.heal();
+      cluster.restart(n);
+      cluster.run(500);
+      cluster.put(n, "b");
+      cluster.run(2000);
+      expect(cluster.agrees).toBe(true);
+    },
+  );
 
-  test("CT03: a member that is down holds it up, for as long as is configured", () => {
+  test("CT03: a member that is down blocks a round for the configured time", () => {
     const cluster = withTombstone({ nodes: 5 });
     cluster.node(4).down = true;
     cluster.run(30_000);
@@ -150,7 +153,7 @@ describe("a round of collection", () => {
     expect(eras(cluster).map((era) => era > 0)).toEqual([true, true, true, true, false]);
   });
 
-  test("CT03: so does one that was stopped in order, as for an upgrade", () => {
+  test("CT03: a member that was shut down cleanly also blocks a round", () => {
     const cluster = withTombstone({ nodes: 3 });
     cluster.handle(2, { type: "leave" });
     cluster.run(3000);
@@ -216,7 +219,7 @@ describe("a round of collection", () => {
     expect(whyWith({ ...away, era: 0 })).toBeNull();
   });
 
-  test("CT03: it holds it up as long once nobody lists it any more", () => {
+  test("CT03: a member still blocks a round after membership has dropped it", () => {
     const cluster = withTombstone({ nodes: 5, config: remembersFor(10_000) });
     cluster.node(4).down = true;
     cluster.run(45_000);
@@ -281,7 +284,7 @@ describe("a round of collection", () => {
     },
   );
 
-  test("CT03: the rest of a cluster that was made much smaller forgets after seven times the time", () => {
+  test("CT03: the rest of a cluster that shrank a lot collects after seven times the configured wait", () => {
     const cluster = withTombstone({ nodes: 5 });
     for (const n of [2, 3, 4]) cluster.handle(n, { type: "leave" });
     cluster.run(3000);
@@ -309,7 +312,7 @@ describe("a round of collection", () => {
     expect(whys(cluster)).toEqual([null]);
   });
 
-  test("CT08: a member that knows nothing of rounds holds them up", () => {
+  test("CT08: a member that does not support rounds blocks them", () => {
     const cluster = withTombstone({ nodes: 3 });
     cluster.loses = ({ to, effect }) => to === 1 && kinds.includes(effect.kind);
     cluster.handle(0, { type: "collect" });
@@ -319,7 +322,7 @@ describe("a round of collection", () => {
     expect(whys(cluster)).toEqual(["not all members have answered"]);
   });
 
-  test("CT03: who is configured to forget nothing leads no round, and holds up those of others", () => {
+  test("CT03: a member with collection disabled leads no round, and blocks those of others", () => {
     const config: ClusterOptions["config"] = (base, n) => ({
       ...base,
       collect: { forgetAfterMs: n === 1 ? 0 : forgetAfterMs, witnesses: 1 },
@@ -359,7 +362,7 @@ describe("who missed a round", () => {
     return { cluster, asked: () => snapshots };
   }
 
-  test("CT05: learns that it was left behind, and asks for a snapshot again and again", () => {
+  test("CT05: learns that it was left behind, and keeps requesting a snapshot", () => {
     const { cluster, asked } = late();
     cluster.join(2, 0);
     cluster.run(3500);
@@ -370,7 +373,7 @@ describe("who missed a round", () => {
     expect(cluster.node(0).replica.giveSnapshot()).toBe(true);
   });
 
-  test("CT05, CT10: where one may lie, two have to say it", () => {
+  test("CT05, CT10: if a member may lie, two must confirm the claim", () => {
     const { cluster, asked } = late({ config: doubts });
     cluster.loses = ({ from, to }) => Math.min(from, to) === 1 && Math.max(from, to) === 2;
     cluster.join(2, 0);
@@ -383,7 +386,7 @@ describe("who missed a round", () => {
     expect(asked().length).toBeGreaterThan(0);
   });
 
-  test("CT10: two that come back with nothing at once believe the only one that knows", () => {
+  test("CT10: two members that return empty at the same time believe the only informed one", () => {
     const cluster = withTombstone({ nodes: 4, absent: [2, 3], config: doubts });
     cluster.handle(0, { type: "collect" });
     cluster.run(500);
@@ -395,7 +398,7 @@ describe("who missed a round", () => {
     expect([2, 3].map((n) => cluster.node(n).replica.outdated)).toEqual([true, true]);
   });
 
-  test("CT10: a member that lies drives nobody from his data, nor keeps the others apart", () => {
+  test("CT10: a lying member neither causes a rebuild nor splits the others", () => {
     const cluster = withTombstone({ nodes: 4, config: doubts });
     // Before that nobody here would know better.
     cluster.run(60_000);
@@ -414,7 +417,7 @@ describe("who missed a round", () => {
     expect([second, third]).toEqual([first, first]);
   });
 
-  test("CT10: a single member forgets nothing alone where nobody would believe it", () => {
+  test("CT10: a lone member does not collect if there would be too few witnesses", () => {
     const cluster = withTombstone({ nodes: 3, config: doubts });
     for (const n of [1, 2]) cluster.handle(n, { type: "leave" });
     cluster.run(3000);
@@ -425,7 +428,7 @@ describe("who missed a round", () => {
     expect(whys(cluster)).toEqual(["too few members are present"]);
   });
 
-  test("CT04: none of its data is taken, and none of theirs comes to it", () => {
+  test("CT04: its data is not accepted, and it receives none from the others", () => {
     const { cluster } = late();
     cluster.join(2, 0);
     cluster.commit(2, ["insert", "kv", { k: "late", v: "x" }]);

@@ -107,7 +107,7 @@ describe("counting", () => {
     totals: cells.map(([, , total]) => total === true),
   });
 
-  test("BK27: a version's living pieces are counted down as others overwrite them", () => {
+  test("BK27: a version's reference count falls as others overwrite its cells", () => {
     const dead: Origin[] = [];
     const version = (n: number) => new Origin(alice, { ms: n, counter: 0 }, n, dead);
     const [insert, update, add, again] = [version(1), version(2), version(3), version(4)] as [
@@ -141,7 +141,7 @@ describe("counting", () => {
     expect(sum).toMatchObject({ a: 0, b: 0, rows: 0 });
   });
 
-  test("CR03: a life that begins with some cells has the defaults in the others, unstamped", () => {
+  test("CR03: an insert with only some cells leaves unstamped defaults in the others", () => {
     const row = newRow();
     const sum = new StateSum();
     mergeChange(
@@ -188,7 +188,7 @@ describe("hashes", () => {
     return `${hasher.a} ${hasher.b}`;
   };
 
-  test("CR22: values that differ in class, sign or length hash apart", () => {
+  test("CR22: values that differ in class, sign or length have different hashes", () => {
     const values: Value[] = [
       null,
       0,
@@ -258,7 +258,7 @@ describe("hashes", () => {
     for (const count of ones) expect(Math.abs(count - inputs / 2)).toBeLessThan(inputs * 0.025);
   });
 
-  test("CR22: adding and taking away in any order comes back to nothing", () => {
+  test("CR22: adding and subtracting in any order returns to zero", () => {
     const sum = new StateSum();
     const hasher = new Hasher();
     const feed = (i: number) => {

@@ -132,7 +132,7 @@ describe("tables that can be replicated", () => {
     ]);
   });
 
-  test("CR18: comments stand anywhere", () => {
+  test("CR18: comments may appear anywhere", () => {
     const table = only(`-- before
       CREATE /* a */ TABLE -- b
       t /* c ( ; */ (k /* d */ INTEGER -- e, )
@@ -161,7 +161,7 @@ describe("tables that can be replicated", () => {
     'my "type"',
     "VARCHAR ( 10 )",
     "UNSIGNED BIG INT",
-  ])("CR18: the type %s is what SQLite makes of it", (type) => {
+  ])("CR18: the type %s is parsed as in SQLite", (type) => {
     const sql = `CREATE TABLE t (k INTEGER PRIMARY KEY, c ${type})`;
     const db = new Database(":memory:");
     db.exec(sql);
@@ -238,7 +238,7 @@ describe("defaults", () => {
     ["NUMERIC", 0],
     ["REAL", { real: 0 }],
     ["BLOB", new Uint8Array(0)],
-  ])("CR18: a NOT NULL %s column without a default begins a life with its zero", (type, zero) => {
+  ])("CR18: a NOT NULL %s column without a default starts with its zero value", (type, zero) => {
     const c = column(only(`CREATE TABLE t (k INTEGER PRIMARY KEY, c ${type} NOT NULL)`), "c");
     expect(c).toMatchObject({ notNull: true, hasDefault: false, defaultValue: zero });
   });
@@ -261,7 +261,7 @@ describe("defaults", () => {
     "- 'x'",
     "(x'00' || /* why */ 'a')",
     "((1), (2))",
-  ])("CR04: DEFAULT %s is kept as it stands, for the node that inserts a row", (expression) => {
+  ])("CR04: DEFAULT %s is kept as written, for the node that inserts a row", (expression) => {
     const sql = (type: string) =>
       `CREATE TABLE t (k INTEGER PRIMARY KEY, c ${type} DEFAULT ${expression} UNIQUE, d INT)`;
     const expected = { hasDefault: false, defaultExpression: expression };

@@ -57,7 +57,7 @@ describe("merge policies", () => {
     expect(errorOf(`CREATE TABLE t (k INTEGER PRIMARY KEY, ${definition})`)).toMatch(error);
   });
 
-  test("CR18: in a STRICT table the mend for a policy in the type is a comment", () => {
+  test("CR18: in a STRICT table, the error for a policy in the type suggests a comment", () => {
     expect(
       errorOf("CREATE TABLE t (k INTEGER PRIMARY KEY, n INTEGER COUNTER NOT NULL) STRICT"),
     ).toBe("column n of t: in a STRICT table write INTEGER /* patina: counter */");
@@ -217,7 +217,7 @@ describe("tables that cannot be replicated", () => {
     expect(errorOf(sql)).toBe(error);
   });
 
-  test("CR18: an error says in which statement and where", () => {
+  test("CR18: an error gives the statement and the position", () => {
     const result = parseSchema([
       "CREATE TABLE a (k INTEGER PRIMARY KEY)",
       "CREATE TABLE b (x INT)",

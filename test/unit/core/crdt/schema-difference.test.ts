@@ -61,13 +61,13 @@ test.each([
   expect(told.filter((line) => !line.includes("k: "))).toEqual(expected);
 });
 
-test("CR18: layout and the order of tables and columns are no difference", () => {
+test("CR18: formatting and the order of tables and columns are ignored", () => {
   const one = ["CREATE TABLE a (k TEXT NOT NULL PRIMARY KEY, n, m, CHECK (n > 1))", base];
   const two = [base, "create table a (k TEXT NOT NULL PRIMARY KEY, m, n,\n  CHECK(n>1) )"];
   expect(schemaDifferences(tables(...one), tables(...two))).toEqual([]);
 });
 
-test("CR18: another expression for a default is a difference that a reload ends", () => {
+test("CR18: a different default expression is a difference that a reload resolves", () => {
   const table = (rest: string) => tables(`CREATE TABLE t (k INTEGER PRIMARY KEY, a TEXT${rest})`);
   const now = table(" DEFAULT  CURRENT_TIMESTAMP");
   const told = (other: string) =>

@@ -153,7 +153,7 @@ describe("keys", () => {
     );
   });
 
-  test("CR17: bytes that are no key of the columns are told apart", () => {
+  test("CR17: bytes that are not a valid key are detected", () => {
     const good = encodeKey(["ab", 7]);
     const affinities: Affinity[] = ["text", "integer"];
     expect(decodeKey(good, affinities)).toEqual(["ab", 7]);

@@ -21,7 +21,7 @@ const step = fc.oneof(
 );
 const nameOf = ({ actor, version, index }: Item): string => `${actor}/${version}/${index}`;
 
-test("GO14: what is remembered is found, and what is forgotten is not, whatever came before", () => {
+test("GO14: stored messages are found and dropped ones are not, after any history", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), fc.array(item), (steps, others) => {
       const arrivals = new Arrivals<Item>();
@@ -63,7 +63,7 @@ test("GO14: a message that was forgotten and came again is the new one", () => {
   }
 });
 
-test("GO14: versions that no author reaches are not remembered", () => {
+test("GO14: absurdly high versions are not stored", () => {
   const arrivals = new Arrivals<Item>();
   const far = { actor: "a".repeat(32) as ActorId, version: 2 ** 33, index: 0 };
   expect(arrivals.add(far, 0, 1)).toBe(false);

@@ -26,7 +26,7 @@ function push(version: number, count = 1, index = 0, payload = new Uint8Array(8)
 }
 
 describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
-  test("GO01: a commit's chunks leave in the very call that tells of it", () => {
+  test("GO01: a commit's chunks are sent in the call that reports the commit", () => {
     const cluster = new Cluster({ nodes: 5, config: mode(way), chunkBytes: 100 });
     cluster.run(1000);
     cluster.loses = alone;
@@ -59,7 +59,7 @@ describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("GO04: whoever passes a push on changes the hop count and nothing else, bytes it does not know included", () => {
+  test("GO04: forwarding a push changes only the hop count, and keeps unknown bytes", () => {
     const cluster = new Cluster({ nodes: 20, config: mode(way) });
     cluster.run(1000);
     cluster.loses = alone;
@@ -81,7 +81,7 @@ describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
     expect(Math.min(...hops)).toBe(2);
   });
 
-  test("GO05: nobody is pushed what it pushed, and nobody is pushed the same twice by one node", () => {
+  test("GO05: a push is never sent back to its sender, or twice to the same peer", () => {
     const cluster = new Cluster({ nodes: 16, config: mode(way) });
     cluster.run(1000);
     cluster.loses = alone;
@@ -171,7 +171,7 @@ describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
 });
 
 describe("flood", () => {
-  test("GO06: copies a node and message stay near log2 n, and all are reached without the help of sync", () => {
+  test("GO06: copies per node and message stay near log2 n, and all nodes are reached without sync", () => {
     const nodes = 40;
     const cluster = new Cluster({ nodes, config: mode("flood") });
     cluster.run(1000);
@@ -225,7 +225,7 @@ describe("tree", () => {
     expect(copies).toBeLessThan(1.1);
   });
 
-  test("GO08: a link cut by one end is cut at the other; the trunk's end keeps it", () => {
+  test("GO08: a link pruned by one end is pruned at the other, unless it is the trunk", () => {
     const cluster = calm(4);
     const eager = (n: number): number => cluster.node(n).replica.stats().broadcast.eager;
     const links = [0, 1, 2, 3].reduce((sum, n) => sum + eager(n), 0);
@@ -238,7 +238,7 @@ describe("tree", () => {
     expect(eager(3)).toBeGreaterThanOrEqual(1);
   });
 
-  test("GO07: lazy neighbours are told in batches, and not what they have or were told", () => {
+  test("GO07: lazy neighbours get batched announcements, without messages that they already know", () => {
     const cluster = calm(5);
     const since = cluster.sent.length;
     for (let i = 0; i < 6; i++) cluster.put(0, `b${i}`);
@@ -251,7 +251,7 @@ describe("tree", () => {
     expect(new Set(pairs).size).toBeLessThanOrEqual(6);
   });
 
-  test("GO09, GO10: what was announced and does not come is asked for, and the link becomes eager", () => {
+  test("GO09, GO10: an announced message that does not arrive is requested, and the link becomes eager", () => {
     const cluster = calm(5);
     const lost = messages(cluster.sent, "push").findLast(({ from }) => from === 0)?.to ?? -1;
     cluster.loses = ({ to, effect }) =>
@@ -266,7 +266,7 @@ describe("tree", () => {
     expect(grafts[0]?.message.refs).toHaveLength(1);
   });
 
-  test("GO09: one who announced and does not answer is not the only one asked", () => {
+  test("GO09: if one announcer does not answer, another is asked", () => {
     const cluster = calm(5);
     const ref = { actor: actorOf(7), version: 1, index: 0, count: 1, atMs: 0 };
     const bytes = encodeIhave(0, [ref]);
@@ -288,7 +288,7 @@ describe("tree", () => {
     expect(cluster.node(0).replica.stats().broadcast.missing).toBe(0);
   });
 
-  test("GO09: of those who announced it one of the own region is asked first", () => {
+  test("GO09: an announcer in the same region is asked first", () => {
     const cluster = new Cluster({ nodes: 5, regionOf: (n) => `r${n % 2}` });
     cluster.run(1000);
     const ref = { actor: actorOf(7), version: 1, index: 0, count: 1, atMs: 0 };
@@ -303,7 +303,7 @@ describe("tree", () => {
     expect(grafts.map(({ to }) => to)).toEqual([2, 1, 3]);
   });
 
-  test("GO10: a graft is answered with the message while it is remembered, else by silence", () => {
+  test("GO10: a graft is answered only while the message is still stored", () => {
     const cluster = calm(3);
     const refs = [
       { actor: actorOf(0), version: 5, index: 0, count: 1 },

@@ -61,7 +61,7 @@ describe("express", () => {
     for (const { bytes } of pushes) expect(wentAhead(bytes)).toBe(true);
   });
 
-  test("GO21: they are the same members each time, and others for other authors", () => {
+  test("GO21: an author always picks the same members, and other authors pick different ones", () => {
     const cluster = planet();
     const targets = (n: number): Set<number> => new Set(commit(cluster, n).map(({ to }) => to));
     const first = targets(author);
@@ -76,7 +76,7 @@ describe("express", () => {
     expect(commit(planet(24)).map(({ to }) => regionOf(to))).toEqual(["r1", "r2"]);
   });
 
-  test("GO21: where the tree brings nothing across regions, a region has it from its copies alone", () => {
+  test("GO21: if the tree delivers nothing across regions, the direct copies are enough", () => {
     const cluster = planet();
     cluster.loses = ({ from, to, effect }) =>
       effect.plane !== "swim" && effect.reliable && regionOf(from) !== regionOf(to);
@@ -86,7 +86,7 @@ describe("express", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("GO21: what is lost the tree brings", () => {
+  test("GO21: the tree delivers lost copies", () => {
     const cluster = planet();
     cluster.loses = (sent) =>
       alone(sent) || (sent.effect.plane === "gossip" && !sent.effect.reliable);
@@ -95,7 +95,7 @@ describe("express", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("GO21: what does not fit a datagram, or is a part of a version, goes along the tree alone", () => {
+  test("GO21: a message larger than a datagram, or part of a version, uses only the tree", () => {
     const cluster = planet();
     expect(commit(cluster, author, "x".repeat(maxDatagramBytes))).toEqual([]);
     expect(commit(cluster, author, "x".repeat(maxDatagramBytes - 200))).toHaveLength(4);
@@ -108,7 +108,7 @@ describe("express", () => {
     expect(copies(small, since)).toEqual([]);
   });
 
-  test("GO21: in a LAN nothing goes ahead, until some region is far by its measured round trips", () => {
+  test("GO21: in a LAN no copies are sent ahead, until measured round trips show a distant region", () => {
     const cluster = planet(27, () => profileConfig("lan"));
     const reference = referenceOf(27);
     const tell = (about: number, rttMs: number): void =>
@@ -129,7 +129,7 @@ describe("express", () => {
     expect(later()).toHaveLength(4);
   });
 
-  test("GO21: above the rate, when messages wait, nothing goes ahead", () => {
+  test("GO21: no copies are sent ahead while the rate limit queues messages", () => {
     const slow = { ...wan(), gossip: { ...wan().gossip, bytesPerSec: 3000 } };
     const cluster = planet(27, () => slow);
     const counts = Array.from(
@@ -149,7 +149,7 @@ describe("express", () => {
     expect(copies(cluster, 0)).toHaveLength(maxFarCopies);
   });
 
-  test("GO21: duplicates of what went ahead cut no link, and few copies are needless", () => {
+  test("GO21: duplicates of copies sent ahead prune no link, and few copies are redundant", () => {
     const nodes = 60;
     const cluster = planet(nodes);
     const reference = referenceOf(nodes);

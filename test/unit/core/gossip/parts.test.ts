@@ -55,7 +55,7 @@ describe("the overlay", () => {
     return seen.size;
   }
 
-  test("GO12: of few members all are neighbours, of many two a ring", () => {
+  test("GO12: in a small cluster all members are neighbours, in a large one two per ring", () => {
     for (const overlay of overlays(names(6)).values()) expect(overlay.neighbours()).toHaveLength(5);
     for (const overlay of overlays(names(200)).values()) {
       expect(overlay.neighbours().length).toBeLessThanOrEqual(2 * lanGossip.rings);
@@ -125,7 +125,7 @@ describe("the overlay", () => {
   });
 
   test.each([40, 60, 90, 150])(
-    "GO20: when a gateway of %i members goes its heir has its links, until it returns",
+    "GO20: when the gateway of %i members leaves, its successor takes its links until it returns",
     (count) => {
       const members = names(count);
       const region = (a: Address): string => `r${members.indexOf(a) % 3}`;
@@ -150,7 +150,7 @@ describe("the overlay", () => {
     },
   );
 
-  test("GO12: a member that goes is replaced by those beside it, and nobody else changes", () => {
+  test("GO12: a departed member is replaced by its ring neighbours, and no other link changes", () => {
     const members = names(100);
     const before = linksOf(overlays(members));
     const gone = members[40] as Address;
@@ -166,7 +166,7 @@ describe("the overlay", () => {
     expect(changed).toBeLessThanOrEqual(2 * lanGossip.rings);
   });
 
-  test("GO12: a peer that cannot be reached is passed over until it is heard or its time is over", () => {
+  test("GO12: an unreachable peer is skipped until it is heard from or its suspension ends", () => {
     const members = names(50);
     const self = members[0] as Address;
     const overlay = overlays(members).get(self) as Overlay;
@@ -197,7 +197,7 @@ describe("the overlay", () => {
     expect([near, nearer, far].map((a) => now.has(a))).toEqual([true, true, false]);
   });
 
-  test("GO12: whatever comes, goes and returns, the neighbours are those of the members there are", () => {
+  test("GO12: after any joins and departures, the neighbours match the current members", () => {
     const names60 = names(60);
     const region = (a: Address): string => `r${names60.indexOf(a) % 3}`;
     // Those who would be gateway of the first region come first, and are there or not more often.
@@ -334,7 +334,7 @@ describe("the outbox", () => {
     expect(sent).toEqual(["p10", "p11", "p12", "p13", "p14"]);
   });
 
-  test("GO13: past its bound what is not this node's own goes first, oldest first, and it is told", () => {
+  test("GO13: on overflow, the oldest messages of other nodes are dropped first, and this is reported", () => {
     const outbox = new Outbox(1, new IdSource(machines.gossip));
     const out: Effect[] = [];
     outbox.send(now(0), address("first"), "push", bytes, false, out);
@@ -373,7 +373,7 @@ describe("what is announced and waited for", () => {
     expect(missing.announced(0, ref(maxMissing + 1), p, 1)).toBe(false);
   });
 
-  test("GO09: the wait is half as long again as the latest of late ones, and fades", () => {
+  test("GO09: the wait is 1.5 times the longest recent delay, and decays", () => {
     const patience = new GraftDelay(50);
     expect(patience.delayMs).toBe(50);
     patience.observe(200);
@@ -414,7 +414,7 @@ describe("the trunk", () => {
     expect(one.duplicate(reference, reference === alice ? p : q, r)).toBe(r);
   });
 
-  test("GO08: a reference that is silent is replaced, a parent that brings nothing too", () => {
+  test("GO08: a silent reference source is replaced, and so is a parent that delivers nothing", () => {
     const trunk = new Trunk();
     trunk.fresh(0, alice, p);
     trunk.fresh(10_000, bob, q);

@@ -65,7 +65,7 @@ function watching(doubt: AuthorDoubt, alone = false) {
 }
 
 describe("a node that runs", () => {
-  test("AU01: gives way to a life of its author that began after its own", () => {
+  test("AU01: yields to a node with the same author that started later", () => {
     const { meets, replaced, renamed, elsewhere, told } = watching("none");
     meets(elsewhere(99));
     expect(told()).toEqual([]);
@@ -80,7 +80,7 @@ describe("a node that runs", () => {
     expect(told()).toEqual([]);
   });
 
-  test("AU01: gives way, too, when an earlier life of its author just did", () => {
+  test("AU01: also yields when an earlier node with the same author has just done so", () => {
     const { meets, elsewhere, told } = watching("none");
     const other = identity("other").actor;
     meets({ ...elsewhere(99), actor: other });
@@ -97,7 +97,7 @@ describe("a node that runs", () => {
     expect([one.told().length, other.told().length]).toEqual([0, 1]);
   });
 
-  test("AU01: shows its former author for a while where the other may not have heard of it", () => {
+  test("AU01: keeps announcing its former author for a while if the other node may not have seen it", () => {
     const alone = watching("none");
     alone.holds(5);
     alone.told();
@@ -123,7 +123,7 @@ describe("a node that runs", () => {
 });
 
 describe("a node on a machine that was started anew", () => {
-  test("AU03: writes when a peer's books have no more of its author, or nobody answers", () => {
+  test("AU03: writes when a peer has no later versions of its author, or no peer answers", () => {
     const { holds, passes } = watching("restarted");
     expect(passes(500)).toEqual([]);
     holds(4);
@@ -134,7 +134,7 @@ describe("a node on a machine that was started anew", () => {
     expect(watching("restarted", true).told()).toEqual([null]);
   });
 
-  test("AU03: writes nothing as its author when that went on elsewhere", () => {
+  test("AU03: writes nothing under its author if that author continued elsewhere", () => {
     const { holds, passes, told } = watching("restarted");
     holds(9);
     expect(told()).toEqual([expect.stringContaining("older copy")]);
@@ -152,7 +152,7 @@ describe("a node that has another address, too", () => {
     expect(renamed).toEqual([self.actor]);
   });
 
-  test("AU04: takes a fresh one when nobody can say so", () => {
+  test("AU04: takes a fresh author when no member can confirm that the original has left", () => {
     const why = [expect.stringContaining("no other node has seen")];
     expect(watching("moved").passes(askForMs)).toEqual(why);
     expect(watching("moved", true).told()).toEqual(why);

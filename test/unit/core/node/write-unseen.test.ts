@@ -59,7 +59,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     return snapshot;
   }
 
-  test("CT06: what was changed and inserted comes along, and loses against what is later", () => {
+  test("CT06: updates and inserts are carried over, and lose to later writes", () => {
     const { behind, snapshot } = parted();
     write(behind, 2000, ["update", "kv", { k: "mine" }, { v: "behind" }]);
     write(behind, 2000, ["update", "kv", { k: "both" }, { v: "behind", n: 1 }]);
@@ -82,7 +82,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect([...snapshot.rows("tag")]).toEqual([["t"]]);
   });
 
-  test("CT06: a row that is gone does not come back with a change of it, remembered or not", () => {
+  test("CT06: an update does not bring back a deleted row, with or without a tombstone", () => {
     for (const forgets of [false, true]) {
       const { behind, snapshot } = parted();
       write(snapshot, 2000, ["delete", "kv", { k: "gone" }]);
@@ -112,7 +112,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     });
   });
 
-  test("CT06: increments stay away, what was written beside them comes", () => {
+  test("CT06: increments are left out, and other writes of the same version are carried over", () => {
     const { behind, snapshot } = parted();
     write(behind, 2000, ["update", "visits", { k: "a" }, { n: 7, v: "y" }]);
     write(behind, 2001, ["update", "visits", { k: "a" }, { n: 9 }]);
@@ -120,7 +120,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect([...snapshot.rows("visits")]).toEqual([["a", 5, "y"]]);
   });
 
-  test("CT06: versions of others that nobody else has come too, each with a stamp of its own", () => {
+  test("CT06: other authors' versions that no other node has are carried over, each with its own stamp", () => {
     const { behind, snapshot } = parted();
     const friend = stores[kind](actorId("e".repeat(32)));
     sync(behind, friend);
@@ -131,7 +131,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect([...snapshot.rows("kv")].find(([k]) => k === "mine")).toEqual(["mine", "same time", 1]);
   });
 
-  test("CT06: where nothing was forgotten its versions come as they are, without a gap", () => {
+  test("CT06: if nothing was collected, its versions are copied unchanged and without a gap", () => {
     const { behind, snapshot } = parted();
     for (const n of [1, 2]) write(behind, 2000 + n, ["update", "kv", { k: "mine" }, { n }]);
     behind.checkpoint();

@@ -9,7 +9,7 @@ describe("a full list", () => {
   const crowd = (from: number, count: number): ReturnType<typeof identity>[] =>
     Array.from({ length: count }, (_, i) => identity(`n${from + i}`));
 
-  test("SW27: newcomers are refused when all are alive, and it is told", () => {
+  test("SW27: new members are refused when the list is full of live ones, and this is reported", () => {
     const solo = new Solo({ config: { maxMembers: 10 } }).among(a);
     for (const one of crowd(0, 20)) solo.hear(a, record(one, "alive", 0, { full: true }));
     const stats = solo.membership.stats();
@@ -21,7 +21,7 @@ describe("a full list", () => {
     expect(solo.notices).toContainEqual({ type: "overflow", queue: "members", count: 1 });
   });
 
-  test("SW27: those gone for the longest make room", () => {
+  test("SW27: the members that have been gone longest are evicted", () => {
     const solo = new Solo({ config: { maxMembers: 10 } }).among(a);
     for (const one of crowd(0, 8)) solo.hear(a, record(one, "alive", 0, { full: true }));
     solo.hear(a, record(identity("n3"), "left", 0));
@@ -33,7 +33,7 @@ describe("a full list", () => {
     expect(solo.stateOf(identity("x"))).toBe("alive");
   });
 
-  test("SW27: one that is gone itself takes nobody's place", () => {
+  test("SW27: a member that is already gone evicts no other", () => {
     const solo = new Solo({ config: { maxMembers: 3 } }).among(a, b);
     solo.hear(a, record(b, "left", 0));
     solo.hear(a, record(identity("x"), "down", 0, { full: true }));
@@ -52,7 +52,7 @@ describe("a full list", () => {
 });
 
 describe("hostile bytes", () => {
-  test("SW26: are counted, told and change nothing", () => {
+  test("SW26: are counted and reported, and change nothing", () => {
     const solo = new Solo().among(a, b);
     const { digest } = solo.membership;
     solo.take();
@@ -77,7 +77,7 @@ describe("hostile bytes", () => {
     expect(solo.membership.memberOf(b.address)?.incarnation).toBe(3);
   });
 
-  test("SW26: a record whose identity is none is refused, the others count", () => {
+  test("SW26: a record with an invalid identity is refused, and the others are used", () => {
     const solo = new Solo().among(a, b);
     const bad = record(identity("x", { epoch: 2 ** 52 }), "alive", 0, { full: true });
     solo.hear(a, bad, record(b, "alive", 2));
@@ -85,7 +85,7 @@ describe("hostile bytes", () => {
     expect(solo.membership.memberOf(b.address)?.incarnation).toBe(2);
   });
 
-  test("SW26, SW03: whatever arrives, nothing is thrown, and the node stays alive in its own eyes", () => {
+  test("SW26, SW03: no input makes it throw or consider itself down", () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 60 }),
       fc
@@ -115,7 +115,7 @@ describe("hostile bytes", () => {
     );
   });
 
-  test("SW26: a message from its own address is none", () => {
+  test("SW26: a message from its own address is ignored", () => {
     const solo = new Solo().among(a);
     solo.take();
     solo.hear(solo.self, record(a, "alive", 5));

@@ -46,7 +46,7 @@ describe("joining", () => {
     expect(new Set(solo.take("join").map(({ to }) => to)).size).toBe(5);
   });
 
-  test("SW20: seeds told later take the place of the earlier ones, and who is alone asks them at once", () => {
+  test("SW20: new seeds replace the old ones, and a node that is alone asks them at once", () => {
     const solo = new Solo().start(["gone"]);
     solo.advance(3000);
     solo.take();
@@ -66,7 +66,7 @@ describe("joining", () => {
     expect(solo.membership.joining).toBe(false);
   });
 
-  test("SW20: a node that began without seeds, or lost everybody, joins through those it is told", () => {
+  test("SW20: a node without seeds or peers joins through seeds that it is given later", () => {
     const first = new Solo().start().reseed(["s1"]);
     expect(first.take("join").map(({ to }) => to)).toEqual(["s1"]);
     expect(first.membership.joining).toBe(true);
@@ -78,7 +78,7 @@ describe("joining", () => {
     expect(lonely.take("join").map(({ to }) => to)).toEqual(["s1"]);
   });
 
-  test("SW20, SW21: in company, new seeds are knocked at until they are met", () => {
+  test("SW20, SW21: a node with peers pings new seeds until it meets them", () => {
     const solo = new Solo().among(a, b).reseed(["s1"]);
     expect(solo.take("join")).toEqual([]);
     expect(solo.membership.joining).toBe(false);
@@ -99,7 +99,7 @@ describe("joining", () => {
     expect(solo.reseed(["s1"]).take("join")).toEqual([]);
   });
 
-  test("SW20: a seed tells its whole list, also those that are gone, with their age", () => {
+  test("SW20: a seed sends its whole list, including departed members with their age", () => {
     const solo = new Solo().among(a, b);
     solo.hear(a, record(b, "left", 0));
     solo.advance(5000);
@@ -113,7 +113,7 @@ describe("joining", () => {
     expect(solo.stateOf(c)).toBe("alive");
   });
 
-  test("SW20: past its budget it tells a sample", () => {
+  test("SW20: past its budget a seed sends a sample", () => {
     const many = Array.from({ length: 500 }, (_, i) => identity(`n${i}`));
     const solo = new Solo({ config: { joinReplyBytesPerSec: 60_000 } }).among(...many);
     const sizes: number[] = [];
@@ -146,14 +146,14 @@ describe("those out of sight", () => {
     return (knocks * size) / 600;
   };
 
-  test("SW21: down members are knocked at 8 times a second by the cluster, whatever its size", () => {
+  test("SW21: the cluster pings down members 8 times a second, whatever its size", () => {
     for (const size of [2, 5, 50]) {
       expect(knocksPerSec(size)).toBeGreaterThan(6);
       expect(knocksPerSec(size)).toBeLessThan(10);
     }
   });
 
-  test("SW21, SW10: the knock accuses, so that who lives can refute", () => {
+  test("SW21, SW10: the ping carries the accusation, so that a live member can refute it", () => {
     const solo = new Solo().among(a, b);
     solo.bury(b, a, 3);
     let knock;
@@ -164,7 +164,7 @@ describe("those out of sight", () => {
     expect(Solo.about(knock, a)).toMatchObject({ state: "down", incarnation: 3 });
   });
 
-  test("SW21: a seed that was never met is knocked at, also after another has answered", () => {
+  test("SW21: a seed that was never met is pinged even after another has answered", () => {
     const solo = new Solo().start(["s1", "s2"]);
     const s1 = identity("s1");
     const records = [record(s1, "alive", 0, { full: true })];
@@ -202,7 +202,7 @@ describe("those out of sight", () => {
     ]);
   });
 
-  test("SW22: what was forgotten does not come back by one that remembers it a little longer", () => {
+  test("SW22: a forgotten member is not brought back by a peer that remembers it a little longer", () => {
     const solo = new Solo().among(a);
     const day = 24 * 3600;
     solo.hear(a, record(b, "down", 0, { full: true, ageSec: day }));
@@ -215,7 +215,7 @@ describe("those out of sight", () => {
 });
 
 describe("leaving", () => {
-  test("SW23: the leaver tells so at once, and is done after a second", () => {
+  test("SW23: a leaving node announces it at once, and is done after a second", () => {
     const solo = new Solo().among(a, b, c);
     solo.take();
     solo.leave();
@@ -248,7 +248,7 @@ describe("leaving", () => {
     expect(told).toContainEqual(expect.objectContaining({ state: "left", incarnation: 5 }));
   });
 
-  test("SW23: who left is neither probed nor knocked at nor suspected", () => {
+  test("SW23: a member that left is not probed, pinged or suspected", () => {
     const solo = new Solo().among(a, b);
     solo.hear(b, record(a, "left", 0));
     solo.take();

@@ -6,7 +6,7 @@ import { WireError } from "../../../../core/wire/wire-error.ts";
 import { bodyOf, identity, tag } from "./solo.ts";
 
 describe("the directory of identities", () => {
-  test("SW16: an identity is found by its 48-bit tag while somebody holds it, and not after", () => {
+  test("SW16: an identity is found by its 48-bit tag only while it is referenced", () => {
     const directory = new Directory();
     const entry = directory.intern(identity("a"));
     const { hi, lo } = tag(identity("a"));
@@ -82,7 +82,7 @@ describe("the directory of identities", () => {
     expect(compareIdentity(low, { ...low })).toBe(0);
   });
 
-  test("SW26: an identity past the ceiling of epochs, without address or too long is refused", () => {
+  test("SW26: an identity with too high an epoch, no address or too many bytes is refused", () => {
     for (const bad of [
       identity("a", { epoch: 2 ** 52 }),
       identity(""),

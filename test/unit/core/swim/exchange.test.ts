@@ -129,7 +129,7 @@ describe("comparing lists", () => {
     );
   });
 
-  test("SW18: a member that the other side holds dead is suspect, told so, and not dead", () => {
+  test("SW18: a member that the other side considers down becomes suspect and is notified", () => {
     const [one, other] = pair([a, b]);
     other.bury(b, a);
     expect(other.stateOf(a)).toBe("down");
@@ -145,7 +145,7 @@ describe("comparing lists", () => {
     expect([one.stateOf(a), other.stateOf(a)]).toEqual(["alive", "alive"]);
   });
 
-  test("SW16: who lacks an identity asks for it, and is told it whole", () => {
+  test("SW16: a node that lacks an identity requests it, and receives it in full", () => {
     const [one, other] = pair([a], []);
     const { lo } = tag(other.self);
     const records = [record(other.self, "alive", 0), record(c, "alive", 0)];

@@ -61,7 +61,7 @@ describe("suspicion", () => {
     expect(solo.stateOf(a)).toBe("down");
   });
 
-  test("SW08: each new accuser is told on, with all that are known", () => {
+  test("SW08: each new accuser is gossiped, with all known ones", () => {
     const solo = new Solo().among(a, b, c, d, ...ten);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     solo.advance(2000);
@@ -72,7 +72,7 @@ describe("suspicion", () => {
     expect(new Set(told?.accusers)).toEqual(new Set([tag(b).lo, tag(c).lo]));
   });
 
-  test("SW02: a refutation ends it, and a late death of the refuted life is ignored", () => {
+  test("SW02: a refutation ends it, and a late death of the refuted incarnation is ignored", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     solo.hear(c, record(a, "alive", 1));
@@ -85,7 +85,7 @@ describe("suspicion", () => {
 });
 
 describe("a death", () => {
-  test("SW02, SW30: of a life suspected here at first hand for a while is believed unless it answers now", () => {
+  test("SW02, SW30: of an incarnation suspected here first-hand for a while is believed unless the member answers now", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     solo.calm(2000);
@@ -95,7 +95,7 @@ describe("a death", () => {
     expect(solo.stateOf(a)).toBe("down");
   });
 
-  test("SW18: so soon after the suspicion that no refutation could have come is not", () => {
+  test("SW18: is not believed if it comes too soon after the suspicion for a refutation", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     solo.calm(1900);
@@ -111,7 +111,7 @@ describe("a death", () => {
     expect(solo.stateOf(a)).toBe("suspect");
   });
 
-  test("SW18: of a later life than the one suspected is a suspicion too", () => {
+  test("SW18: of a later incarnation than the suspected one is only a suspicion too", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     solo.hear(c, record(a, "down", 2));
@@ -119,7 +119,7 @@ describe("a death", () => {
     expect(solo.membership.memberOf(a.address)?.incarnation).toBe(2);
   });
 
-  test("SW18: told by an exchange it never kills, even one suspected at first hand", () => {
+  test("SW18: learned in an exchange never marks a member down, even one suspected first-hand", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b] }));
     const records = [record(a, "down", 0)];
@@ -151,13 +151,13 @@ describe("a death", () => {
     expect(Math.abs(lasted - 24_000)).toBeLessThan(200);
   });
 
-  test("SW18: of one never heard of before is taken as it is told", () => {
+  test("SW18: of an unknown member is accepted as reported", () => {
     const solo = new Solo().among(a);
     solo.hear(a, record(b, "down", 3, { full: true, ageSec: 10 }));
     expect(solo.stateOf(b)).toBe("down");
   });
 
-  test("SW19: news of the living from before a known death is answered with the accusation, once a period", () => {
+  test("SW19: stale news that a dead member is alive is answered with the accusation, once per period", () => {
     const solo = new Solo().among(a, b, c);
     solo.bury(b, a, 3);
     solo.take();
@@ -171,7 +171,7 @@ describe("a death", () => {
     expect(solo.take("memberGroups")).toHaveLength(1);
   });
 
-  test("SW10: who is held down learns it from the ack of its own ping", () => {
+  test("SW10: a member considered down learns it from the ack of its own ping", () => {
     const solo = new Solo().among(a, b);
     solo.bury(b, a, 3);
     solo.take();
@@ -183,7 +183,7 @@ describe("a death", () => {
 });
 
 describe("who holds an address", () => {
-  test("SW01, SW24: a higher epoch replaces whatever was said of the older self", () => {
+  test("SW01, SW24: a higher epoch replaces all claims about the earlier identity", () => {
     const solo = new Solo().among(a, b);
     solo.bury(b, a, 9);
     const reborn = identity("a", { epoch: 2 });
@@ -197,14 +197,14 @@ describe("who holds an address", () => {
     expect(solo.notices).toContainEqual({ type: "forgotten", about: "a" });
   });
 
-  test("SW01: nothing said of the older self counts any more", () => {
+  test("SW01: claims about the earlier identity are ignored", () => {
     const reborn = identity("a", { epoch: 2 });
     const solo = new Solo().among(reborn, b);
     solo.hear(b, record(a, "alive", 50, { full: true }), record(a, "down", 60, { full: true }));
     expect(solo.membership.memberOf(a.address)).toMatchObject({ epoch: 2, state: "alive" });
   });
 
-  test("SW19: who tells of the older self is told of the newer", () => {
+  test("SW19: a peer that gossips the earlier identity is sent the newer one", () => {
     const reborn = identity("a", { epoch: 2 });
     const solo = new Solo().among(reborn, b);
     solo.take();
@@ -214,7 +214,7 @@ describe("who holds an address", () => {
     expect(Solo.about(answer, reborn)?.body).not.toBeNull();
   });
 
-  test("SW16: a tag that is not known here says nothing", () => {
+  test("SW16: an unknown tag is ignored", () => {
     const solo = new Solo().among(a);
     const { digest } = solo.membership;
     solo.hear(a, record(identity("stranger"), "alive", 0), record(identity("x"), "down", 9));

@@ -65,7 +65,7 @@ describe("a cluster of which all name one seed", () => {
     });
   }
 
-  test("SW21: a seed that has left is knocked at by those whose seed it is, and by nobody else", () => {
+  test("SW21: a seed that has left is pinged only by the nodes that list it as a seed", () => {
     const [a, b] = [identity("a"), identity("b")];
     for (const seeds of [["a"], []]) {
       const solo = new Solo().start(seeds);
@@ -85,7 +85,7 @@ describe("a cluster of which all name one seed", () => {
     }
   });
 
-  test("SW29: members of an earlier life are asked beside the seeds, and forgotten in time", () => {
+  test("SW29: members from the last run are asked along with the seeds, and eventually forgotten", () => {
     const solo = new Solo({ config: { downRetentionMs: 60_000 } }).start(
       ["s1"],
       ["k1", "k2", "self", "s1"],

@@ -24,7 +24,7 @@ function picked(of: Rumors, max = 100): number[] {
 }
 
 describe("news to be told", () => {
-  test("SW13: those told the fewest times come first", () => {
+  test("SW13: the least-sent rumors come first", () => {
     const news = rumors(5);
     for (const slot of [1, 2, 3, 4]) news.add(slot, false);
     news.advance(1, 3, 12);
@@ -34,7 +34,7 @@ describe("news to be told", () => {
     expect(picked(news, 2)).toEqual([3, 2]);
   });
 
-  test("SW13: after the last time allowed they are told no more", () => {
+  test("SW13: a rumor is dropped once it reaches its send limit", () => {
     const news = rumors(3);
     news.add(1, false);
     news.advance(1, 11, 12);
@@ -44,7 +44,7 @@ describe("news to be told", () => {
     expect(picked(news)).toEqual([]);
   });
 
-  test("SW13: newer news of a member begins anew, and is one", () => {
+  test("SW13: newer news about a member replaces its rumor and resets the count", () => {
     const news = rumors(3);
     news.add(1, false);
     news.add(2, false);
@@ -56,7 +56,7 @@ describe("news to be told", () => {
     expect(news.has(1)).toBe(true);
   });
 
-  test("SW16: a newcomer is told whole until its news ends", () => {
+  test("SW16: a new member's full identity is sent until its rumor ends", () => {
     const news = rumors(3);
     news.add(1, true);
     news.add(1, false);
@@ -66,7 +66,7 @@ describe("news to be told", () => {
     expect(news.isFull(1)).toBe(false);
   });
 
-  test("SW13: whatever is added, told and removed, the queue holds what is still to be told", () => {
+  test("SW13: after any operations, the queue holds exactly the rumors still to be sent", () => {
     const step = fc.tuple(
       fc.nat(19),
       fc.constantFrom("add", "advance", "remove"),
@@ -139,7 +139,7 @@ describe("suspicions", () => {
     expect(open.nextDeadline()).toBe(981);
   });
 
-  test("SW12: time in which nothing could be heard is added to each", () => {
+  test("SW12: time in which the node was stalled is added to each deadline", () => {
     const open = new Suspicions();
     open.setDeadline(open.open(1, 100), 500);
     open.postpone(50);

@@ -21,7 +21,7 @@ describe("pitfall 6: members that news missed learn it much later", () => {
     }
   });
 
-  test("SW17: one that all news missed is put right by its next pings", () => {
+  test("SW17: a node that missed all rumors is corrected by its next pings", () => {
     const lab = new SwimLab({ seed: "pitfall-6c", nodes: 100 });
     lab.start();
     lab.runUntil(5000);
@@ -56,7 +56,7 @@ describe("pitfall 7: a join storm leaves members incomplete", () => {
     expect(times[9]).toBeLessThan(4);
   });
 
-  test("SW20, SW17: also when the seed can tell most of them but a sample", () => {
+  test("SW20, SW17: also when the seed can send most of them only a sample", () => {
     const config = { ...lanProfile, joinReplyBytesPerSec: 20_000 };
     const lab = new SwimLab({ seed: "pitfall-7b", nodes: 100, warm: false, config });
     lab.boot(0, [], null);

@@ -54,7 +54,7 @@ describe("pitfall 1: a refuted suspicion makes the accuser renew the healthy mem
 });
 
 describe("pitfall 4: one node that can send but not receive", () => {
-  test("SW03, SW09: in two minutes it brings nobody down in the eyes of the others", () => {
+  test("SW03, SW09: in two minutes it gets no member declared down", () => {
     const lab = new SwimLab({ seed: "pitfall-4", nodes: 100 });
     const accused = countNotices(
       lab,
@@ -80,7 +80,7 @@ describe("pitfall 4: one node that can send but not receive", () => {
     calmWithin(lab, 10);
   });
 
-  test("SW09: it doubts itself, and accuses ever more slowly", () => {
+  test("SW09: its health score rises, and it accuses more and more slowly", () => {
     const lab = new SwimLab({ seed: "pitfall-4b", nodes: 100 });
     lab.start();
     lab.partition([range(1, 100), [0]], true);
@@ -93,7 +93,7 @@ describe("pitfall 4: one node that can send but not receive", () => {
 });
 
 describe("pitfall 12: a frozen process is not slow input and output", () => {
-  test("SW12: a process frozen for 30 s takes nobody for dead when it wakes", () => {
+  test("SW12: a process frozen for 30 s declares no member down when it resumes", () => {
     const lab = new SwimLab({ seed: "pitfall-12", nodes: 40 });
     const ofTheFrozen = countNotices(lab, (notice, node) => node === 7 && isDown(notice));
     lab.start();
@@ -113,7 +113,7 @@ describe("pitfall 12: a frozen process is not slow input and output", () => {
     calmWithin(lab, 10);
   });
 
-  test("SW12: the others take the frozen one for dead, and back when it wakes", () => {
+  test("SW12: the others declare the frozen node down, and alive again when it resumes", () => {
     const lab = new SwimLab({ seed: "pitfall-12b", nodes: 40 });
     lab.start();
     lab.runUntil(5000);

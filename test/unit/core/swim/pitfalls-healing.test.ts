@@ -5,7 +5,7 @@ import { SwimLab } from "../../../../sim/swim-lab/lab.ts";
 import { calmWithin, countNotices, expectSafe, isDown, range } from "./lab-checks.ts";
 
 describe("pitfall 2: a partition that was long enough stays for ever", () => {
-  test("SW21: halves that held each other dead for ten minutes become one in seconds", () => {
+  test("SW21: halves that considered each other down for ten minutes merge within seconds", () => {
     const lab = new SwimLab({ seed: "pitfall-2", nodes: 40 });
     lab.start();
     lab.runUntil(5000);
@@ -99,7 +99,7 @@ describe("pitfall 3: two sides that hold each other down flood each other", () =
     expect(lab.traffic.bytes / 60 / 10).toBeLessThan(40);
   });
 
-  test("SW10, SW19: one that all hold dead and that cannot be reached is answered, not flooded", () => {
+  test("SW10, SW19: a member that all consider down and cannot reach is answered, not flooded", () => {
     const lab = new SwimLab({ seed: "pitfall-3b", nodes: 30 });
     lab.start();
     lab.runUntil(5000);
@@ -118,7 +118,7 @@ describe("pitfall 3: two sides that hold each other down flood each other", () =
 });
 
 describe("pitfall 10: down members are forgotten too early", () => {
-  test("SW22: after hours of darkness a member is still known, knocked at, and taken back", () => {
+  test("SW22: after hours of partition a member is still known, pinged and readmitted", () => {
     // A cluster of slow clocks, so that hours are cheap to play.
     const config = {
       ...lanProfile,

@@ -39,7 +39,7 @@ describe("pitfall 5: a mass restart against news of deaths at high incarnations"
     expectCalm(lab);
   });
 
-  test("SW25: a disk that lost the epoch is told, and outbids its earlier self", () => {
+  test("SW25: a node whose disk lost the epoch is notified, and takes a higher one", () => {
     const lab = new SwimLab({ seed: "pitfall-5c", nodes: 20 });
     lab.start();
     lab.runUntil(5000);
@@ -95,7 +95,7 @@ describe("pitfall 9: addresses and identities change hands", () => {
     expect(seen?.nodeId).toBe(lab.node(4).identity.nodeId);
   });
 
-  test("SW25: two live nodes with one address are told of it, and neither floods the cluster", () => {
+  test("SW25: two live nodes with one address both report it, and neither floods the cluster", () => {
     // Both answer at n5: what is sent there reaches the one or the other.
     const lab = new SwimLab({ seed: "pitfall-9b", nodes: 21 });
     const told = conflicts(lab);
@@ -150,7 +150,7 @@ describe("pitfall 9: addresses and identities change hands", () => {
     expect(solo.take().map(({ to, message }) => [to, message.kind])).toEqual([["a", "nack"]]);
   });
 
-  test("SW25: a node that learns its own previous identity is not moved by it", () => {
+  test("SW25: a node that learns of its own previous identity does not change", () => {
     const solo = new Solo({ self: identity("self", { epoch: 5 }) }).among(identity("a"));
     const old = identity("self", { epoch: 4 });
     for (const state of ["alive", "suspect", "down", "left"] as const) {

@@ -38,7 +38,7 @@ describe("precedence of claims about one identity", () => {
     expect(beats(claim, 6, held, 5)).toBe(newer);
   });
 
-  test("SW02: of two different claims exactly one beats the other, and there are no rings", () => {
+  test("SW02: of two different claims exactly one wins, and there are no cycles", () => {
     const states: MemberState[] = ["alive", "suspect", "down", "left"];
     const claims = states.flatMap((state) =>
       [0, 1, 2].map((incarnation) => ({ state, incarnation })),

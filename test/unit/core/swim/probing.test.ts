@@ -145,7 +145,7 @@ describe("the probe", () => {
     expect(solo.membership.stats().health).toBe(0);
   });
 
-  test("SW10: a ping to a suspect tells it so, with who accuses it", () => {
+  test("SW10: a ping to a suspect carries the suspicion and its accusers", () => {
     const solo = new Solo().among(...all);
     const suspected = record(a, "suspect", 0, { accusers: [b] });
     solo.hear(b, suspected);
@@ -233,7 +233,7 @@ describe("the helper", () => {
 });
 
 describe("a process that was frozen", () => {
-  test("SW12: the probe under way is taken back, and counts against this node", () => {
+  test("SW12: the probe in progress is cancelled, and counts against this node's health", () => {
     const solo = new Solo().among(...all);
     const ping = solo.nextProbe();
     solo.freeze(10_000).advance(0);
@@ -242,7 +242,7 @@ describe("a process that was frozen", () => {
     expect(solo.membership.stats().counters.stalls).toBe(1);
   });
 
-  test("SW12: a suspicion does not run out while it stood still", () => {
+  test("SW12: a suspicion does not expire while the node is stalled", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b, c, identity("x")] }));
     solo.advance(3000);
@@ -252,7 +252,7 @@ describe("a process that was frozen", () => {
     expect(solo.stateOf(a)).toBe("alive");
   });
 
-  test("SW12: but it runs out when the time is made up", () => {
+  test("SW12: the suspicion expires once the stalled time is made up", () => {
     const solo = new Solo().among(a, b, c);
     solo.hear(b, record(a, "suspect", 0, { accusers: [b, c, identity("x")] }));
     solo.freeze(20_000).advance(0);

@@ -31,7 +31,7 @@ describe("what is said of oneself", () => {
     expect(Solo.about(answer, self)).toMatchObject({ state: "alive", incarnation: 5 });
   });
 
-  test("SW03: praise is no reason to raise it, unless it is of a life not lived yet", () => {
+  test("SW03: an alive claim does not raise the incarnation, unless it names a higher one", () => {
     const solo = new Solo().among(a, b);
     solo.hear(a, record(self, "alive", 0));
     expect(solo.membership.incarnation).toBe(0);
@@ -79,7 +79,7 @@ describe("what is said of oneself", () => {
 describe("the own address in others' hands", () => {
   const other = identity("self", { nodeId: identity("other").nodeId, epoch: 6 });
 
-  test("SW26: a claim to the last epoch there is does not lead it past the ceiling", () => {
+  test("SW26: a claim to the maximum epoch does not push it past the ceiling", () => {
     const solo = new Solo().among(a, b);
     const last = { ...other, epoch: epochCeiling - 1 };
     solo.hear(a, record(last, "alive", 0, { full: true }));
@@ -87,7 +87,7 @@ describe("the own address in others' hands", () => {
     expect(solo.membership.identity).toMatchObject({ epoch: 2, actor: other.actor });
   });
 
-  test("SW25: a larger epoch of another node is outbid, and told", () => {
+  test("SW25: a larger epoch of another node is outbid and reported", () => {
     const solo = new Solo().among(a, b);
     solo.hear(a, record(other, "alive", 0, { full: true }));
     expect(solo.membership.identity.epoch).toBe(7);
@@ -111,7 +111,7 @@ describe("the own address in others' hands", () => {
     expect(solo.notices.map(({ type }) => type)).not.toContain("identityConflict");
   });
 
-  test("SW25: a smaller one changes nothing, and its teller learns who is here", () => {
+  test("SW25: a smaller epoch changes nothing, and its sender is sent the current identity", () => {
     const solo = new Solo({ self: identity("self", { epoch: 8 }) }).among(a, b);
     solo.take();
     solo.hear(a, record(other, "alive", 0, { full: true }));

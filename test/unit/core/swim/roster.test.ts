@@ -68,7 +68,7 @@ describe("order of probing", () => {
     expect(inThisPass).toBeLessThan(140);
   });
 
-  test("SW04: nobody else, nobody to probe", () => {
+  test("SW04: without peers there is nothing to probe", () => {
     const f = new Fixture();
     expect(f.roster.nextProbe(f.rng)).toBe(-1);
     f.set("a", "down");
@@ -124,7 +124,7 @@ describe("digests", () => {
     expect(roots.size).toBe(variants.length);
   });
 
-  test("SW17: who is forgotten leaves no trace in the digest", () => {
+  test("SW17: a forgotten member leaves no trace in the digest", () => {
     const f = new Fixture();
     f.set("a");
     const before = f.roster.root;
@@ -146,7 +146,7 @@ describe("living addresses", () => {
     expect(f.roster.aliveAddresses()).toEqual(["N1", "n9", "é"]);
   });
 
-  test("SW28: lists of one process tell only of those whom they know themselves", () => {
+  test("SW28: lists in one process report only the members that each knows itself", () => {
     const one = new Fixture();
     const two = new Roster(one.directory, one.directory.intern(identity("two")));
     one.set("a");
@@ -193,7 +193,7 @@ describe("living addresses", () => {
     );
   });
 
-  test("SW27: a list that is given up leaves nothing in the directory", () => {
+  test("SW27: a disposed list leaves nothing in the directory", () => {
     const f = new Fixture();
     for (let i = 0; i < 30; i++) f.set(`n${i}`, states[i % 4] as MemberState);
     f.set("n3", "alive", 0, 2);

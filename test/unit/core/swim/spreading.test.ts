@@ -15,7 +15,7 @@ function tellers(sent: readonly Sent[], of: ReturnType<typeof identity>): number
 }
 
 describe("spreading news", () => {
-  test("SW14: what a silence saved goes at once, to nine; then three each interval", () => {
+  test("SW14: allowance saved in a quiet period is spent at once on nine members, then three per interval", () => {
     const solo = new Solo({ config: { retransmitFactor: 8 } }).among(...peers).calm(5000);
     solo.hear(a, record(b, "alive", 1));
     expect(new Set(solo.take("gossip").map(({ to }) => to)).size).toBe(9);
@@ -38,7 +38,7 @@ describe("spreading news", () => {
     expect(sent).toBeGreaterThan(24);
   });
 
-  test("SW13: each piece of news is told λ·⌈log10(n+1)⌉ times at most", () => {
+  test("SW13: each rumor is sent at most λ·⌈log10(n+1)⌉ times", () => {
     const solo = new Solo().among(...peers).calm(3000);
     solo.hear(a, record(b, "alive", 1));
     let told = 0;
@@ -52,7 +52,7 @@ describe("spreading news", () => {
     expect(told).toBeLessThanOrEqual(12);
   });
 
-  test("SW13: a joiner tells as often as the cluster's size wants, not its own few members'", () => {
+  test("SW13: a joining node retransmits by the cluster's size, not by its own short list", () => {
     const told = (size: number): number => {
       const solo = new Solo().among(...peers.slice(0, 4));
       solo.take();
@@ -106,7 +106,7 @@ describe("spreading news", () => {
     expect(longest).toBeGreaterThan(1100);
   });
 
-  test("SW15: news that all others tell already is told in one more round only", () => {
+  test("SW15: news that all others already gossip is sent for only one more round", () => {
     const rounds = (others: number): number => {
       const config = { retransmitFactor: 8, gossipBurst: 3 };
       const solo = new Solo({ config }).among(...peers).calm(5000);
@@ -124,7 +124,7 @@ describe("spreading news", () => {
     expect(rounds(60)).toBeLessThanOrEqual(1);
   });
 
-  test("SW16: a newcomer is told of whole, a change of one that is known by its tag", () => {
+  test("SW16: a new member is sent in full, and a change of a known one by its tag", () => {
     const solo = new Solo().among(...peers).calm(3000);
     solo.hear(a, record(stranger, "alive", 0, { full: true }));
     expect(Solo.about(solo.take("gossip")[0], stranger)?.body).not.toBeNull();
@@ -134,7 +134,7 @@ describe("spreading news", () => {
     expect(Solo.about(gossip, stranger)).toMatchObject({ incarnation: 1, body: null });
   });
 
-  test("SW16: who pings without being known is asked who it is, and answers", () => {
+  test("SW16: an unknown sender of a ping is asked for its identity, and answers", () => {
     const solo = new Solo().among(a);
     solo.take();
     const { lo } = tag(stranger);

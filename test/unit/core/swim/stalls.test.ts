@@ -24,7 +24,7 @@ test("SW04: one whose messages wait pings one member a period, one whose activit
   expect(pinged(true)).toBeLessThanOrEqual(2);
 });
 
-test("SW12: a standstill is noticed by late timers, unless told not to", () => {
+test("SW12: a stall is detected by late timers, unless that is turned off", () => {
   const stalls = (noticeStalls: boolean): number => {
     const lab = new SwimLab({
       seed: "notice",

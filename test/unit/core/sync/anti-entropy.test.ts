@@ -84,7 +84,7 @@ describe("comparing", () => {
     expect(cluster.sentOf("syncDigest", busy).length).toBeGreaterThanOrEqual(4);
   });
 
-  test("SY02: who hears a digest that it does not know pulls; who knows it as its past lets the other pull", () => {
+  test("SY02: a node pulls on an unknown digest, and lets the peer pull on one from its own past", () => {
     const cluster = silent({ nodes: 2 });
     cluster.run(3000);
     const since = cluster.sent.length;
@@ -123,7 +123,7 @@ describe("comparing", () => {
     expect(cluster.node(0).store.holdings()).toHaveLength(2);
   });
 
-  test("SY03: only actors in buckets that differ are told", () => {
+  test("SY03: only actors in differing buckets are listed", () => {
     const cluster = silent({ nodes: 8 });
     for (let n = 0; n < 8; n++) cluster.put(n, `k${n}`);
     cluster.run(20_000);
@@ -151,7 +151,7 @@ describe("comparing", () => {
     expect(cluster.nowMs - atMs).toBeLessThan(500);
   });
 
-  test("SY20: digests go to members that are down too, so that a healed cut is found whatever membership thinks", () => {
+  test("SY20: digests also go to members that are down, so a healed partition is found regardless of membership", () => {
     const cluster = new Cluster({ nodes: 2 });
     cluster.run(1000);
     cluster.cut([0], [1]);
@@ -199,7 +199,7 @@ describe("fetching", () => {
     expect(cluster.node(3).replica.stats().sync.duplicates).toBe(0);
   });
 
-  test("SY05: a peer that falls silent is given up, and others are asked for what it owed", () => {
+  test("SY05: a silent peer times out, and its requests go to other peers", () => {
     const cluster = silent({ nodes: 3 });
     cluster.run(1000);
     cluster.cut([0, 1], [2]);
@@ -257,7 +257,7 @@ describe("fetching", () => {
     expect(cluster.node(1).replica.stats().sync.duplicates).toBe(0);
   });
 
-  test("SY07: of a version in parts only the missing chunks are asked for, also from those who hold a part", () => {
+  test("SY07: for a partial version only the missing chunks are requested, also from peers that hold it in part", () => {
     const cluster = new Cluster({ nodes: 3, chunkBytes: 200 });
     cluster.run(1000);
     // One node gets the even chunks, the other the odd ones.
@@ -349,7 +349,7 @@ describe("a store that fails", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("SY14: a failing store of a peer is told as such, and another peer is asked", () => {
+  test("SY14: a peer reports its failing store, and another peer is asked", () => {
     const cluster = silent({ nodes: 3 });
     cluster.run(1000);
     for (let i = 0; i < 10; i++) cluster.put(0, `k${i}`);
@@ -379,7 +379,7 @@ describe("a store that fails", () => {
 describe("peers that do wrong", () => {
   const unknown = identityOf(7).address;
 
-  test("SY18: an answer to no question is rejected; a late one is passed over", () => {
+  test("SY18: an unsolicited answer is rejected, and a late one is ignored", () => {
     const cluster = new Cluster({ nodes: 2 });
     cluster.run(1000);
     cluster.handle(0, {
@@ -431,7 +431,7 @@ describe("peers that do wrong", () => {
     expect(cluster.notices(0, "overflow")).toHaveLength(6);
   });
 
-  test("SY21: a peer that offers what it does not give is left alone after a few answers", () => {
+  test("SY21: a peer that does not deliver what it offers is dropped after a few answers", () => {
     const cluster = silent({ nodes: 2 });
     cluster.run(1000);
     for (let i = 0; i < 3000; i++) cluster.put(0, `k${i}`);

@@ -47,7 +47,7 @@ test("SY11: a peer whose connection broke gets three digests, unless membership 
   expect(made.nextDueMs()).toBe(Infinity);
 });
 
-test("SY22: one that refuted is as good as others", () => {
+test("SY22: a member that refuted a suspicion is treated like any other", () => {
   const made = contacts(16);
   made.memberChanged(others[7] as Address, "alive");
   const chosen = Array.from({ length: 50 }, () => made.randomAlive(null));

@@ -61,7 +61,7 @@ describe("the inbox", () => {
     return { type: "applied", actor: alice, version, won: 1, lost: 0 };
   }
 
-  test("BK10: one call of the store at a time; what comes meanwhile goes together with the next", () => {
+  test("BK10: the store gets one call at a time, and chunks that arrive meanwhile go in the next", () => {
     inbox.take(chunk(1), "gossip");
     const [first] = flush();
     inbox.take(chunk(2), "gossip");
@@ -105,7 +105,7 @@ describe("the inbox", () => {
     expect(ledger.heldVersions).toBe(3002);
   });
 
-  test("BK06: a failed call takes all marks back, and nothing is taken before the store is tried again", () => {
+  test("BK06: a failed call clears all marks, and nothing is accepted until the retry", () => {
     inbox.take(chunk(1), "gossip");
     const [call] = flush();
     inbox.take(chunk(2), "sync");
@@ -122,7 +122,7 @@ describe("the inbox", () => {
     expect(inbox.take(chunk(1), "gossip")).toBe(true);
   });
 
-  test("SY14: the pause doubles while the store fails and begins anew when it does not", () => {
+  test("SY14: the pause doubles while the store fails, and resets after a success", () => {
     const pauses: number[] = [];
     for (let i = 0; i < 10; i++) {
       inbox.take(chunk(1), "gossip");
@@ -140,7 +140,7 @@ describe("the inbox", () => {
     expect(inbox.retryAtMs - nowMs).toBe(100);
   });
 
-  test("BK11: what does not fit is dropped unmarked and told", () => {
+  test("BK11: chunks that do not fit are dropped unmarked and reported", () => {
     const big = maxInboxBytes / 4;
     for (let v = 1; v <= 4; v++) expect(inbox.take(chunk(v, 0, 1, big), "sync")).toBe(true);
     expect(inbox.take(chunk(5, 0, 1, big), "sync")).toBe(false);
@@ -153,7 +153,7 @@ describe("the inbox", () => {
     expect(inbox.take(chunk(1, 0, 1, maxInboxBytes + 1), "gossip")).toBe(true);
   });
 
-  test("BK08: buffered chunks are in the books; the last one makes the version held", () => {
+  test("BK08: buffered chunks are in the ledger, and the last one makes the version held", () => {
     inbox.take(chunk(1, 1, 2), "gossip");
     answer(flush()[0]?.id ?? 0, [{ type: "buffered", actor: alice, version: 1, have: 1, of: 2 }]);
     expect(ledger.holdings()[0]?.partial).toEqual([{ version: 1, count: 2, have: [[1, 1]] }]);
@@ -182,7 +182,7 @@ describe("the inbox", () => {
     expect(ledger.get(alice)?.wanting(1, 1)).toEqual([[1, 1]]);
   });
 
-  test("BK09: chunks kept after a contradiction in the same call are in the books", () => {
+  test("BK09: chunks kept after a contradiction in the same call are in the ledger", () => {
     for (const index of [0, 1, 2]) inbox.take(chunk(1, index, 5), "sync");
     // The store dropped what it had at chunk 1, and kept what came after.
     answer(flush()[0]?.id ?? 0, [

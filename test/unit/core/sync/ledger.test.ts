@@ -13,7 +13,7 @@ function hashOf(ledger: Ledger): string {
 }
 
 describe("the books", () => {
-  test("BK01: opened from holdings they tell the same holdings", () => {
+  test("BK01: a ledger opened from holdings reports the same holdings", () => {
     const holdings: ActorHoldings[] = [
       {
         actor: alice,
@@ -45,7 +45,7 @@ describe("the books", () => {
     expect(ledger.get(alice)?.head).toBe(8);
   });
 
-  test("BK02: the hash of nothing is that of nothing, and each version changes it", () => {
+  test("BK02: an empty ledger has the empty hash, and each version changes it", () => {
     const ledger = new Ledger([]);
     expect(ledger.hash).toEqual({ hi: 0, lo: 0 });
     const seen = new Set([hashOf(ledger)]);
@@ -85,7 +85,7 @@ describe("the books", () => {
     }
   });
 
-  test("BK04: a hash held lately is known again, one never held is not", () => {
+  test("BK04: a recent hash is recognised, and an unknown one is not", () => {
     const ledger = new Ledger([]);
     const past: { hi: number; lo: number }[] = [{ ...ledger.hash }];
     for (let v = 1; v <= 100; v++) {

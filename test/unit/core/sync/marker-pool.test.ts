@@ -60,13 +60,13 @@ describe("markers that wait", () => {
     expect(books(alice).wanting(1, 9)).toEqual([[1, 9]]);
   });
 
-  test("SY08: markers are on their way: nobody else is asked for them", () => {
+  test("SY08: pooled markers count as in flight, so no other peer is asked for them", () => {
     pool.add(0, p, books(alice), 1, 9);
     expect(books(alice).wanting(1, 12)).toEqual([[10, 12]]);
     expect(books(alice).lacking(1, 12)).toEqual([[1, 12]]);
   });
 
-  test("SY08: what the peer serves after it told its holdings is another group", () => {
+  test("SY08: markers served after the peer listed its holdings form a new group", () => {
     pool.add(0, p, books(alice), 1, 3);
     pool.close(0, p, lacks([alice, 1, 4]));
     pool.add(0, p, books(alice), 5, 6);
@@ -88,7 +88,7 @@ describe("markers that wait", () => {
     expect(pool.release()).toEqual([{ actor: alice, from: 1, to: 2 }]);
   });
 
-  test("SY09: a group that lacks something else takes those with it that need its markers", () => {
+  test("SY09: a group that lacks other versions also blocks the groups that need its markers", () => {
     pool.add(0, p, books(alice), 1, 1);
     pool.close(0, p, lacks([alice, 1, 2]));
     pool.add(0, q, books(alice), 2, 2);

@@ -79,7 +79,7 @@ describe("markers", () => {
     expect(bytes).toBeLessThan(200);
   });
 
-  test("SY08: markers wait while what overwrote them is on its way from somebody else", () => {
+  test("SY08: markers wait while the versions that overwrote them are in flight from another peer", () => {
     const cluster = new Cluster({ nodes: 3 });
     const history = new History();
     cluster.run(1000);

@@ -41,7 +41,7 @@ test("SY24: versions that peers held count as missing until they are held here",
   expect([catchUp.peers, catchUp.missing()]).toEqual([0, 0]);
 });
 
-test("SY23: another schema of a peer is told once, and when it is over", () => {
+test("SY23: a peer's different schema is reported once, and again when it matches", () => {
   const schemas = new OtherSchemas();
   const out: Effect[] = [];
   const told = (): readonly (string | null)[] =>

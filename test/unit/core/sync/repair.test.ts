@@ -44,7 +44,7 @@ function filled(
 }
 
 describe("repair", () => {
-  test("SY15: a row that differs is told, found and mended, and the mending is told", () => {
+  test("SY15: a differing row is reported, found and repaired, and the repair is reported", () => {
     const cluster = filled(2, 300);
     corrupt(cluster, 0, "k00123");
     cluster.put(0, "z");
@@ -90,7 +90,7 @@ describe("repair", () => {
     expect(empty.node(0).store.summary().rows).toBe(1);
   });
 
-  test("SY15: a divergence in a cluster is mended everywhere", () => {
+  test("SY15: a divergence in a cluster is repaired on all nodes", () => {
     const cluster = filled(5, 200);
     corrupt(cluster, 3, "k00100", "new");
     cluster.put(3, "z");
@@ -98,7 +98,7 @@ describe("repair", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("SY25: where rows are not exchanged the odd one is told to be rebuilt, and nobody else", () => {
+  test("SY25: without row exchange, only the outlier is told to rebuild", () => {
     const config = (base: ReplicaConfig): ReplicaConfig => ({
       ...base,
       sync: { ...base.sync, exchangesRows: false },
@@ -118,7 +118,7 @@ describe("repair", () => {
     expect(cluster.sentOf("rowStates")).toEqual([]);
   });
 
-  test("SY25: of two members none is the odd one", () => {
+  test("SY25: with two members, neither is the outlier", () => {
     const cluster = filled(2, 40);
     const odd = new Set<number>();
     cluster.watch = ({ n }, effect) => {
@@ -188,7 +188,7 @@ describe("repair", () => {
     expect(cluster.sentOf("rangeDigest")).toEqual([]);
   });
 
-  test("SY16: comparisons made void by a write are repeated, and rows are not merged ahead of the books", () => {
+  test("SY16: comparisons invalidated by a write are repeated, and rows are not merged ahead of the ledger", () => {
     const cluster = filled(2, 500);
     corrupt(cluster, 0, "k00123");
     cluster.put(0, "z");

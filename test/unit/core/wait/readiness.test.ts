@@ -35,23 +35,23 @@ function readyAt(
 const gone = { [a]: "closed", [b]: "closed" } as const;
 
 describe("alone", () => {
-  test("RD02: a node with nobody to join through is the first, and ready at once", () => {
+  test("RD02: a node without seeds is the first, and ready at once", () => {
     expect(readyAt({ ...alone, seeds: [] })).toBe(0);
   });
 
-  test("RD02: with data it serves what it has, soon where nobody runs and a little later where nobody answers", () => {
+  test("RD02: a node with data serves it soon if all seeds refuse the connection, and later if none answers", () => {
     expect(readyAt({ ...alone, beganEmpty: false }, gone)).toBe(2);
     expect(readyAt({ ...alone, beganEmpty: false })).toBe(5);
   });
 
-  test("RD02: without data it is longer before it begins by itself, but it does: all may wait for one another", () => {
+  test("RD02: an empty node waits longer, but eventually starts alone, since all may be waiting for each other", () => {
     expect(readyAt({ ...alone, namesItself: true }, gone)).toBe(2);
     expect(readyAt({ ...alone, namesItself: true })).toBe(10);
     expect(readyAt(alone, gone)).toBe(30);
     expect(readyAt(alone)).toBe(30);
   });
 
-  test("RD03: who is turned away is not ready, whatever it holds, and says by whom and why", () => {
+  test("RD03: a refused node is not ready, whatever it holds, and reports which peer refused it and why", () => {
     const why =
       'it turned this node away, saying "it belongs to the cluster with id 2, this node to 1"';
     expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: "refusedByPeer" })).toBeNull();
@@ -80,14 +80,14 @@ describe("among others", () => {
     expect(readiness.look(40, alone, 0)).toBeNull();
   });
 
-  test("RD01: peers that say nothing are not waited for when another has", () => {
+  test("RD01: silent peers are not waited for once another has reported", () => {
     const readiness = new Readiness(0);
     expect(readiness.look(0, { ...joined, told: 1 }, 0)).not.toBeNull();
     expect(readiness.look(4900, { ...joined, told: 1 }, 0)).not.toBeNull();
     expect(readiness.look(5000, { ...joined, told: 1 }, 0)).toBeNull();
   });
 
-  test("RD01: it waits as long as anything comes, and not for what nobody gives", () => {
+  test("RD01: it waits while data arrives, but not for versions that no peer sends", () => {
     const readiness = new Readiness(0);
     const lacking = { ...joined, missing: 5, total: 5 };
     for (let sec = 0; sec <= 600; sec++) {
@@ -104,7 +104,7 @@ describe("among others", () => {
     expect(readiness.look(51_000, { ...alone, missing: 5, total: 9 }, 1)).toMatch(/5 are missing/);
   });
 
-  test("RD04: one that began empty and alone waits when somebody comes who holds more, unless it was written to", () => {
+  test("RD04: a node that started empty and alone waits when a peer with more data appears, unless it was written to", () => {
     for (const written of [false, true]) {
       const readiness = new Readiness(0);
       expect(readiness.look(0, { ...alone, seeds: [] }, 0)).toBeNull();

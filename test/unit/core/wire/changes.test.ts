@@ -115,7 +115,7 @@ describe("cutting", () => {
     expect(() => first.finish()).toThrow(InvariantError);
   });
 
-  test("WI12: what no merge could mean is never written", () => {
+  test("WI12: a change that cannot be merged is never written", () => {
     const dead = { table: "t", key: [1], causalLength: 2, cells: [{ column: "c", value: 1 }] };
     expect(() => encodeChunks([dead], 100)).toThrow(InvariantError);
     expect(() => encodeChunks([{ ...dead, causalLength: 0, cells: [] }], 100)).toThrow(

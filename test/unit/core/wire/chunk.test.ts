@@ -37,7 +37,7 @@ describe("chunks", () => {
     }
   });
 
-  test("WI13: its bytes are these, for ever", () => {
+  test("WI13: its encoding never changes", () => {
     expect(Buffer.from(bytesOf({})).toString("hex")).toBe(
       "0123456789abcdef0123456789abcdefac020203018bcfe5687b800103010203",
     );
@@ -52,7 +52,7 @@ describe("chunks", () => {
     expect(() => readChunk(new Reader(bytesOf(changed)))).toThrow(WireError);
   });
 
-  test("WI13: what stands around a payload is never longer than said", () => {
+  test("WI13: a chunk's header never exceeds the stated size", () => {
     const longest = bytesOf({
       version: Number.MAX_SAFE_INTEGER,
       index: maxChunksPerVersion - 1,

@@ -74,7 +74,7 @@ describe("the edge", () => {
     });
   });
 
-  test("WI07: fields of a newer program, at the end or in a record, are passed over and told", () => {
+  test("WI07: fields of a newer release, at the end or in a record, are skipped and reported", () => {
     for (const bytes of [ping([1, 2]), ping([], [3]), ping([1], [2, 3, 4])]) {
       expect(decodeMessage(bytes, table, 1200)).toEqual({
         type: "message",
@@ -84,7 +84,7 @@ describe("the edge", () => {
     }
   });
 
-  test("WI05: every beginning of a message is rejected with a reason", () => {
+  test("WI05: every truncation of a message is rejected with a reason", () => {
     const whole = ping();
     for (let size = 0; size < whole.length; size++) {
       const decoded = decodeMessage(whole.slice(0, size), table, 1200);
@@ -111,7 +111,7 @@ describe("the edge", () => {
     expect(() => decodeMessage(bytes, table, 1200)).toThrow(InvariantError);
   });
 
-  test("WI01: kinds have numbers of one byte, each its own, and these for ever", () => {
+  test("WI01: each kind has a unique one-byte number that never changes", () => {
     const numbers = Object.values(messageKinds);
     expect(new Set(numbers).size).toBe(numbers.length);
     for (const n of numbers) expect(n >= 1 && n <= 255).toBe(true);

@@ -113,7 +113,7 @@ describe("text and bytes", () => {
     expect(() => reader(3, 0, 0, 0, 0).count(1, 2)).toThrow(WireError);
   });
 
-  test("WI08: short bytes are copied, long ones seen in place; both are what was written", () => {
+  test("WI08: short byte strings are copied and long ones are views; both equal what was written", () => {
     for (const size of [0, 1, 32, 33, 64, 65, 300]) {
       const source = Uint8Array.from({ length: size }, (_, i) => i);
       const r = new Reader(written((w) => w.bytes(source)));
@@ -138,7 +138,7 @@ describe("ids", () => {
     }
   });
 
-  test("WI08: what is not 32 lower-case hex digits is no id", () => {
+  test("WI08: an id must be 32 lower-case hex digits", () => {
     for (const bad of ["", "00", "g".repeat(32), "A".repeat(32), "0".repeat(33), "é".repeat(32)]) {
       expect(() => new Writer().id(bad)).toThrow(InvariantError);
     }
@@ -203,7 +203,7 @@ describe("records", () => {
 });
 
 describe("the writer's buffer", () => {
-  test("WI08: what is finished stays as it is when the writer goes on", () => {
+  test("WI08: finished bytes do not change when the writer is reused", () => {
     const w = new Writer();
     for (const size of [10, 100, 1000, 100_000]) {
       w.reset();

@@ -51,7 +51,7 @@ describe("row cells", () => {
     expect(decodeRowCells(bytes)).toEqual({ sentinel: a, cells });
   });
 
-  test("WI14: more stamps than are looked back for are written again, and come back all the same", () => {
+  test("WI14: stamps beyond the lookback are written again, and still round-trip", () => {
     const stamps = Array.from(
       { length: 40 },
       (_, i): Stamp => ({ ...a, hlc: { ms: i, counter: 0 } }),

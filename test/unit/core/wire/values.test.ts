@@ -74,7 +74,7 @@ describe("values", () => {
     expect(() => bytesOf(value)).toThrow(InvariantError);
   });
 
-  test("WI10: the tags are what they always were", () => {
+  test("WI10: the tags never change", () => {
     expect(valueTags).toEqual({
       null: 0,
       integer: 1,

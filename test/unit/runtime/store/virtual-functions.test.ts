@@ -31,13 +31,13 @@ describe("SQL on simulated nodes", () => {
     ["datetime(1700000000, 'unixepoch')", "2023-11-14 22:13:20"],
     ["datetime(NULL)", null],
     ["strftime('%s', 'nowhere')", null],
-  ])("SI01: %s is asked of the node's clock", (sql, value) => {
+  ])("SI01: %s uses the node's clock", (sql, value) => {
     const db = opened();
     expect(db.prepare(`SELECT ${sql}`).pluck().get()).toBe(value);
     db.close();
   });
 
-  test("SI01: what is random follows from the seed", () => {
+  test("SI01: random values are determined by the seed", () => {
     const drawn = (seed: string): unknown[] => {
       const db = opened(seed);
       const row = db
@@ -59,7 +59,7 @@ describe("SQL on simulated nodes", () => {
     ]);
   });
 
-  test("CR04: a default is worked out by the clock of the node that inserts, and is the same on all", () => {
+  test("CR04: a default is evaluated with the inserting node's clock, and is the same on all nodes", () => {
     const key = "(lower(hex(randomblob(16))))";
     const schema = [
       `CREATE TABLE t (id TEXT PRIMARY KEY NOT NULL DEFAULT ${key}, at TEXT DEFAULT (datetime('subsec')))`,

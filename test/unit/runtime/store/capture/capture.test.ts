@@ -128,7 +128,7 @@ describe("a version tells", () => {
     expect(told(sql(given(), ...statements))).toEqual(changes);
   });
 
-  test("CR19: what a statement that failed did is not told, when the transaction goes on", () => {
+  test("CR19: a failed statement's changes are not captured when the transaction continues", () => {
     const outcome = given().transact(t0, (transaction) => {
       transaction.run("UPDATE kv SET n = 3 WHERE k = 'a'");
       for (const statement of [
@@ -184,7 +184,7 @@ describe("a version tells", () => {
       "INSERT INTO kv (k) SELECT k FROM kv ORDER BY k ON CONFLICT DO UPDATE SET n = (SELECT value FROM json_each(kv.v))",
     ],
   ])(
-    "CR19: %s that malformed JSON ends halfway ends the transaction: SQLite may have left the half",
+    "CR19: %s aborted halfway by malformed JSON ends the transaction, since SQLite may keep partial changes",
     (_, half) => {
       given();
       sql(
@@ -203,7 +203,7 @@ describe("a version tells", () => {
     },
   );
 
-  test("CR20: names that begin as the store's are values like any other", () => {
+  test("CR20: strings that begin with the store's prefix are ordinary values", () => {
     sql(given(), "INSERT INTO kv VALUES ('patina_log', 'patina_state', 1)");
     expect(rows(store, "kv")).toHaveLength(3);
   });
@@ -221,7 +221,7 @@ describe("a version tells", () => {
     expect(told(sql(store, "UPDATE kv SET n = 3 WHERE k = 'a'"))).toEqual(["kv a 1 {n=3}"]);
   });
 
-  test("CR15: the view of conflicts lists what merges broke, for any SQLite tool", () => {
+  test("CR15: the conflicts view lists constraint violations from merges, for any SQLite tool", () => {
     const checked = [
       "CREATE TABLE item (id INTEGER PRIMARY KEY, name TEXT UNIQUE, a INTEGER DEFAULT 0, b INTEGER DEFAULT 0, CHECK (a + b <= 10))",
       "CREATE TABLE part (id INTEGER PRIMARY KEY, item INTEGER REFERENCES item)",

@@ -28,7 +28,7 @@ describe("triggers of the schema files", () => {
     }
   });
 
-  test("BK30: one that was plain fires in no circle that a later one closes", () => {
+  test("BK30: a plain trigger does not fire recursively when a later one closes a cycle", () => {
     const log = "CREATE TABLE log (n INTEGER PRIMARY KEY, id INT)";
     const logs =
       "CREATE TRIGGER logs AFTER UPDATE ON task BEGIN INSERT INTO log (id) VALUES (new.id); END";

@@ -58,7 +58,7 @@ describe("a look through the log", () => {
     return new LookedThrough(options());
   }
 
-  test("BK24: finds nothing in a log that is whole, step by step, while versions come and go", () => {
+  test("BK24: finds nothing in an intact log, step by step, while versions are added and removed", () => {
     const store = filled();
     expect(look(store)).toEqual({ told: [], damage: 0 });
     const { scrub } = store;
@@ -87,7 +87,7 @@ describe("a look through the log", () => {
       expect(line).toMatch(/^log row \d+ is missing, but table rows refer to it$/);
   });
 
-  test("BK24: is part of a node's upkeep, which tells what it found and when it was done", () => {
+  test("BK24: runs as part of a node's upkeep, which reports its findings and when it finished", () => {
     filled().close();
     const open = (): NodeStore => {
       const times = { firstMs: 0, everyMs: 3_600_000 };

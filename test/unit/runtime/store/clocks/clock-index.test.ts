@@ -40,7 +40,7 @@ describe("clocks that wait", () => {
     );
   });
 
-  test("CR1: neighbours that wait as one are found by each key, but where a clock of its own hides it", () => {
+  test("CR1: a buffered span is found by each key, unless the row's own clock overrides it", () => {
     const part = fc.record({
       at: fc.integer({ min: -40, max: 40 }),
       size: fc.integer({ min: 1, max: 9 }),
@@ -74,7 +74,7 @@ describe("clocks that wait", () => {
     );
   });
 
-  test("are found when many came before anybody asked", () => {
+  test("are found when many were added before the first lookup", () => {
     const overlay = new ClockIndex();
     const n = 20_000;
     for (let i = 0; i < n; i++) overlay.put({ rowKey: i, cell: i } as never);

@@ -43,7 +43,7 @@ describe("clocks as texts", () => {
     );
   });
 
-  test("CR1: nobody wrote the columns that the table got later", () => {
+  test("CR1: columns added to the table later count as unwritten", () => {
     fc.assert(
       fc.property(lifeAndIds, fc.integer({ min: 1, max: 4 }), ({ ids }, more) => {
         const last = Math.max(...ids, 1);
@@ -57,7 +57,7 @@ describe("clocks as texts", () => {
     );
   });
 
-  test("CR1: one column written after the whole row takes little room", () => {
+  test("CR1: a clock with one column updated after the insert is small", () => {
     const shape = shapeOf([0, 0, 0, 0]);
     expect(clockText(shape, 1, 0, [2000, 2100, 2000, 2000])).toHaveLength(5);
     expect(clockText(shape, 1, 0, [2000, 2100, 2100, 2000]).length).toBeGreaterThan(8);

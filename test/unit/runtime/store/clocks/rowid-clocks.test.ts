@@ -93,7 +93,7 @@ describe("clocks under rowids", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR1: a row that is put in place of itself keeps its clock under its new rowid", () => {
+  test("CR1: a row that replaces itself keeps its clock under its new rowid", () => {
     const store = files.open("a");
     insert(store, 1, 40);
     for (let i = 0; i < 3; i++) {
@@ -110,7 +110,7 @@ describe("clocks under rowids", () => {
     expect(fullState(files.open("a"))).toEqual(state);
   });
 
-  test("CR1: a rowid that goes from row to row brings no clock along", () => {
+  test("CR1: a reused rowid does not inherit the previous row's clock", () => {
     const store = files.open("a");
     insert(store, 1, 3);
     sql(store, "UPDATE named SET w = 1");
@@ -172,7 +172,7 @@ describe("clocks under rowids", () => {
     expect(files.open("c", { path: copy }).check()).toEqual([]);
   });
 
-  test("BK31: a database from before them keeps its clocks where they are", () => {
+  test("BK31: a database from before rowid clocks keeps its clocks where they are", () => {
     const first = files.open("a");
     insert(first, 1, 100);
     sql(first, "UPDATE named SET w = 1 WHERE k = 'k5'", "DELETE FROM named WHERE k = 'k6'");
@@ -189,7 +189,7 @@ describe("clocks under rowids", () => {
     expect(keyed()).toHaveLength(200);
   });
 
-  test("CR1: under a UNIQUE index clocks come to stand under keys", () => {
+  test("CR1: with a UNIQUE index, clocks move from rowids to keys", () => {
     const store = files.open("a");
     insert(store, 1, 50);
     sql(

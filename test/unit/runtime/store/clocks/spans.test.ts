@@ -63,7 +63,7 @@ describe("clocks of neighbours", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR1: the change of one row splits nothing, and that of many cuts", () => {
+  test("CR1: changing one row splits no span, and changing many does", () => {
     const store = files.open("a");
     insert(store, 1, 3000);
     sql(store, "UPDATE kv SET w = 0 WHERE k IN (7, 1500)");
@@ -81,7 +81,7 @@ describe("clocks of neighbours", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("BK31: those of new rows wait in the log, are back after a kill, and what changes then hides them", () => {
+  test("BK31: spans of new rows are buffered in the log, survive a kill, and are overridden by later changes", () => {
     const first = files.open("a");
     insert(first, 1, 100);
     insert(first, 301, 340);
@@ -149,7 +149,7 @@ describe("clocks of neighbours", () => {
   });
 
   test.each(["last = 9000000000000000", "last = first - 1", "step = 'x'", "c = NULL, first = 2.5"])(
-    "BK31: a damaged one (%s) is told of, and nothing waits for it",
+    "BK31: a damaged span (%s) is reported and causes no hang",
     (change) => {
       const first = files.open("a");
       insert(first, 1, 100);

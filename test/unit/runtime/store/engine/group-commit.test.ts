@@ -110,7 +110,7 @@ describe("transactions committed together", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR20: savepoints are their own; those of the store are nobody's", () => {
+  test("CR20: each has its own savepoints, and cannot reach the store's", () => {
     const store = open("a", [kv]);
     const outcomes = store.commitGroup(t0, [
       (transaction) => {
@@ -140,7 +140,7 @@ describe("transactions committed together", () => {
     expect(rows(store, "kv").map(([k]) => k)).toEqual(["a", "c"]);
   });
 
-  test("CR15: foreign keys that wait for the commit are each transaction's own", () => {
+  test("CR15: deferred foreign keys are checked for each transaction separately", () => {
     const store = open("a", [
       "CREATE TABLE parent (id INTEGER NOT NULL PRIMARY KEY)",
       "CREATE TABLE child (id INTEGER NOT NULL PRIMARY KEY, p INTEGER REFERENCES parent DEFERRABLE INITIALLY DEFERRED)",
@@ -220,7 +220,7 @@ describe("transactions committed together", () => {
     };
   }
 
-  test("CR19: a group leaves what its transactions leave one by one, down to every byte", () => {
+  test("CR19: a group gives byte for byte the same result as its transactions one by one", () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(step, { minLength: 1, maxLength: 8 }), { maxLength: 8 }),

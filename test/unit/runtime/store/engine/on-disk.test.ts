@@ -30,7 +30,7 @@ function opened(): { readonly path: string; readonly writer: Db; readonly reader
   return { path, writer, reader };
 }
 
-test("a sort goes on in a file when it is larger than the page cache, for writers and readers", () => {
+test("a sort larger than the page cache spills to a file, for writers and readers", () => {
   const { writer, reader } = opened();
   const file = 1;
   for (const db of [writer, reader]) {

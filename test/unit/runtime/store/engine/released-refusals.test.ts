@@ -16,7 +16,7 @@ CREATE TABLE r (id INTEGER PRIMARY KEY, q TEXT REFERENCES nowhere)`,
 ];
 const files = storeFiles(schema);
 
-test("CR15: rows that ended the node of an earlier version stand aside", () => {
+test("CR15: rows that crashed an earlier release stand aside", () => {
   const old = new URL("../../../../golden/stores/refused-rows.db.gz", import.meta.url);
   const path = files.path("old.db");
   writeFileSync(path, gunzipSync(readFileSync(old)));

@@ -51,7 +51,7 @@ describe("odd values of an earlier version", () => {
     expect(fullState(peer)).toEqual(fullState(writer));
   });
 
-  test("CR14: are looked for once", () => {
+  test("CR14: are searched for only once", () => {
     const writer = openOld("writer", "a");
     const state = fullState(writer);
     writer.close();

@@ -16,7 +16,7 @@ describe("seals of the SQLite store", () => {
   const folder = mkdtempSync(join(tmpdir(), "patina-seal-"));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  test("BK34: what this node writes is sealed chunk by chunk, with all that tells the chunk", () => {
+  test("BK34: local versions are signed chunk by chunk, including each chunk's metadata", () => {
     const asked: Chunk[] = [];
     const sealer = {
       seal(chunk: Chunk) {
@@ -47,7 +47,7 @@ describe("seals of the SQLite store", () => {
     expect(sql(store, "INSERT INTO kv VALUES ('a', 'x')")[0]).toMatchObject({ version: 1 });
   });
 
-  test("BK31: credentials are found again, one a key", () => {
+  test("BK31: credentials are stored, one per key", () => {
     const path = join(folder, "credentials.db");
     const first = open("a", schema, { path });
     first.saveCredential(Uint8Array.of(1), Uint8Array.of(10));

@@ -81,7 +81,7 @@ describe("between its transactions a store", () => {
     },
   );
 
-  test("takes what others send, in breach of constraints that hold for its own writes", () => {
+  test("accepts peers' rows that violate constraints enforced on its own writes", () => {
     const checked = ["CREATE TABLE c (k INTEGER NOT NULL PRIMARY KEY, v INTEGER CHECK (v < 100))"];
     const [store, other] = [
       files.open("a", { schema: checked }),

@@ -46,7 +46,7 @@ describe("statistics", () => {
     expect(written).toEqual(db.prepare("SELECT * FROM sqlite_stat1").all());
   });
 
-  test("BK37: the planner takes the index that tells much, soon after the rows have come and after a start", () => {
+  test("BK37: the planner picks the selective index soon after rows arrive, and after a restart", () => {
     let store = open();
     store.maintenance.run(0, true);
     sql(
@@ -72,7 +72,7 @@ describe("statistics", () => {
     store.sqlite.close();
   });
 
-  test("BK37: a start after many writes looks at them, and nothing is looked at twice", () => {
+  test("BK37: a start after many writes analyses the tables, and none twice", () => {
     let store = open();
     sql(store.sqlite, `${numbers(2000)} INSERT INTO parcels SELECT i, i % 900, 3, 'x' FROM n`);
     // The first write that inserts nothing makes a table that tells of those.

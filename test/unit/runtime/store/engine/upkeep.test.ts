@@ -24,7 +24,7 @@ const headOf = (store: SqliteStore, letter: string) =>
 describe("a backup", () => {
   const files = storeFiles(schema);
 
-  test("BK31: is the database at one moment, and goes on as another node under a fresh author", () => {
+  test("BK31: is a point-in-time copy, and continues as another node under a fresh author", () => {
     const store = files.open("a");
     fill(store, 1, 30);
     const [state, holdings] = [fullState(store), store.holdings()];
@@ -93,7 +93,7 @@ describe("a backup", () => {
     expect(files.open("b", { path }).actor).toBe("b".repeat(32));
   });
 
-  test("BK31: overwrites nothing, and is restored only when it is whole", () => {
+  test("BK31: overwrites nothing, and is restored only if it is intact", () => {
     const store = files.open("a");
     fill(store, 1, 20, 500);
     const [copy, there] = [files.path("copy.db"), files.path("there.db")];
@@ -135,7 +135,7 @@ describe("a plain copy of the file", () => {
     return files.path(to);
   };
 
-  test("BK35: goes on under a fresh author, and the original as it was", () => {
+  test("BK35: continues under a fresh author, and the original is unaffected", () => {
     const store = files.open("a");
     fill(store, 1, 3);
     store.close();
@@ -165,7 +165,7 @@ describe("a plain copy of the file", () => {
     expect(files.open("c").renewal).toMatchObject({ why: "copy" });
   });
 
-  test("BK35: a file that was moved, or opened before places were kept, is no copy", () => {
+  test("BK35: a file that was moved, or opened before file identities were recorded, is not a copy", () => {
     files.open("a").close();
     renameSync(files.path("state.db"), files.path("moved.db"));
     const path = files.path("moved.db");
@@ -200,7 +200,7 @@ describe("a power loss", () => {
     expect(boots("wednesday", "c").renewal).toBe(null);
   });
 
-  test("BK32: costs no name where each commit was on the disk, or the stop was clean", () => {
+  test("BK32: keeps its ids if every commit was synced or the shutdown was clean", () => {
     const store = boots("monday", "a");
     fill(store, 1, 3);
     store.abandon();
@@ -243,7 +243,7 @@ describe("the file of a running node", () => {
     reader.close();
   });
 
-  test("BK27: gives back the room of what was deleted, some pages at a time", () => {
+  test("BK27: releases the space of deleted data, a few pages at a time", () => {
     const store = files.open("a");
     fill(store, 1, 300, 3000);
     const before = store.file.sizeBytes();
@@ -274,7 +274,7 @@ describe("the file of a running node", () => {
     reader.close();
   });
 
-  test("CR20: what reaches past the database is no query", () => {
+  test("CR20: a statement that reaches outside the database is not a query", () => {
     for (const query of [
       "SELECT 1",
       " -- why\n with x as (select 1) select * from x",
@@ -291,7 +291,7 @@ describe("the file of a running node", () => {
       expect(() => checkRead(statement)).toThrow(/is no query|is empty/);
   });
 
-  test("CR15: counts what it holds, and what merges broke", () => {
+  test("CR15: counts its contents and its conflicts", () => {
     const [one, two] = [files.open("a"), files.open("b", { path: files.path("two.db") })];
     sql(one, "INSERT INTO kv VALUES (1, 'same', 1)");
     sql(two, "INSERT INTO kv VALUES (2, 'same', 1), (3, 'gone', 2)");

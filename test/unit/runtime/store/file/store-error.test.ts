@@ -39,7 +39,7 @@ describe("an alarm of SQLite without damage", () => {
   const open = storeMaker();
   const malformed = { code: "SQLITE_CORRUPT" };
 
-  test("BK33: fails the statement alone: the file is looked at before it is given up", () => {
+  test("BK33: fails only the statement: the file is checked before it is treated as damaged", () => {
     const store = open("a", ["CREATE TABLE t (k INTEGER PRIMARY KEY)"]);
     const failed = store.transact(t0, (transaction) => {
       transaction.run("INSERT INTO t VALUES (1)", []);
@@ -53,7 +53,7 @@ describe("an alarm of SQLite without damage", () => {
     expect(rows(store, "t")).toEqual([[2]]);
   });
 
-  test("BK33: an upsert at which SQLite 3.54.1 raises it ends no node", () => {
+  test("BK33: an upsert for which SQLite 3.54.1 raises it does not stop the node", () => {
     const store = open("a", [
       `CREATE TABLE part (id REAL NOT NULL, id2 TEXT NOT NULL, a BLOB, b ANY AS (id + id) VIRTUAL,
          PRIMARY KEY (id, id2), UNIQUE (id2, b)) STRICT`,

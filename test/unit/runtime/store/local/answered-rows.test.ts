@@ -26,7 +26,7 @@ describe("rows that a transaction answers with", () => {
     return store.groups.run(t0, ++group, [member]).results[0] as PlainResult;
   }
 
-  test("last_insert_rowid() and changes() tell nothing of an earlier transaction", () => {
+  test("last_insert_rowid() and changes() reveal nothing of an earlier transaction", () => {
     const failing: PlainStatement[] = [
       ["INSERT INTO t (id) VALUES (4711), (4712)", []],
       ["SELECT json('x')", []],
@@ -38,7 +38,7 @@ describe("rows that a transaction answers with", () => {
     }
   });
 
-  test("CR24: RETURNING tells the keys that were chosen, and a repeat under the same key tells them again", () => {
+  test("CR24: RETURNING gives the generated keys, and a retry with the same idempotency key gives them again", () => {
     const insert: PlainStatement = [
       "INSERT INTO t (a) VALUES (?), (x'00') RETURNING id, a, n",
       [2n ** 60n],

@@ -56,7 +56,7 @@ function held(store: SqliteStore): unknown {
   return { versions, gaps };
 }
 
-test("BK22: clients of Corrosion read the last version of each author and what is missing, whatever has come", () => {
+test("BK22: Corrosion clients read each author's last version and gaps, after any deliveries", () => {
   const authors = ["b", "c"].map((letter) => written(others(letter, schema), 12));
   expect(authors.some((chunks) => chunks.some(({ count }) => count > 1))).toBe(true);
   const chunks = authors.flat();

@@ -51,7 +51,7 @@ describe("rows that stand aside, and an INSERT", () => {
   }
 
   describe.each(indexes)("with %s", (_, index) => {
-    test("CR27: go where OR REPLACE takes their value, and the new row is there", () => {
+    test("CR27: are deleted when OR REPLACE takes their value, and the new row is stored", () => {
       const [a, b] = merged(index);
       const statement = "INSERT OR REPLACE INTO person VALUES ('new', 'ann@x', '9') RETURNING id";
       expect(run(a, statement)).toEqual([["new"]]);
@@ -202,7 +202,7 @@ describe("rows that stand aside, and an INSERT", () => {
     same(a, b);
   });
 
-  test("CR27: are met by INSERTs of triggers as these say", () => {
+  test("CR27: conflict with INSERTs in triggers according to their conflict clauses", () => {
     const [a, b] = merged(
       indexes[0][1],
       "CREATE TABLE seen (id TEXT PRIMARY KEY NOT NULL)",
@@ -217,7 +217,7 @@ describe("rows that stand aside, and an INSERT", () => {
     same(a, b);
   });
 
-  test("CR27: go where a trigger replaces them, and only then", () => {
+  test("CR27: are deleted only when a trigger replaces them", () => {
     const [a, b] = merged(
       indexes[0][1],
       "CREATE TABLE seen (id TEXT PRIMARY KEY NOT NULL, mail TEXT)",

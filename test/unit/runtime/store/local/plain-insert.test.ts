@@ -50,7 +50,7 @@ const insert = fc.constantFrom(...targets).chain(([target, kinds]) => {
 describe("a row that is inserted by its parameters", () => {
   const open = storeMaker();
 
-  test("CR19: makes the version that it makes when SQLite tells the row", () => {
+  test("CR19: produces the same version as when SQLite reports the row", () => {
     const transactions = fc.array(fc.array(insert, { minLength: 1, maxLength: 4 }), {
       minLength: 1,
       maxLength: 8,
@@ -85,7 +85,7 @@ describe("a row that is inserted by its parameters", () => {
     );
   });
 
-  test("CR19: is taken as it is when the statement is run, whatever becomes of the list", () => {
+  test("CR19: uses the parameters as they were when it ran, even if the array changes later", () => {
     const store = open("a", schema);
     const given: Value[] = ["t", 0, "x"];
     store.transact(t0, (transaction) => {
@@ -97,7 +97,7 @@ describe("a row that is inserted by its parameters", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR19: without a list of columns its values are for those of the file, in their order", () => {
+  test("CR19: without a column list, its values follow the file's column order", () => {
     const grown = "CREATE TABLE t (k INTEGER PRIMARY KEY, new INT, a INT, b INT)";
     const [a, b] = [open("a", [grown.replace("new INT, ", "")]), open("b", [grown])];
     a.migrate(t0, [grown]);
@@ -107,7 +107,7 @@ describe("a row that is inserted by its parameters", () => {
     for (const store of [a, b]) expect(rows(store, "t")).toEqual([[1, 4, 2, 3]]);
   });
 
-  test("CR19: where triggers may insert too, SQLite tells every row", () => {
+  test("CR19: if triggers may insert too, SQLite reports every row", () => {
     const trigger =
       "CREATE TRIGGER more BEFORE INSERT ON whole WHEN NEW.id < 10 BEGIN INSERT INTO whole (id, t) VALUES (NEW.id + 10, 'more'); END";
     const store = open("a", [...schema, trigger]);
@@ -139,7 +139,7 @@ describe("a row that is inserted by its parameters", () => {
     ["REPLACE INTO t VALUES (?)", null],
     ["INSERT INTO t (a", null],
     ["INSERT INTO t VALUES (?", null],
-  ])("is told from other statements: %s", (sql, form) => {
+  ])("is distinguished from other statements: %s", (sql, form) => {
     expect(insertFormOf(tokenize(sql))).toEqual(form);
   });
 });

@@ -43,7 +43,7 @@ describe("a row that stands aside", () => {
     expect([...a.check(), ...b.check()]).toEqual([]);
   }
 
-  test("CR25: goes with what it refers to, and so does what refers to it", () => {
+  test("CR25: is deleted by cascade with its parent, and so are its children", () => {
     const [a, b] = soldTwice();
     sql(a, "DELETE FROM show WHERE id = 'x'");
     expect([rows(a, "ticket"), rows(a, "meal"), a.conflicts()]).toEqual([[], [], []]);
@@ -78,7 +78,7 @@ describe("a row that stands aside", () => {
     ]);
   });
 
-  test("CR25: is held to constraints when it changes, and OR says what becomes of it", () => {
+  test("CR25: must satisfy constraints when it changes, and follows the OR clause", () => {
     const [a, b] = soldTwice();
     sql(a, "INSERT INTO ticket VALUES ('eve', 'x', 9, 'ee')");
     const failed = (statement: string) => trySql(a, statement);

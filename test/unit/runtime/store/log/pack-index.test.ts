@@ -28,7 +28,7 @@ function headOf(versions: readonly PackedVersion[]): PackEntry {
 const steps = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 0, maxLength: 300 });
 
 describe("what packs tell of their versions", () => {
-  test("BK31: the version at or before any log row is found, in any order of asking", () => {
+  test("BK31: the version at or before any log row is found, in any lookup order", () => {
     fc.assert(
       fc.property(steps, fc.array(fc.nat(1000), { maxLength: 60 }), (between, asked) => {
         const versions = versionsOf(100, between);
@@ -45,7 +45,7 @@ describe("what packs tell of their versions", () => {
     );
   });
 
-  test("BK31: of the packs kept that one is found which spans a log row, and those used longest ago go first", () => {
+  test("BK31: the cache finds the pack that spans a log row, and evicts the least recently used", () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 30 }),

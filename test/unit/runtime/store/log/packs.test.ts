@@ -64,7 +64,7 @@ describe("small versions of the log", () => {
     expect(served(store, 1, 7).chunks).toEqual(chunks);
   });
 
-  test("BK27: shrink one by one to markers, and a pack of which little is left is made smaller", () => {
+  test("BK27: become markers one by one, and a mostly empty pack is compacted", () => {
     const store = files.open("a", { versionsPerPack: 8 });
     const chunks = fill(store, 16);
     store.checkpoint();
@@ -98,7 +98,7 @@ describe("small versions of the log", () => {
     expect(again.check()).toEqual([]);
   });
 
-  test("BK27: one that is overwritten before it comes into a pack comes into none", () => {
+  test("BK27: a version that is overwritten before packing is not packed", () => {
     const store = open("a", schema, { versionsPerPack: 4 });
     fill(store, 3);
     sql(store, "UPDATE kv SET v = 'newer' WHERE k = 2");
@@ -143,7 +143,7 @@ describe("small versions of the log", () => {
     for (const store of [a, b, c, d]) expect(store.check()).toEqual([]);
   });
 
-  test("BK31: damage to a pack is told when one of its versions is asked for, and found by a check", () => {
+  test("BK31: damage to a pack is reported when one of its versions is requested, and found by a check", () => {
     const store = files.open("a", { versionsPerPack: 2 });
     fill(store, 4);
     store.close();

@@ -11,7 +11,7 @@ describe("a store", () => {
   const files = storeFiles(["CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)"]);
   let made = 0;
 
-  test("CT01: fits together after any mix of writes and rounds", () => {
+  test("CT01: stays consistent after any mix of writes and rounds", () => {
     const writes = fc.record({
       count: fc.integer({ min: 1, max: 150 }),
       bytes: fc.constantFrom(1, 100, 5000),

@@ -30,7 +30,7 @@ describe("canary tables", () => {
     return outcome.chunks;
   };
 
-  test("CN01: those that go first apply a version, all others hold it back whole, and nothing else", () => {
+  test("CN01: canary nodes apply a version, and all others hold back exactly that version", () => {
     const [a, b, c] = [open("a"), open("b"), open("c")];
     const old = sql(c, "INSERT INTO kv VALUES ('old', '1')");
     a.receive(t0, old, []);
@@ -56,7 +56,7 @@ describe("canary tables", () => {
     expect(b.check()).toEqual([]);
   });
 
-  test("CN02: what is released gives the rows that it would have given at once; later versions are held back again", () => {
+  test("CN02: a released version gives the same rows as if applied at once, and later versions are held back again", () => {
     const [a, b, c] = [open("a"), open("b"), open("c")];
     const started = order(a, "start", ["a"]);
     for (const store of [b, c]) store.receive(t0, started, []);
@@ -81,7 +81,7 @@ describe("canary tables", () => {
     expect([a, b, c].flatMap((store) => store.check())).toEqual([]);
   });
 
-  test("CN03: what is held back for a time is applied by itself when that is over, and not before", () => {
+  test("CN03: a version with a hold time is applied automatically when it expires, and not before", () => {
     const [a, b] = [open("a"), open("b")];
     const { ops } = carryOut(a, { order: "start", tables: ["kv"], first: ["a"], after: 600 });
     const started = a.schemaChanges.orderCanaries(t0, ops);
@@ -110,7 +110,7 @@ describe("canary tables", () => {
     expect(b.check()).toEqual([]);
   });
 
-  test("CN04: what a clock far ahead has stamped is not held back until then", () => {
+  test("CN04: a version stamped far in the future is not held back until then", () => {
     const [a, b] = [open("a"), open("b")];
     b.receive(t0, order(a, "start", ["a"]), []);
     for (const [k, ms] of [

@@ -63,7 +63,7 @@ describe("tombstones that share a span", () => {
   const insert =
     "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 40) INSERT INTO t SELECT i, 'a' FROM s";
 
-  test("CT01: a span whose rows were all inserted again goes, though its version went before", () => {
+  test("CT01: a span whose rows were all reinserted is dropped, even if its version was dropped first", () => {
     const store = files.open("a");
     for (const statement of [insert, "DELETE FROM t", insert, "DELETE FROM t WHERE k = 1"]) {
       sql(store, statement);
@@ -73,7 +73,7 @@ describe("tombstones that share a span", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CT01: a file that counts a version that is gone works, and mends itself", () => {
+  test("CT01: a file that counts a missing version works, and repairs itself", () => {
     const first = files.open("a");
     sql(first, insert);
     sql(first, "DELETE FROM t");

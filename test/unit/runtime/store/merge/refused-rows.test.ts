@@ -68,7 +68,7 @@ describe("a merged row that SQLite does not take into its table", () => {
   const conflicts = (store: SqliteStore) =>
     store.conflicts().map(({ kind, key, constraint }) => [kind, ...key, constraint]);
 
-  test("CR15: is told as such whether or not another row has its unique value, in any order", () => {
+  test("CR15: is reported as refused whether or not another row has its unique value, in any order", () => {
     const schema = [
       "CREATE TABLE p (id INTEGER PRIMARY KEY, u INT UNIQUE, a INT, b INT, CHECK (abs(a + b) > -1))",
     ];
@@ -156,7 +156,7 @@ describe("a merged row that SQLite does not take into its table", () => {
     expect(a.summary()).toEqual(b.summary());
   });
 
-  test("CR15: a VIRTUAL column leaves the rows for which it cannot be worked out aside", () => {
+  test("CR15: rows for which a VIRTUAL column cannot be computed stand aside", () => {
     const table = "CREATE TABLE p (id INTEGER PRIMARY KEY, a TEXT)";
     const grown = ["CREATE TABLE p (id INTEGER PRIMARY KEY, a TEXT, j AS (json(a)))"];
     const [a, b] = [open("a", [table]), open("b", grown)];
@@ -189,7 +189,7 @@ describe("a merged row that SQLite does not take into its table", () => {
     expect(again.check()).toEqual([]);
   });
 
-  test("CR10: is inserted anew beside a stamp from the far future", () => {
+  test("CR10: is reinserted despite a far-future stamp", () => {
     const schema = ["CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT UNIQUE)"];
     const [a, b] = [open("a", schema), open("b", schema)];
     sql(a, "INSERT INTO p VALUES (1, 'ann')");
@@ -207,7 +207,7 @@ describe("a merged row that SQLite does not take into its table", () => {
     }
   });
 
-  test("CR15: gives way in its unique values, and takes part again when it is whole", () => {
+  test("CR15: releases its unique values, and claims them again when it is valid", () => {
     const schema = [
       "CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT UNIQUE, a TEXT, b TEXT, shown TEXT NOT NULL AS (coalesce(a, b)))",
     ];
@@ -231,7 +231,7 @@ describe("a merged row that SQLite does not take into its table", () => {
     }
   });
 
-  test("CR20: a local transaction is refused what SQLite refuses, whoever stands aside", () => {
+  test("CR20: a local transaction is refused whatever SQLite refuses, regardless of aside rows", () => {
     const schema = [
       "CREATE TABLE part (id INTEGER PRIMARY KEY, name TEXT UNIQUE, whole INT REFERENCES part, n INT CHECK (n < 10), m INT, CHECK (n + m < 15))",
     ];

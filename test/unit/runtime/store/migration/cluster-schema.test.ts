@@ -21,7 +21,7 @@ describe("the cluster's schema", () => {
     return outcome.chunks;
   };
 
-  test("SC02: an empty node has all of it from the first who applied it", () => {
+  test("SC02: an empty node gets the whole schema from the node that first applied it", () => {
     const [a, b] = [open("a", []), open("b", [])];
     const schema = [
       wide,
@@ -56,7 +56,7 @@ describe("the cluster's schema", () => {
     expect(sql(b, "INSERT INTO kv (k) VALUES ('z')")).toHaveLength(1);
   });
 
-  test("SC01: what two change at once is in the schema of both", () => {
+  test("SC01: concurrent changes on two nodes appear in the schema of both", () => {
     const [a, b] = [open("a", [kv]), open("b", [kv])];
     const one = change(a, wide, "CREATE INDEX by_v ON kv (v)");
     const two = change(
@@ -78,7 +78,7 @@ describe("the cluster's schema", () => {
     expect(change(a, wide)).toEqual([]);
   });
 
-  test("SC03: the cluster's word goes before a file's, and where it has none the file's holds", () => {
+  test("SC03: the cluster's definition overrides a file's, and the file's applies where the cluster has none", () => {
     const a = open("a", [kv]);
     const b = open("b", [
       { name: "b.sql", text: `${kv}; CREATE TABLE mine (id INTEGER PRIMARY KEY)` },
@@ -105,7 +105,7 @@ describe("the cluster's schema", () => {
     ]);
   });
 
-  test("SC04: of a table and a view that take one name at once the view is left out everywhere, and told", () => {
+  test("SC04: if a table and a view take one name concurrently, the view is left out everywhere and reported", () => {
     const [a, b] = [open("a", [kv]), open("b", [kv])];
     const one = change(a, kv, "CREATE TABLE one (id INTEGER PRIMARY KEY)");
     const two = change(b, kv, "CREATE VIEW one AS SELECT * FROM kv");
@@ -220,7 +220,7 @@ describe("a plan", () => {
     node.sqlite.close();
   });
 
-  test("SC06: says what is called otherwise", () => {
+  test("SC06: reports renames", () => {
     const actor = actorId("a".repeat(32));
     const node = new NodeStore({ path: ":memory:", actor, schema: [kv] }, () => {});
     const text =

@@ -75,7 +75,7 @@ test("SC12: a full-text index has each copied row once", () => {
   expect(meet("SELECT k FROM words('red') JOIN t ON t.rowid = words.rowid")).toEqual([["a"]]);
 });
 
-test("SC12: the same change on both sides of a cut counts no value twice, and undoes no write", () => {
+test("SC12: the same change on both sides of a partition counts no value twice, and undoes no write", () => {
   for (const next of [keyed("id", `v TEXT, ${counter}`), keyed("k", `v TEXT, ${counter}`)]) {
     const { a, b, meet } = pair(keyed("id", "v TEXT, n INTEGER"), [
       "INSERT INTO t VALUES (1, 'a', 'old', 1000), (2, 'b', 'old', 0)",
@@ -89,7 +89,7 @@ test("SC12: the same change on both sides of a cut counts no value twice, and un
   }
 });
 
-test("SC08, SC12: an undo on both sides of a cut brings a counter back once, where it stood", () => {
+test("SC08, SC12: an undo on both sides of a partition restores a counter once, to its old value", () => {
   const { a, b, meet } = pair(keyed("id", `${counter}, v TEXT`), [
     "INSERT INTO t VALUES (1, 'a', 1000, 'x')",
   ]);
@@ -128,14 +128,14 @@ test("SC10: two different keys on both sides of a cut make two tables, and no ro
   expect(meet("SELECT id FROM t UNION ALL SELECT id FROM t_2 ORDER BY 1").flat()).toEqual([
     1, 1, 2, 3,
   ]);
-  for (const node of [a, b]) expect(node.schemaTrouble().join()).toContain("it is called t_2");
+  for (const node of [a, b]) expect(node.schemaTrouble().join()).toContain("it was renamed to t_2");
 });
 
 test.each([
   [keyed("k"), keyed("id, k")],
   [keyed("id, k"), "CREATE TABLE t (id INTEGER NOT NULL, k TEXT NOT NULL PRIMARY KEY, v TEXT);"],
   ["CREATE TABLE t (id INTEGER NOT NULL, k TEXT NOT NULL PRIMARY KEY, v TEXT);", keyed("id, k")],
-])("SC01: a table that two make at once has one key in the end: %s %s", (...tables) => {
+])("SC01: a table created concurrently on two nodes ends up with one key: %s %s", (...tables) => {
   // Its name sorts before that of a table which is set aside.
   const [one = "", two = ""] = tables.map((text) => text.replace("TABLE t", "TABLE h"));
   const { a, b, meet } = pair(keyed("id"), []);
@@ -158,7 +158,7 @@ test("SC11: columns that another node adds or renames meanwhile come along, with
   expect(meet("SELECT v, * FROM t WHERE id = 1")).toEqual([["x", 1, "a", "x"]]);
 });
 
-test("SC12: another default changes no row that is there", () => {
+test("SC12: a new default changes no existing row", () => {
   const { a, b, meet } = pair(keyed("id"), ["INSERT INTO t VALUES (1, 'a', 'x'), (2, 'b', 'x')"]);
   apply(a, keyed("id", "v TEXT, tier TEXT DEFAULT 'free'"));
   meet();
@@ -197,7 +197,7 @@ test("SC13: a reader sees all rows at every moment, in whatever order the versio
   expect(sql(sqlite, "DELETE FROM t WHERE k = 'k1'")).toHaveLength(1);
 });
 
-test("SC13: wherever the disk fills up amid a new key, no row is lost, and the change is whole or not at all", () => {
+test("SC13: if the disk fills at any point of a key change, no row is lost and the change is atomic", () => {
   const fill = `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 300)
     INSERT INTO t SELECT x, 'k' || x, hex(randomblob(100)) FROM c`;
   const ends = new Set<string>();
@@ -224,7 +224,7 @@ test("SC13: wherever the disk fills up amid a new key, no row is lost, and the c
   expect(ends).toEqual(new Set(["refused", "unfinished", "done"]));
 });
 
-test("CT06: a new key of a node that is left behind is left out, and takes back no write of the others", () => {
+test("CT06: a key change by a node that was left behind is left out, and reverts no write of the others", () => {
   const other = "CREATE TABLE other (id INTEGER PRIMARY KEY);";
   const { a, b } = pair(keyed("id") + other, ["INSERT INTO t VALUES (1, 'a', 'x'), (2, 'b', 'x')"]);
   apply(b, keyed("k") + other);

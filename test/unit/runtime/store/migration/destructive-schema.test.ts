@@ -26,7 +26,7 @@ describe("what is taken away", () => {
     return outcome.chunks;
   };
 
-  test("SC07: writes to dropped tables and columns count nowhere, whenever they come", () => {
+  test("SC07: writes to dropped tables and columns are ignored everywhere, whenever they arrive", () => {
     const [a, b, c] = [open("a", []), open("b", []), open("c", [])];
     const log = [
       ...apply(a, before),
@@ -169,24 +169,27 @@ describe("what two do at once, and cannot be had together", () => {
       rows: ["(1, 'a')", "('b', 2)"],
       left: [["b", 2]],
     },
-  ])("SC01: $what, made at once: the later word counts everywhere", ({ schemas, rows, left }) => {
-    const [a, b, c] = [open("a", [kv]), open("b", [kv]), open("c", [kv])];
-    const logs = [a, b].map((store, i) => [
-      ...apply(store, kv, `CREATE TABLE t ${schemas[i]}`),
-      ...sql(store, `INSERT INTO t VALUES ${rows[i]}`),
-      ...sql(store, `INSERT INTO kv VALUES ('${i}', 'v')`),
-    ]);
-    a.receive(t0, logs[1] ?? [], []);
-    b.receive(t0, logs[0] ?? [], []);
-    const counts = left.length === 3 && left[0]?.length === 3;
-    const more = counts ? sql(a, "UPDATE t SET v = v + 10") : [];
-    for (const store of [b, c]) store.receive(t0, [...logs.flat(), ...more], []);
-    for (const store of [a, b, c]) {
-      expect([...store.rows("t")]).toEqual(left);
-      expect([store.cluster.left, store.check()]).toEqual([[], []]);
-      expect(store.summary()).toEqual(a.summary());
-    }
-  });
+  ])(
+    "SC01: $what, made concurrently: the later change wins everywhere",
+    ({ schemas, rows, left }) => {
+      const [a, b, c] = [open("a", [kv]), open("b", [kv]), open("c", [kv])];
+      const logs = [a, b].map((store, i) => [
+        ...apply(store, kv, `CREATE TABLE t ${schemas[i]}`),
+        ...sql(store, `INSERT INTO t VALUES ${rows[i]}`),
+        ...sql(store, `INSERT INTO kv VALUES ('${i}', 'v')`),
+      ]);
+      a.receive(t0, logs[1] ?? [], []);
+      b.receive(t0, logs[0] ?? [], []);
+      const counts = left.length === 3 && left[0]?.length === 3;
+      const more = counts ? sql(a, "UPDATE t SET v = v + 10") : [];
+      for (const store of [b, c]) store.receive(t0, [...logs.flat(), ...more], []);
+      for (const store of [a, b, c]) {
+        expect([...store.rows("t")]).toEqual(left);
+        expect([store.cluster.left, store.check()]).toEqual([[], []]);
+        expect(store.summary()).toEqual(a.summary());
+      }
+    },
+  );
 
   test("SC06: a name is free for another as soon as its table, column or index is dropped", () => {
     const [a, b] = [open("a", []), open("b", [])];
@@ -225,7 +228,7 @@ describe("what two do at once, and cannot be had together", () => {
     }
   });
 
-  test("SC09: what a type has made of a value is forgotten with it: all nodes read again what was written", () => {
+  test("SC09: a type's conversion is undone with the type: all nodes reread the original values", () => {
     const [a, b, c] = [open("a", []), open("b", []), open("c", [])];
     const typed = (type: string): string => `CREATE TABLE t (id INTEGER PRIMARY KEY, v ${type})`;
     const values = "(1, '007'), (2, '1e3'), (3, 'x'), (4, NULL), (5, '0.10'), (6, x'00')";
@@ -263,7 +266,7 @@ describe("what two do at once, and cannot be had together", () => {
     }
   });
 
-  test("SC07: a NULL that meets a new NOT NULL stands aside everywhere, and keeps nothing else waiting", () => {
+  test("SC07: a NULL that meets a new NOT NULL stands aside everywhere, and blocks nothing else", () => {
     const [a, b, c] = [open("a", []), open("b", []), open("c", [])];
     const first = apply(a, kv);
     b.receive(t0, first, []);

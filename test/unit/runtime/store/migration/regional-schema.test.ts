@@ -63,7 +63,7 @@ describe("the schema and regions", () => {
     ["c", "y", 3],
   ];
 
-  test("RG06: a regional table keeps its key and how it merges, as no node could fill it for all", () => {
+  test("RG06: a regional table keeps its key and merge policies, since no node could refill it for all regions", () => {
     const [ams, iad] = three();
     const others = [
       near.replace(
@@ -80,7 +80,7 @@ describe("the schema and regions", () => {
     expect([rowsOf(ams), rowsOf(iad)]).toEqual([[["a", "x", 1]], inIad]);
   });
 
-  test("RG06: a regional table that was dropped comes back with its rows in each region, asked there", () => {
+  test("RG06: a dropped regional table is restored with its rows in each region that runs the undo", () => {
     const [ams, iad, iad2] = three();
     expect(ams.planSchema(files(kv)).loses).toEqual([
       "table near: 1 row, and those of other regions",
@@ -107,7 +107,7 @@ describe("the schema and regions", () => {
     for (const { sqlite } of nodes) expect([sqlite.check(), sqlite.cluster.left]).toEqual([[], []]);
   });
 
-  test("RG06: a region that was away while a change came and was taken back has its rows kept for that", () => {
+  test("RG06: a region that was away during a change and its undo keeps its saved rows", () => {
     const [ams, iad, iad2] = three();
     const away = nodes;
     nodes = [ams];

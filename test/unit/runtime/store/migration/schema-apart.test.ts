@@ -46,7 +46,7 @@ const both = [
 ];
 
 test.each(["before", "after"])(
-  "SC14: a change takes back nothing that it does not touch, in tables that came by files %s the first one",
+  "SC14: a change reverts nothing that it does not touch, in tables created from files %s the first one",
   (when) => {
     const [a, b] = [open("a"), open("b")];
     const p = when === "after" ? "CREATE TABLE p (id INTEGER PRIMARY KEY);" : "";
@@ -85,7 +85,7 @@ test.each([
   ["another node", 1, false, false],
   ["another node, after the tombstone was forgotten", 1, true, false],
   ["another node, before the table was dropped and brought back", 1, false, true],
-])("SC08: a row inserted anew by %s gets no value of the deleted one", (_, who, forgets, drops) => {
+])("SC08: a row reinserted by %s gets no value from the deleted one", (_, who, forgets, drops) => {
   const [a, b] = [open("a", t), open("b", t)];
   const writer = ([a, b][who] as NodeStore).sqlite;
   sql(a.sqlite, "INSERT INTO t VALUES (1, 'ann', 'of ann'), (2, '', ''), (3, 'di', 'of di')");
@@ -115,7 +115,7 @@ test.each([
   ]);
 });
 
-test("SC08: the first change is taken back by any node that was up with the same tables, and by no other", async () => {
+test("SC08: the first change can be undone only by a node that was up with the same tables", async () => {
   const [a, b, empty] = [open("a", t), open("b", t), open("c")];
   sql(a.sqlite, "INSERT INTO t VALUES (1, 'ann', 'of ann')");
   meet(a, b);
@@ -129,7 +129,7 @@ test("SC08: the first change is taken back by any node that was up with the same
   expect(meet(a, b, empty, later)).toEqual([[1, "ann", "of ann"]]);
 });
 
-test("SC08: an undo drops no table unasked, though it is empty here", () => {
+test("SC08: an undo drops no table without permission, even if it is empty here", () => {
   const a = open("a", t);
   apply(a, t + z);
   expect(() => a.undoSchema()).toThrow(/z: 0 rows; other nodes may have more .* --allow-destr/);
@@ -139,7 +139,7 @@ const keyed = (key: string, n = "n INTEGER COUNTER NOT NULL DEFAULT 0") =>
   `CREATE TABLE t (id INTEGER NOT NULL, k TEXT NOT NULL, v TEXT, ${n}, PRIMARY KEY (${key}));`;
 
 test.each(["the writer", "a new node"])(
-  "SC15: rows that wait for a node that is gone are taken over by %s",
+  "SC15: rows that wait for a lost node are adopted by %s",
   (who) => {
     const [a, b, c] = [open("a", keyed("id")), open("b", keyed("id")), open("c", keyed("id"))];
     for (const [i, k] of ["a", "b", "c", "d", "e"].entries())
@@ -171,7 +171,7 @@ test.each(["the writer", "a new node"])(
   },
 );
 
-test("SC15: so are the values of a column that merges another way", () => {
+test("SC15: the values of a column with a new merge policy are adopted too", () => {
   const before = keyed("id", "n INTEGER");
   const [a, b] = [open("a", before), open("b", before)];
   sql(a.sqlite, "INSERT INTO t VALUES (1, 'a', '', 1)");

@@ -76,7 +76,7 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
     });
   });
 
-  test("SC08: goes back one change after another, also to values that another type has made others", () => {
+  test("SC08: undoes one change after another, and restores values that a type change converted", () => {
     withTwo((a, b, send) => {
       const table = (columns: string): { name: string; text: string }[] => [
         { name: "s.sql", text: `CREATE TABLE t (id INTEGER PRIMARY KEY, ${columns})` },
@@ -110,7 +110,7 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
     });
   });
 
-  test("SC08: what two have asked for at once is taken back at once", () => {
+  test("SC08: the same change made concurrently on two nodes is undone in one step", () => {
     withTwo((a, b, send) => {
       const wider = kv.replace("v TEXT", "v TEXT, w TEXT");
       const files = (text: string): { name: string; text: string }[] => [{ name: "s.sql", text }];
@@ -125,7 +125,7 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
     });
   });
 
-  test("SC08: what was dropped takes room for seven days, and no longer than until it is back", () => {
+  test("SC08: dropped data is kept for seven days, or until it is restored", () => {
     withTwo((a, b, send) => {
       const kept = ({ sqlite }: NodeStore): unknown =>
         ask(sqlite, "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'patina_undone%'")[0]?.[0];
@@ -159,7 +159,7 @@ describe("what begins anew", () => {
     { name: "s.sql", text: schema.join("; ") },
   ];
 
-  test("SC10: a table under another key, and a column that merges otherwise, keep their rows on all nodes", () => {
+  test("SC10: a table with a new key and a column with a new merge policy keep their rows on all nodes", () => {
     const [a, b] = [open("a"), open("b")];
     try {
       const send = (versions: readonly { readonly chunks: readonly Chunk[] }[]): void => {

@@ -9,7 +9,7 @@ function told(text: string): string[] {
   return deadReferences(split.objects).map(({ line, why }) => `${line}: ${why}`);
 }
 
-test("a table that refers to one which is not there can take no row", () => {
+test("a table that refers to a missing table cannot accept rows", () => {
   const schema = `CREATE TABLE files (
   id INTEGER PRIMARY KEY,
   charset INT REFERENCES "char sets" (id)
@@ -29,7 +29,7 @@ CREATE TABLE posts (id INTEGER PRIMARY KEY, author TEXT REFERENCES users (name))
   expect(told(`${schema}\nCREATE UNIQUE INDEX users_name ON users (name);`)).toEqual([]);
 });
 
-test("tables that take rows are not told of, whatever they hold", () => {
+test("tables that accept rows are not reported, whatever they contain", () => {
   const schema = `CREATE TABLE a (id INTEGER PRIMARY KEY, up INT REFERENCES a, n INTEGER COUNTER NOT NULL DEFAULT 0,
   lower_n TEXT AS (lower(n)), CHECK (n >= 0));
 CREATE TABLE b /* patina: local */ (id INT, a INT NOT NULL REFERENCES a ON DELETE CASCADE);
@@ -37,7 +37,7 @@ CREATE VIEW v AS SELECT * FROM a;`;
   expect(told(schema)).toEqual([]);
 });
 
-test("a schema that cannot be made anew is not judged", () => {
+test("a schema that cannot be recreated is not checked", () => {
   const schema = `CREATE TABLE a (id INTEGER PRIMARY KEY, b INT REFERENCES b);
 CREATE TABLE c (id INTEGER PRIMARY KEY, CHECK (no_function_of_today(id)));`;
   expect(told(schema)).toEqual([]);

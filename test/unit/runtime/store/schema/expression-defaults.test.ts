@@ -50,7 +50,7 @@ const all = [...changing, ...others];
 describe("a default that is an expression", () => {
   const open = storeMaker();
 
-  test("CR04: is worked out once, by the node that inserts the row, however it is inserted", () => {
+  test("CR04: is evaluated once, by the node that inserts the row, however it is inserted", () => {
     const columns = all.map((expression, i) => `c${i} DEFAULT ${expression}`);
     const schema = [`CREATE TABLE t (k INTEGER PRIMARY KEY, a TEXT, ${columns.join(", ")})`];
     const [one, two, three] = [open("a", schema), open("b", schema), open("c", schema)];
@@ -101,7 +101,7 @@ describe("a default that is an expression", () => {
     plain.close();
   });
 
-  test("CR04: makes keys, foreign keys that SET DEFAULT, and what is generated, checked and unique", () => {
+  test("CR04: works with keys, SET DEFAULT foreign keys, generated columns, CHECK and UNIQUE", () => {
     const id = "id TEXT PRIMARY KEY NOT NULL DEFAULT (lower(hex(randomblob(16))))";
     const schema = [
       `CREATE TABLE person (${id}, born TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP CHECK (born > '2'), year AS (substr(born, 1, 4)), code TEXT UNIQUE DEFAULT (hex(randomblob(8))))`,
@@ -139,7 +139,7 @@ describe("a default that is an expression", () => {
     expect(fullState(two)).toEqual(fullState(one));
   });
 
-  test("CR18: that no row could have is refused with the column", () => {
+  test("CR18: that no row could store is refused, naming the column", () => {
     const refusal = (column: string, more = ""): string => {
       try {
         open("a", [`CREATE TABLE t (k INTEGER PRIMARY KEY, c ${column})${more}`]);
@@ -173,7 +173,7 @@ describe("a column that comes later with an expression for its default", () => {
   const open = storeMaker();
   const files = storeFiles([old]);
 
-  test("BK30: rows that are there have what is always the same, else NULL, on nodes that had it from the start too", () => {
+  test("BK30: existing rows get a constant default's value, otherwise NULL, also on nodes that always had the column", () => {
     const constants: [string, Value][] = [
       ["(1 + 1)", 2],
       ["(json_array())", "[]"],
@@ -207,7 +207,7 @@ describe("a column that comes later with an expression for its default", () => {
     }
   });
 
-  test("BK30: one that is NOT NULL needs a value for rows that are there; what the refusal says to write works", () => {
+  test("BK30: a NOT NULL one needs a value for existing rows, and the error's suggestion works", () => {
     const store = open("a", [old]);
     sql(store, "INSERT INTO t VALUES (1, 'x')");
     const grown = (column: string) => [old.replace("a TEXT", `a TEXT, ${column}`)];
@@ -226,7 +226,7 @@ describe("a column that comes later with an expression for its default", () => {
     ]);
   });
 
-  test("BK30: a default may become another where no row depends on it, on a node with rows and in its file", () => {
+  test("BK30: a default may change if no row depends on it, on a node with rows and in its file", () => {
     const table = (a: string, b: string, c: string) => [
       `CREATE TABLE t (k INTEGER PRIMARY KEY, a TEXT /* patina: max */${a}, b TEXT NOT NULL${b}, c${c} CHECK (c <> 7))`,
     ];
@@ -254,7 +254,7 @@ describe("a column that comes later with an expression for its default", () => {
     expect(again.check()).toEqual([]);
   });
 
-  test("BK30: rows that are there keep the default with which their column came", () => {
+  test("BK30: existing rows keep the default that the column had when it was added", () => {
     const table = (...columns: string[]) => [old.replace(")", `, ${columns.join(", ")})`)];
     const store = open("a", [old]);
     sql(store, "INSERT INTO t VALUES (1, 'x')");

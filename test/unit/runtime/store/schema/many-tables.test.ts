@@ -13,7 +13,7 @@ function table(i: number, more = ""): string {
   return `CREATE TABLE t${i} (${columns}); CREATE INDEX i${i} ON T${i} (b);`;
 }
 
-test("BK30: hundreds of tables with three constraints each, of which a reload makes anew what has changed", () => {
+test("BK30: with hundreds of tables of three constraints each, a reload recreates only what changed", () => {
   const tables = Array.from({ length: count }, (_, i) => table(i));
   const a = open("a", [tables.join("\n")]);
   // SQLite counts each statement that changes the schema.

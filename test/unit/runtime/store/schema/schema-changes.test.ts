@@ -72,7 +72,7 @@ describe("a change of a table that exists", () => {
       return `CREATE TABLE t (k INTEGER PRIMARY KEY, ${[a, "b INT UNIQUE", ...checks].join(" , ")}${strict})`;
     });
 
-  test("BK30: a table that was changed takes and refuses what one takes that was made so", () => {
+  test("BK30: an altered table accepts and refuses the same rows as one created that way", () => {
     let taken = 0;
     fc.assert(
       fc.property(fc.array(table, { minLength: 2, maxLength: 4 }), (all) => {

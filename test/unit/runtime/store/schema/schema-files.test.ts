@@ -127,7 +127,7 @@ describe("what a schema file cannot say", () => {
     );
   });
 
-  test("BK30: what is there already cannot be lost, nor turned into something else", () => {
+  test("BK30: existing objects cannot be lost or change their kind", () => {
     const store = open("a", [kv, "CREATE TABLE note /* patina: local */ (x TEXT)"]);
     const note = "CREATE TABLE note /* patina: local */ (x TEXT)";
     const migrate =
@@ -256,7 +256,7 @@ describe("what a schema file can say", () => {
     expect(two.check()).toEqual([]);
   });
 
-  test("BK30: a generated column comes together with the columns behind it that it is made of", () => {
+  test("BK30: a generated column can be added together with later columns that it depends on", () => {
     const a = open("a", ["CREATE TABLE t (k INTEGER PRIMARY KEY, v INTEGER)"]);
     sql(a, "INSERT INTO t VALUES (1, 2)");
     a.migrate(t0, [

@@ -15,7 +15,7 @@ const wrong = [
 describe("schema files that were set back", () => {
   const files = storeFiles([kv]);
 
-  test("BK30: a start goes on with the tables and columns that there are, and says what the files lack", () => {
+  test("BK30: a start continues with the existing tables and columns, and reports what the files lack", () => {
     const first = files.open("a");
     sql(first, "INSERT INTO kv VALUES ('a', 'b')");
     first.migrate(t0, wrong);
@@ -46,7 +46,7 @@ describe("schema files that were set back", () => {
     }
   });
 
-  test("BK30: files that ask for something new as well may have another name for the old, so they are refused", () => {
+  test("BK30: files that also add something are refused, since that may be a rename", () => {
     files.open("a").close();
     const lacking = () => {};
     for (const schema of [

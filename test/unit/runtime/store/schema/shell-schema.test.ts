@@ -30,7 +30,7 @@ describe("tables that SQLite makes by itself", () => {
     ["rtree(id, x0, x1)"],
     ["rtree_i32(id, x0, x1)"],
     ["geopoly(kind)"],
-  ])("%s: what it keeps its rows in is left to it", (module) => {
+  ])("%s: its shadow tables are left to it", (module) => {
     const fill =
       "CREATE TRIGGER fill AFTER INSERT ON docs BEGIN INSERT INTO Found(rowid) VALUES (new.id); END";
     const statements = [docs, `CREATE VIRTUAL TABLE Found USING ${module}`, fill];
@@ -45,7 +45,7 @@ describe("tables that SQLite makes by itself", () => {
     store.close();
   });
 
-  test("a table of one's own whose text is searched stays, whatever it is called", () => {
+  test("a user's content table for full-text search is kept, whatever its name", () => {
     const text = `CREATE TABLE notes_content (id INTEGER PRIMARY KEY, title TEXT);
 CREATE VIRTUAL TABLE notes USING fts5(title, content='notes_content', content_rowid='id');
 CREATE TABLE notes_rowid (id INTEGER PRIMARY KEY);`;

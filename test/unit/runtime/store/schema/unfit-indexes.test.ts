@@ -44,7 +44,7 @@ describe("what asks for the time", () => {
     }
   });
 
-  test("CR18: a time that a row has is none of them, nor is a default", () => {
+  test("CR18: a time stored in the row is allowed, and so is a default", () => {
     const store = open("a", [
       "CREATE TABLE t (id INTEGER PRIMARY KEY, at TEXT DEFAULT (datetime('now')), day AS (date(at, '-1 day')), CHECK (unixepoch(at, 'subsec') > 0))",
       "CREATE INDEX i ON t (strftime('%Y', at)) WHERE date(at) > '2000-01-01'",
@@ -91,7 +91,7 @@ describe("an index that SQLite cannot work out for a row", () => {
     }
   });
 
-  test("CR15: it takes a start no row and no node; what is merged later stands aside", () => {
+  test("CR15: a start loses no row and does not fail; rows merged later stand aside", () => {
     const first = files.open("a");
     sql(first, "INSERT INTO person (id, doc) VALUES (1, '{')");
     first.close();

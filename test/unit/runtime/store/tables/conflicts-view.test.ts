@@ -11,7 +11,7 @@ const people = [
 ];
 const open = storeMaker();
 
-test("BK30: the view names the index that keeps a row out, its columns and the row that is there", () => {
+test("BK30: the view names the index that keeps a row out, its columns and the winning row", () => {
   const [a, b] = [open("a", people), open("b", people)];
   sql(
     a,
@@ -45,7 +45,7 @@ test("BK30: the view names the index that keeps a row out, its columns and the r
   }
 });
 
-test("BK30: of an index with a WHERE the view names index and columns, and goes on to be read whatever rows hold", () => {
+test("BK30: for a partial index the view names index and columns, and stays readable whatever the rows contain", () => {
   const schema = [
     "CREATE TABLE person (id INTEGER PRIMARY KEY, mail TEXT, gone INTEGER, more TEXT)",
     "CREATE UNIQUE INDEX there ON person (mail) WHERE gone IS NULL",

@@ -59,7 +59,7 @@ describe("keys that an INSERT leaves out", () => {
     expect([counts, keysOf(a)]).toEqual([[0], []]);
   });
 
-  test("CR24: where another's rows lie ahead, a node goes on behind them", () => {
+  test("CR24: if another node's keys lie ahead, a node continues after them", () => {
     const a = open("a", [orders]);
     sql(a, "INSERT INTO orders (what) VALUES ('first')");
     const [first = 0] = keysOf(a);
@@ -72,7 +72,7 @@ describe("keys that an INSERT leaves out", () => {
     expect(isRising(keys)).toBe(true);
   });
 
-  test("CR24: a key in the last room there is leaves room for others", () => {
+  test("CR24: a key near the maximum leaves room for others", () => {
     const a = open("a", [orders]);
     sql(a, ["INSERT INTO orders VALUES (?, 'last')", 2n ** 63n - 1n]);
     sql(a, ["INSERT INTO orders VALUES (?, 'last of JavaScript')", 2 ** 53 - 1]);
@@ -132,7 +132,7 @@ describe("keys that an INSERT leaves out, in a file", () => {
     );
   });
 
-  test("CR24: a copy of the file chooses others than the file itself", () => {
+  test("CR24: a copy of the file generates different keys from the original", () => {
     const first = files.open("a");
     sql(first, insert);
     first.close();

@@ -43,7 +43,7 @@ describe("search tables", () => {
       "declared before their rows, with IF NOT EXISTS",
       [search.replace("TABLE", "TABLE IF NOT EXISTS"), docs, ...triggers],
     ],
-  ])("BK36: %s, find what was merged, and nothing that a merge took away", (_how, schema) => {
+  ])("BK36: %s, find merged rows, and none that a merge deleted", (_how, schema) => {
     const [a, b] = [open("a", schema), open("b", schema)];
     sql(a, "INSERT INTO docs VALUES (1, 'one', 'red fox'), (2, 'two', 'blue fox')");
     sync(a, b);
@@ -62,7 +62,7 @@ describe("search tables", () => {
     }
   });
 
-  test("BK36: one that comes later is filled with the rows that are there, and so is one that changes", () => {
+  test("BK36: one that is added or changed is filled with the existing rows", () => {
     const store = open("a", [docs]);
     sql(store, "INSERT INTO docs VALUES (1, 'one', 'running foxes'), (2, 'two', NULL)");
     store.migrate(t0, usual);
@@ -80,7 +80,7 @@ describe("search tables", () => {
     sql(store, "DELETE FROM docs");
   });
 
-  test("BK36: one that is left out goes, and other triggers of its table stay", () => {
+  test("BK36: one that is omitted is dropped, and other triggers of its table stay", () => {
     const other = "CREATE TRIGGER no AFTER UPDATE ON docs BEGIN SELECT RAISE(IGNORE); END";
     const store = open("a", [docs, search, other]);
     sql(store, "INSERT INTO docs VALUES (1, 'one', 'two')");
@@ -91,7 +91,7 @@ describe("search tables", () => {
     expectSound(store);
   });
 
-  test("BK36: a trigger that does more than that does the rest on its own node alone", () => {
+  test("BK36: a trigger's other statements run only on the writing node", () => {
     const schema = [
       "CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, title TEXT, changes INTEGER COUNTER NOT NULL DEFAULT 0)",
       "CREATE VIRTUAL TABLE docs_fts USING fts5(title)",
@@ -165,7 +165,7 @@ describe("search tables", () => {
     expect(a.check()).toEqual([]);
   });
 
-  test("BK36: one that nothing tells of any row is refused, with what to write instead", () => {
+  test("BK36: one that nothing fills is refused, with a suggestion", () => {
     const refused = (...schema: string[]): string => {
       try {
         open("a", schema);

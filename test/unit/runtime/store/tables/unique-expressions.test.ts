@@ -22,7 +22,7 @@ function exchange(...stores: SqliteStore[]): void {
 describe("UNIQUE on expressions and on some rows", () => {
   const open = storeMaker();
 
-  test("CR15: of two that are equal by an expression, the first shows on every node until it gives way", () => {
+  test("CR15: of two rows equal by an expression, the first is in the table on every node until it frees the value", () => {
     const [a, b] = [open("a", [users, byEmail]), open("b", [users, byEmail])];
     sql(a, "INSERT INTO users VALUES (1, 'Ann@x', 'a')");
     sql(b, "INSERT INTO users VALUES (2, 'ann@X', 'b')");
@@ -71,7 +71,7 @@ describe("UNIQUE on expressions and on some rows", () => {
     }
   });
 
-  test("CR20: a local transaction is held to them, and may say what to do by the same words", () => {
+  test("CR20: a local transaction must satisfy them, and may name them in a conflict clause", () => {
     const a = open("a", [users, byEmail, members, byTeam]);
     sql(a, "INSERT INTO users VALUES (1, 'Ann@x', 'a')");
     expect(trySql(a, "INSERT INTO users VALUES (2, 'ann@X', 'b')")).toMatchObject({
@@ -94,7 +94,7 @@ describe("UNIQUE on expressions and on some rows", () => {
     expect(rows(a, "members")).toEqual([[1, "red", null, "two"]]);
   });
 
-  test("CR15: a row of which SQLite cannot work out the index stands aside as refused, whoever was first", () => {
+  test("CR15: a row whose index entry SQLite cannot compute stands aside as refused, in any order", () => {
     const byDoc = "CREATE UNIQUE INDEX doc_id ON members (json_extract(doc, '$.id'))";
     const [a, b, plain] = [
       open("a", [members, byDoc]),
@@ -159,7 +159,7 @@ describe("UNIQUE on expressions and on some rows", () => {
     expect(conflicts(a)).toEqual([["unique", "t", "b", "UNIQUE"]]);
   });
 
-  test("CR15: generated columns may be unique, and count by what they are worked out of", () => {
+  test("CR15: generated columns may be unique, and rank by the columns that they are computed from", () => {
     const table =
       "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, b TEXT, mail TEXT AS (lower(a)), UNIQUE (mail, b))";
     const [a, b] = [open("a", [table]), open("b", [table])];

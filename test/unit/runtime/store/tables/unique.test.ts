@@ -14,7 +14,7 @@ describe("rows that break UNIQUE together", () => {
   const conflicts = (store: SqliteStore) =>
     store.conflicts().map(({ kind, table, key }) => [kind, table, ...key]);
 
-  test("CR15: who had a value first shows it on every node, the other is listed and kept", () => {
+  test("CR15: the row that had a value first keeps it on every node, and the other is listed and kept", () => {
     const [a, b] = [open("a", [people, byMail]), open("b", [people, byMail])];
     sql(a, "INSERT INTO person VALUES (1, 'ann', NULL, 30)");
     sql(b, "INSERT INTO person VALUES (2, 'ann', NULL, 40)");
@@ -32,7 +32,7 @@ describe("rows that break UNIQUE together", () => {
     ["one column", "mail = NULL", "ann"],
     ["all that are unique", "mail = NULL, name = 'eve'", "eve"],
   ])(
-    "CR15: it comes forward when the one before it gives way in %s, by a merge or here",
+    "CR15: it returns to the table when the winner frees the value in %s, by a merge or locally",
     (_, set, name) => {
       const [a, b] = [open("a", [people, byMail]), open("b", [people, byMail])];
       sql(a, "INSERT INTO person VALUES (1, 'ann', 'a@x', 30)");
@@ -90,7 +90,7 @@ describe("rows that break UNIQUE together", () => {
     });
   });
 
-  test("CR19: replacing a row that stands aside begins its next life", () => {
+  test("CR19: replacing a row that stands aside raises its causal length", () => {
     const [a, b] = [open("a", [people, byMail]), open("b", [people, byMail])];
     sql(a, "INSERT INTO person VALUES (1, 'ann', NULL, 30)");
     sql(b, "INSERT INTO person VALUES (2, 'ann', NULL, 40)");
@@ -108,7 +108,7 @@ describe("rows that break UNIQUE together", () => {
     expect(fullState(a)).toEqual(fullState(b));
   });
 
-  test("BK30: a UNIQUE index that comes later puts aside what breaks it already, and leaves it when it goes", () => {
+  test("BK30: a UNIQUE index added later moves violating rows aside, and returns them when it is dropped", () => {
     const plain = people.replace(" UNIQUE", "");
     const a = open("a", [plain]);
     sql(
