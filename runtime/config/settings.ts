@@ -5,6 +5,7 @@
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import * as v from "valibot";
+import { parseNetwork } from "./networks.ts";
 import { isUnspecified } from "../transport/address.ts";
 import { leastMemoryBytes } from "./memory.ts";
 
@@ -118,12 +119,10 @@ const host = v.pipe(
   v.check((text) => (isIP(text) > 0 || v.is(dnsName, text)) && !isUnspecified(text), hostForm),
 );
 const networkForm = 'must be a network, such as "10.0.0.0/8"';
-const network = v.pipe(v.string(networkForm), v.check(isNetwork, networkForm));
-
-function isNetwork(text: string): boolean {
-  const [, address = "", bits = "0"] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
-  return isIP(address) > 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
-}
+const network = v.pipe(
+  v.string(networkForm),
+  v.check((text) => parseNetwork(text) !== null, networkForm),
+);
 
 export const settings: Readonly<Record<string, Setting>> = {
   name: { form: "text", schema: label, initial: hostname(), about: "the node's display name" },

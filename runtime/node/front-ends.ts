@@ -20,4 +20,21 @@ const prometheus: FrontEndKind = {
   },
 };
 
-export const frontEndKinds: readonly FrontEndKind[] = [httpApi, prometheus];
+const dns: FrontEndKind = {
+  listener: ({ catalog }) => {
+    if (!catalog || catalog.dns.addrs.length === 0) return null;
+    const { addrs: addresses, networks } = catalog.dns;
+    const access = { by: "networks", networks, setting: "catalog.dns_networks" } as const;
+    return {
+      name: "DNS",
+      setting: "catalog.dns_addr",
+      addresses,
+      protocols: ["udp", "tcp"],
+      access,
+      tls: null,
+    };
+  },
+  start: async (...given) => (await import("../dns/server.ts")).startDns(...given),
+};
+
+export const frontEndKinds: readonly FrontEndKind[] = [httpApi, prometheus, dns];

@@ -52,7 +52,7 @@ export class NodeMetrics {
   readonly #streams: Gauge;
   readonly #queued: Gauge;
   #open = (): OpenNow => ({ requests: 0, streams: 0, queuedBytes: 0 });
-  #counts = (): Readonly<Record<string, number>> => ({});
+  readonly #counts: (() => Readonly<Record<string, number>>)[] = [];
   #others = (): Promise<readonly CountedMetrics[]> => Promise.resolve([]);
   readonly #gauges = new Map<string, Gauge>();
   readonly #totals = new Map<string, { readonly counter: Counter; last: number }>();
@@ -113,7 +113,7 @@ export class NodeMetrics {
 
   /** @param counts returns a component's counters that are not in the node's status. */
   watchCounts(counts: () => Readonly<Record<string, number>>): void {
-    this.#counts = counts;
+    this.#counts.push(counts);
   }
 
   /** @param counted returns the metrics of the node's other processes. */
@@ -125,7 +125,8 @@ export class NodeMetrics {
   async text(status: NodeStatus): Promise<string> {
     const others = await this.#others();
     this.#takeStatus(status);
-    for (const [name, value] of Object.entries(this.#counts())) this.#takeCounter(name, value);
+    for (const [name, value] of this.#counts.flatMap((counts) => Object.entries(counts())))
+      this.#takeCounter(name, value);
     this.#takeOwn(true);
     if (others.length === 0) return await this.#registry.metrics();
     const own = (await this.#registry.getMetricsAsJSON()) as CountedMetrics;

@@ -1,0 +1,175 @@
+/**
+ * DNS messages (RFC 1035, and RFC 6891 for EDNS). dns-packet reads queries and encodes records. It does not compress
+ * names, so a reply is put together here from encoded records, each with a pointer as its name.
+ */
+import { isIP } from "node:net";
+import dnsPacket, { type Answer, type OptAnswer } from "dns-packet";
+
+export const rcodes = {
+  ok: 0,
+  formatError: 1,
+  serverFailure: 2,
+  noSuchName: 3,
+  notImplemented: 4,
+  refused: 5,
+  badVersion: 16,
+} as const;
+
+const headerBytes = 12;
+const pointerBytes = 2;
+/** A pointer has 14 bits. */
+const maxPointed = 0x3fff;
+/** A record's type, class, TTL and length; then an SRV record's priority, weight and port. */
+const fixedBytes = 10;
+const srvTargetAt = fixedBytes + 6;
+const minUdpBytes = 512;
+const maxUdpBytes = 65_000;
+const maxTcpBytes = 65_535;
+/** A query has one question and at most a few options. Reading a longer one only costs time. */
+export const maxQueryBytes = 4096;
+
+export interface Query {
+  /** The header and the question as they were sent, so that the name comes back as it was spelled. */
+  readonly head: Buffer;
+  /** In lower case, without the final dot. */
+  readonly name: string;
+  readonly type: string;
+  readonly hasEdns: boolean;
+  readonly maxReplyBytes: number;
+  /** Not `ok` if the query cannot be answered. */
+  readonly rcode: number;
+}
+
+/** A record without its name. */
+export type RecordData = Buffer;
+
+export interface Answered {
+  readonly data: RecordData;
+  /** For an SRV record: its target's address, which is added if there is room. */
+  readonly glue?: RecordData | null;
+}
+
+export interface Reply {
+  readonly rcode: number;
+  /** Read only as far as the packet has room. */
+  readonly answers?: Iterable<Answered>;
+  /** A whole record, sent if there are no answers. */
+  readonly soa?: Buffer;
+}
+
+export function encodeRecord(record: Answer): Buffer {
+  return dnsPacket.encode({ answers: [record] }).subarray(headerBytes);
+}
+
+export function recordData(type: string, ttl: number, data: unknown): RecordData {
+  // The root's name is one byte.
+  return encodeRecord({ name: ".", type, ttl, data } as Answer).subarray(1);
+}
+
+/** An A or AAAA record; null if the text is not an IP address. */
+export function addressData(ip: string, ttl: number): RecordData | null {
+  if (isIP(ip) === 0 || ip.includes("%")) return null;
+  if (isIP(ip) === 4) return recordData("A", ttl, ip);
+  // The URL parser writes an embedded IPv4 address in hex.
+  return recordData("AAAA", ttl, new URL(`http://[${ip}]`).hostname.slice(1, -1));
+}
+
+export function hexOf(address: RecordData): string {
+  return address.toString("hex", fixedBytes);
+}
+
+export function ipOf(hex: string): string {
+  return hex.length === 8 ? Buffer.from(hex, "hex").join(".") : hex.replace(/(.{4})(?!$)/g, "$1:");
+}
+
+/** Null if the message gets no reply: it has no header, or is itself a reply. */
+export function readQuery(message: Buffer, isTcp: boolean): Query | null {
+  if (message.length < headerBytes || (message.readUInt8(2) & 0x80) !== 0) return null;
+  const failed = (rcode: number): Query => {
+    const head = message.subarray(0, headerBytes);
+    return { head, name: "", type: "", hasEdns: false, maxReplyBytes: minUdpBytes, rcode };
+  };
+  if ((message.readUInt8(2) & 0x78) !== 0) return failed(rcodes.notImplemented);
+  if (message.length > maxQueryBytes || message.readUInt16BE(4) !== 1)
+    return failed(rcodes.formatError);
+  let end = headerBytes;
+  let labels = 0;
+  for (; (message[end] ?? 0) !== 0; labels++) {
+    // The only question has nothing to point to.
+    if (message.readUInt8(end) > 63) return failed(rcodes.formatError);
+    end += message.readUInt8(end) + 1;
+  }
+  let packet: dnsPacket.Packet;
+  try {
+    packet = dnsPacket.decode(message);
+  } catch {
+    return failed(rcodes.formatError);
+  }
+  const [question] = packet.questions ?? [];
+  const options = (packet.additionals ?? []).filter((one): one is OptAnswer => one.type === "OPT");
+  const [edns] = options;
+  if (question === undefined || options.length > 1) return failed(rcodes.formatError);
+  const type: string = question.type;
+  const isServed = /^(?:IN|ANY)$/.test(question.class ?? "") && type !== "AXFR" && type !== "IXFR";
+  const offered = Math.min(maxUdpBytes, Math.max(minUdpBytes, edns?.udpPayloadSize ?? 0));
+  const name = question.name.toLowerCase();
+  return {
+    head: message.subarray(0, end + 5),
+    // A label that holds a dot is not the two labels that it looks like.
+    name: name.split(".").length === labels ? name : "",
+    type,
+    hasEdns: edns !== undefined,
+    maxReplyBytes: isTcp ? maxTcpBytes : offered,
+    rcode: (edns?.ednsVersion ?? 0) > 0 ? rcodes.badVersion : isServed ? rcodes.ok : rcodes.refused,
+  };
+}
+
+const scratch = Buffer.allocUnsafe(maxTcpBytes);
+/** Version 0, for queries of up to `maxQueryBytes`. The sixth byte takes the high bits of the rcode. */
+const optRecord = Buffer.from([0, 0, 41, maxQueryBytes >> 8, 0, 0, 0, 0, 0, 0, 0]);
+
+/** Fills the packet with answers, and sets TC if some are left. Glue is optional, so it never sets TC (RFC 2181, 9). */
+export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): Buffer {
+  const room = query.maxReplyBytes - (query.hasEdns ? optRecord.length : 0);
+  let at = query.head.copy(scratch);
+  const add = (nameAt: number, data: RecordData): boolean => {
+    if (at + pointerBytes + data.length > room) return false;
+    scratch.set(data, scratch.writeUInt16BE(0xc000 | nameAt, at));
+    at += pointerBytes + data.length;
+    return true;
+  };
+  const glues = new Map<RecordData, number>();
+  let [answered, authorities, additionals, isCut] = [0, 0, 0, false];
+  for (const { data, glue } of answers) {
+    const targetAt = at + pointerBytes + srvTargetAt;
+    isCut = !add(headerBytes, data);
+    if (isCut) break;
+    answered++;
+    if (glue && !glues.has(glue) && targetAt <= maxPointed) glues.set(glue, targetAt);
+  }
+  if (answered === 0 && soa !== undefined && at + soa.length <= room) {
+    at += soa.copy(scratch, at);
+    authorities++;
+  }
+  for (const [glue, targetAt] of glues) if (add(targetAt, glue)) additionals++;
+  if (query.hasEdns) {
+    optRecord.copy(scratch, at);
+    scratch[at + 5] = rcode >> 4;
+    at += optRecord.length;
+    additionals++;
+  }
+  const isAuthoritative = rcode === rcodes.ok || rcode === rcodes.noSuchName;
+  // The opcode and RD come back as they were sent.
+  scratch[2] =
+    0x80 | (query.head.readUInt8(2) & 0x79) | (isAuthoritative ? 4 : 0) | (isCut ? 2 : 0);
+  scratch[3] = rcode & 0xf;
+  scratch.writeUInt16BE(query.head.length > headerBytes ? 1 : 0, 4);
+  scratch.writeUInt16BE(answered, 6);
+  scratch.writeUInt16BE(authorities, 8);
+  scratch.writeUInt16BE(additionals, 10);
+  return Buffer.from(scratch.subarray(0, at));
+}
+
+export function isTruncated(reply: Buffer): boolean {
+  return (reply.readUInt8(2) & 2) !== 0;
+}

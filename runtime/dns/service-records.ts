@@ -1,0 +1,129 @@
+/** The records of a service's healthy instances. They are encoded once, and kept until the service changes. */
+import type { Catalog } from "../catalog/catalog.ts";
+import type { Listed } from "../catalog/state/catalog-state.ts";
+import type { Measured } from "../catalog/state/distances.ts";
+import { type Asked, isDnsName } from "./names.ts";
+import { addressData, type Answered, hexOf, recordData, type RecordData } from "./packets.ts";
+
+type AskedService = Extract<Asked, { type: "service" }>;
+
+/** Groups of records that are equally near, the nearest first. */
+type Tiers = Answered[][];
+
+interface Cached {
+  /** The round trips that the order is based on; null if it is random. */
+  readonly measured: Measured | null;
+  readonly byType: ReadonlyMap<string, Tiers>;
+}
+
+/** Tags and forms of the name for which one service's records are kept. */
+const maxCached = 64;
+
+export class ServiceRecords {
+  readonly #catalog: Pick<Catalog, "state" | "distances" | "config">;
+  readonly #cache = new WeakMap<readonly Listed[], Map<string, Cached>>();
+
+  constructor(catalog: Pick<Catalog, "state" | "distances" | "config">) {
+    this.#catalog = catalog;
+  }
+
+  /** Null if the service has no healthy instance. */
+  answers({ service, tag, ...asked }: AskedService, type: string): Iterable<Answered> | null {
+    const { state, distances, config } = this.#catalog;
+    const listed = state.listed(service);
+    if (listed.length === 0) return null;
+    const isNearest = asked.isNearest || config.dns.order === "nearest";
+    const measured = isNearest ? distances.measured : null;
+    const kept = this.#cache.get(listed) ?? new Map<string, Cached>();
+    const key = `${isNearest} ${tag ?? ""}`;
+    let cached = kept.get(key);
+    if (cached?.measured !== measured) {
+      const healthy = listed.filter(
+        ({ status, instance }) =>
+          status !== "critical" &&
+          (tag === null || instance.tags.some((one) => one.toLowerCase() === tag)),
+      );
+      cached = { measured, byType: this.#encode(healthy, isNearest) };
+      if (kept.size >= maxCached) kept.clear();
+      this.#cache.set(listed, kept.set(key, cached));
+    }
+    const { byType } = cached;
+    if (byType.size === 0) return null;
+    if (type === "SRV") return shuffled(byType.get(type) ?? []);
+    const addresses = type === "ANY" ? (byType.get("A") ?? byType.get("AAAA")) : byType.get(type);
+    if (byType.has("A") || byType.has("AAAA"))
+      return type === "CNAME" ? [] : shuffled(addresses ?? []);
+    // A name has at most one CNAME, and then no addresses.
+    return shuffled(byType.get("CNAME") ?? []).take(1);
+  }
+
+  #encode(healthy: readonly Listed[], isNearest: boolean): Map<string, Tiers> {
+    const { datacenter, dns } = this.#catalog.config;
+    const ttl = dns.ttlSeconds;
+    const byType = new Map<string, Tiers>();
+    const seen = new Set<string>();
+    const glues = new Map<string, RecordData>();
+    for (const group of isNearest ? this.#nearestRegion(healthy) : [healthy]) {
+      const tiers = new Map<string, Answered[]>();
+      const add = (type: string, key: string, record: Answered): void => {
+        if (seen.has(`${type} ${key}`)) return;
+        seen.add(`${type} ${key}`);
+        if (!tiers.has(type)) tiers.set(type, []);
+        tiers.get(type)?.push(record);
+      };
+      for (const { node, instance, status } of group) {
+        const host = hostOf({ node, instance });
+        const address = addressData(host, ttl);
+        let target = host;
+        if (address === null) {
+          if (!isDnsName(host)) continue;
+          add("CNAME", host, { data: recordData("CNAME", ttl, host) });
+        } else {
+          const hex = hexOf(address);
+          add(hex.length === 8 ? "A" : "AAAA", hex, { data: address });
+          target = `${node.name}.node.${datacenter}.${dns.domain}`;
+          if (instance.address !== "" || !isDnsName(target))
+            target = `${hex}.addr.${datacenter}.${dns.domain}`;
+          if (!glues.has(target)) glues.set(target, address);
+        }
+        const { port, weights } = instance;
+        if (port < 0 || port > 0xffff) continue;
+        const weight = Math.max(
+          0,
+          Math.min(0xffff, status === "warning" ? weights.warning : weights.passing),
+        );
+        const data = recordData("SRV", ttl, { priority: 1, weight, port, target });
+        add("SRV", `${target} ${port}`, { data, glue: glues.get(target) ?? null });
+      }
+      for (const [type, tier] of tiers) byType.set(type, [...(byType.get(type) ?? []), tier]);
+    }
+    return byType;
+  }
+
+  /** Only one region, because resolvers reorder addresses. Nodes within a ms of each other share the load. */
+  #nearestRegion(healthy: readonly Listed[]): Listed[][] {
+    const { distances } = this.#catalog;
+    const [nearest = []] = ranked(healthy, ({ node }) => distances.ofRegion(node.region));
+    return ranked(nearest, ({ node }) => Math.floor(distances.ofNode(node)));
+  }
+}
+
+function hostOf({ node, instance }: Pick<Listed, "node" | "instance">): string {
+  return (instance.address === "" ? node.address : instance.address).replace(/\.$/, "");
+}
+
+function ranked(all: readonly Listed[], rank: (one: Listed) => number): Listed[][] {
+  return [...Map.groupBy(all, rank)].sort(([a], [b]) => a - b).map(([, group]) => group);
+}
+
+/** Shuffles each tier in place, and only as far as it is read. */
+function* shuffled(tiers: Tiers): Generator<Answered, undefined> {
+  for (const tier of tiers) {
+    for (let i = 0; i < tier.length; i++) {
+      const pick = i + Math.floor(Math.random() * (tier.length - i));
+      const picked = tier[pick] as Answered;
+      tier[pick] = tier[i] as Answered;
+      yield (tier[i] = picked);
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/** Answers DNS queries from the catalogue in memory. It is authoritative for its domain, and forwards nothing. */
+import type { Catalog } from "../catalog/catalog.ts";
+import type { NodeRecord } from "../catalog/records.ts";
+import { NameIndex } from "./name-index.ts";
+import { isDnsName, parseName } from "./names.ts";
+import {
+  addressData,
+  type Answered,
+  encodeRecord,
+  hexOf,
+  ipOf,
+  type Query,
+  rcodes,
+  readQuery,
+  recordData,
+  type Reply,
+  writeReply,
+} from "./packets.ts";
+import { ServiceRecords } from "./service-records.ts";
+
+const maxTextBytes = 255;
+
+export class Zone {
+  readonly #catalog: Catalog;
+  readonly #isReady: () => boolean;
+  readonly #services: ServiceRecords;
+  readonly #names: NameIndex;
+  readonly #soaData: object;
+  readonly #soa: Buffer;
+
+  /** @param isReady false while the node may not know its cluster */
+  constructor(catalog: Catalog, isReady: () => boolean) {
+    this.#catalog = catalog;
+    this.#isReady = isReady;
+    this.#services = new ServiceRecords(catalog);
+    this.#names = new NameIndex(catalog.state);
+    const { domain, ttlSeconds: ttl } = catalog.config.dns;
+    // No server copies this zone, so only `minimum` matters: absence is never cached.
+    const timers = { serial: 1, refresh: 3600, retry: 600, expire: 86_400, minimum: 0 };
+    const data = { mname: `ns.${domain}`, rname: `hostmaster.${domain}`, ...timers };
+    this.#soaData = data;
+    this.#soa = encodeRecord({ name: domain, type: "SOA", ttl, data });
+  }
+
+  /** Null if the message gets no reply. */
+  reply(message: Buffer, isTcp: boolean): Buffer | null {
+    const query = readQuery(message, isTcp);
+    if (query === null) return null;
+    return writeReply(query, query.rcode === rcodes.ok ? this.#answer(query) : query);
+  }
+
+  close(): void {
+    this.#names.close();
+  }
+
+  #answer({ name, type }: Query): Reply {
+    const { datacenter, dns } = this.#catalog.config;
+    const asked = parseName(name, dns.domain, datacenter);
+    switch (asked.type) {
+      case "foreign":
+        return { rcode: rcodes.serverFailure };
+      case "missing":
+        return this.#found(null);
+      case "branch":
+        return this.#found([]);
+      case "apex":
+        return this.#found(this.#apex(type));
+      case "service":
+        return this.#found(this.#services.answers(asked, type));
+      case "address":
+        return this.#found(this.#host(ipOf(asked.hex), type));
+      case "node": {
+        const node = this.#names.node(asked.node);
+        return this.#found(
+          node === undefined
+            ? null
+            : [...this.#host(node.address, type), ...this.#texts(node, type)],
+        );
+      }
+      case "reverse": {
+        const owner = this.#names.ownerOf(asked.hex);
+        const target =
+          owner === undefined ? "" : `${owner.name}.${owner.kind}.${datacenter}.${dns.domain}`;
+        // The reverse zones are not ours, so these replies have no SOA.
+        if (!isDnsName(target)) return { rcode: rcodes.noSuchName };
+        return {
+          rcode: rcodes.ok,
+          answers: type === "PTR" || type === "ANY" ? [this.#record("PTR", target)] : [],
+        };
+      }
+    }
+  }
+
+  /** @param answers null if there is no such name */
+  #found(answers: Iterable<Answered> | null): Reply {
+    if (answers !== null) return { rcode: rcodes.ok, answers, soa: this.#soa };
+    // A failure sends the resolver to its next server; a denial would end its search.
+    return this.#isReady()
+      ? { rcode: rcodes.noSuchName, soa: this.#soa }
+      : { rcode: rcodes.serverFailure };
+  }
+
+  #apex(type: string): Answered[] {
+    if (type === "SOA" || type === "ANY") return [this.#record("SOA", this.#soaData)];
+    const { registry, config } = this.#catalog;
+    const self = `${registry.self.name}.node.${config.datacenter}.${config.dns.domain}`;
+    return type === "NS" && isDnsName(self) ? [this.#record("NS", self)] : [];
+  }
+
+  #host(host: string, type: string): Answered[] {
+    const data = addressData(host, this.#catalog.config.dns.ttlSeconds);
+    if (data === null)
+      return type !== "TXT" && isDnsName(host) ? [this.#record("CNAME", host)] : [];
+    return type === "ANY" || type === (hexOf(data).length === 8 ? "A" : "AAAA") ? [{ data }] : [];
+  }
+
+  #texts({ meta }: NodeRecord, type: string): Answered[] {
+    if (type !== "TXT" && type !== "ANY") return [];
+    return Object.entries(meta).flatMap(([key, value]) => {
+      const text = Buffer.from(`${key}=${value}`);
+      const parts = Array.from({ length: Math.ceil(text.length / maxTextBytes) }, (_, i) =>
+        text.subarray(i * maxTextBytes, (i + 1) * maxTextBytes),
+      );
+      // A record's length has 16 bits.
+      return text.length + parts.length > 0xffff ? [] : this.#record("TXT", parts);
+    });
+  }
+
+  #record(type: string, data: unknown): Answered {
+    return { data: recordData(type, this.#catalog.config.dns.ttlSeconds, data) };
+  }
+}
