@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 
 export interface PartMemory {
   readonly pid: number;
-  /** The folder of the process's script, such as "readers"; "" for the main process. */
+  /** The folder of the process's script, such as "readers", or "writer" for `writer/process`; "" for the main process. */
   readonly part: string;
   /** Resident memory that is not backed by a file: heaps, buffers and cached database pages. */
   readonly ownBytes: number;
@@ -74,7 +74,7 @@ function scriptFolderOf(pid: number): string {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, "latin1").split("\0");
     const [, part] =
-      /([\w-]+)\/[\w-]+\.[jt]s$/.exec(words.findLast((word) => word !== "") ?? "") ?? [];
+      /([\w-]+)(?:\/process)?\/[\w-]+\.[jt]s$/.exec(words.findLast((word) => word !== "") ?? "") ?? [];
     // Cache only a match: until it has run exec, a child has a different command line.
     if (part !== undefined) partOf.set(pid, part);
     return part ?? "other";
