@@ -80,11 +80,11 @@ export interface Agent {
 /** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
 const clientGraceMs = 3000;
 const leaveGraceMs = 3000;
-/** For a node that starts again at once: its return reaches those that have missed its leave. */
+/** For an immediate restart: peers that miss the node's leave message see it rejoin anyway. */
 const briefLeaveMs = 50;
 const spanGraceMs = 1000;
-/** Most reader processes for the main process. */
-const mostReaders = 8;
+/** The limit on reader processes of the main process. */
+const maxReaders = 8;
 const expiryLookMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
 
@@ -97,10 +97,10 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
   if (other !== null && other !== process.pid && isLocked(config.db.path)) {
-    const mend = "stop that one, or give this node a file of its own";
+    const mend = "stop that node, or give this one its own file";
     throw new AgentError(
       "open",
-      `db.path: a node runs on ${config.db.path} (process ${other}); ${mend}`,
+      `db.path: ${config.db.path} is in use by another node (process ${other}); ${mend}`,
     );
   }
   finishInstall(config.db.path);
@@ -210,7 +210,7 @@ async function startNode(
   const reseedId = await reseedIdFor(config);
   const failure = Promise.withResolvers<never>();
   let failed: (error: AgentError) => void = failure.reject;
-  const readers = Math.min(mostReaders, Math.max(4, availableParallelism()));
+  const readers = Math.min(maxReaders, Math.max(4, availableParallelism()));
   const node = new LocalNode({
     ...hooks,
     net: { ...netOptions(config, reseedId), schema, tls },
@@ -354,9 +354,9 @@ function reportExpiry(
       const leftMs = expiresMs - Date.now();
       if (leftMs > expiryWarningMs) continue;
       const days = Math.floor(leftMs / dayMs);
-      log.warn({ file, days }, "a certificate ends soon: renew it with patina tls rotate");
+      log.warn({ file, days }, "a certificate expires soon: renew it with patina tls rotate");
     } catch (error) {
-      log.warn({ file, why: (error as Error).message }, "a certificate cannot be read");
+      log.warn({ file, why: (error as Error).message }, "could not read a certificate");
     }
   }
 }

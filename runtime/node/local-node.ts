@@ -77,7 +77,7 @@ export type Started = Extract<NetReport, { type: "started" }>;
 const readerIdleMs = 300_000;
 /** The last reader is kept longer, so that occasional queries do not wait for a process to start. */
 const lastReaderIdleMs = 3_600_000;
-const needsRebuild = "the node is to be rebuilt";
+const needsRebuild = "the node must be rebuilt from a peer's snapshot";
 /** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 

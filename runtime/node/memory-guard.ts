@@ -15,7 +15,7 @@ interface Margin {
 const mib = 1024 * 1024;
 /** Processes are asked to release caches and garbage. */
 const tight: Margin = { bytes: 72 * mib, part: 0.3 };
-/** Crowds of new live streams are refused, so that they do not get requests refused. */
+/** Bursts of new live streams are refused first, so that ordinary requests are still served. */
 const crowded: Margin = { bytes: 72 * mib, part: 0.2 };
 /** New requests are refused until the headroom is `enough` again, or has not been short for `settledMs`. */
 const short: Margin = { bytes: 40 * mib, part: 0.15 };
@@ -23,7 +23,7 @@ const enough: Margin = { bytes: 52 * mib, part: 0.2 };
 const settledMs = 1000;
 /** A process or a transaction is killed. */
 const over: Margin = { bytes: 30 * mib, part: 0.11 };
-/** The process of live queries is killed even if it is small. All subscribers notice that. */
+/** The live query process is killed even if it is small, which interrupts all subscribers. */
 const critical: Margin = { bytes: 10 * mib, part: 0.04 };
 /** A smaller process has little memory to release. */
 const worthAsking = 32 * mib;
@@ -54,7 +54,7 @@ export interface MemoryGuardOptions {
   readonly look: () => NodeMemory | null;
   /** Whether a client's write is running or queued. */
   readonly isWriting: () => boolean;
-  /** Called when something starts or stops being refused. */
+  /** Called when the guard starts or stops refusing streams or requests. */
   readonly short: (shortage: Shortage) => void;
   /** Aborts the writer's current client transaction. @returns false if none is running */
   readonly endTransaction: () => boolean;
@@ -75,7 +75,7 @@ export class MemoryGuard {
   #hadRequest = false;
   #askedMs = -Infinity;
   #bytes = 0;
-  /** The least that was measured since memory was last asked back. */
+  /** The lowest memory use since processes were last asked to release memory. */
   #leastBytes = Infinity;
   #ends = 0;
 
@@ -135,7 +135,7 @@ export class MemoryGuard {
     return calm ? latestMs : this.#pollDelayMs();
   }
 
-  /** Starts or stops refusing. */
+  /** Decides whether to refuse new streams or requests. */
   #judge(nowMs: number): Shortage {
     const { limitBytes, log } = this.#options;
     if (this.#isPast(short)) this.#shortMs = nowMs;
@@ -180,7 +180,7 @@ export class MemoryGuard {
         if (!endTransaction()) continue;
       } else endProcess(one.pid);
       this.#ends++;
-      log("a part of the node takes too much memory and is ended", {
+      log("terminating a process or transaction that uses too much memory", {
         part: one.part,
         megabytes: inMegabytes(one.ownBytes),
         all: inMegabytes(bytes),

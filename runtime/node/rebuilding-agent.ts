@@ -27,9 +27,9 @@ const fitAgainMs = 10_000;
 export interface StartedAgent extends Agent {
   /** Snapshots as they arrive from peers. A refused one is followed by another. */
   readonly snapshots: AsyncIterable<[PeerSnapshot]>;
-  /** @param comesBack it does not wait until all members have heard that it leaves */
+  /** @param comesBack the node restarts at once, so it does not wait for members to acknowledge its leave */
   stop(comesBack?: boolean): Promise<void>;
-  /** The configuration in force, with the ports that the node has got. */
+  /** The configuration in force, with the ports that were actually bound. */
   readonly loaded: () => LoadedConfig;
 }
 
@@ -82,7 +82,7 @@ export class RebuildingAgent implements Agent {
   #watch(): void {
     this.#takeSnapshots().catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error);
-      this.#options.failed(`the node cannot be rebuilt from a peer's snapshot: ${why}`);
+      this.#options.failed(`could not rebuild the node from a peer's snapshot: ${why}`);
     });
   }
 
@@ -150,7 +150,8 @@ export class RebuildingAgent implements Agent {
       );
     }
     if (regionLeft !== null) {
-      const why = "the region has rows from another backup already, so this one was left out";
+      const why =
+        "the regional backup was skipped: the region already has rows from another backup";
       log.warn({ file: regionLeft }, why);
     }
     writePid(path);

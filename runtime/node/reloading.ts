@@ -83,7 +83,7 @@ export class Reloading {
     const reply = await node.migrate(schema);
     if (reply.type === "refused") changes.push(`schema: refused: ${reply.why}`);
     else {
-      // Programs may read this line, so it is the same for one table.
+      // Programs may parse this line, so it says "tables" even for one.
       if (reply.changed) changes.push(`schema: ${reply.schema.tables.length} tables`);
       changes.push(...reply.news);
     }
@@ -137,7 +137,7 @@ function awaitingRestart(before: LoadedConfig, after: LoadedConfig): ReadonlySet
   const was = new Map(before.settings.map(({ key, value }) => [key, value]));
   const changed = after.settings
     .filter(({ key, value }) => !live.has(key) && !isDeepStrictEqual(was.get(key), value))
-    // Different TLS files are reloaded. Turning TLS on or off is not.
+    // A reload picks up other TLS files, but cannot turn TLS on or off.
     .filter(
       ({ key, value }) => !/\.tls\./.test(key) || (value === null) !== (was.get(key) === null),
     );

@@ -23,7 +23,7 @@ export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise
     throw error;
   }
   if (told === null || told === own) return own;
-  const what = `gossip.reseed_id: ${path} is from before the cluster was brought back as ${told}, and would bring its rows back`;
+  const what = `gossip.reseed_id: ${path} predates reseed ${told}, and its old rows would spread to the cluster`;
   throw new ConfigError(`${what}; run patina reseed --join ${told}, which moves it aside`);
 }
 

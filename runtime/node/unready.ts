@@ -28,9 +28,9 @@ export class Unready {
     if (this.behind !== null) return this.behind;
     if (this.joining !== null) return this.joining;
     const peers = this.#peerWrites.whyNot(performance.now());
-    if (peers !== null) return `what peers send cannot be stored: ${peers}`;
+    if (peers !== null) return `could not store changes from peers: ${peers}`;
     const clients = this.#clientWrites.whyNot(performance.now());
-    return clients === null ? null : `what clients write cannot be stored: ${clients}`;
+    return clients === null ? null : `could not store writes from clients: ${clients}`;
   }
 
   get storeFailing(): string | null {

@@ -46,7 +46,7 @@ export class Watchdog {
       ({ storeBusyMs }) => {
         this.#askedMs = null;
         this.#checkStuck("the network thread", 0);
-        this.#checkStuck("the store process", storeBusyMs);
+        this.#checkStuck("the writer process", storeBusyMs);
         if (this.#reported.size === 0 || !this.#options.restart) this.#options.alive();
       },
       () => {
@@ -58,12 +58,12 @@ export class Watchdog {
   #checkStuck(what: string, stillMs: number): void {
     const { stuckMs, restart, log } = this.#options;
     if (stillMs < stuckMs) {
-      if (this.#reported.delete(what)) log.info({}, `${what} goes on`);
+      if (this.#reported.delete(what)) log.info({}, `${what} is responding again`);
       return;
     }
     if (this.#reported.has(what)) return;
     this.#reported.add(what);
-    log.error({ seconds: Math.round(stillMs / 1000) }, `${what} stands still`);
+    log.error({ seconds: Math.round(stillMs / 1000) }, `${what} is not responding`);
     if (restart) this.#options.giveUp(what);
   }
 }

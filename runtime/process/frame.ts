@@ -1,13 +1,13 @@
 /**
  * Frames on the pipe between two processes of a node: any value that V8 can serialize. Both ends are
- * the same program on the same machine, so a frame that does not add up is a broken invariant.
+ * the same program on the same machine, so a malformed frame is a broken invariant.
  *
  *     4 bytes  length of what follows
  *     4 bytes  length of the serialized value
- *     …        the value, then long byte strings of it, in their order
+ *     …        the value, then its long byte strings, in order
  *
- * Byte strings of megabytes are neither copied into a frame nor out of it in one go: that would keep
- * the thread that answers peers from it for tens of milliseconds.
+ * Byte strings of megabytes are neither copied into a frame nor out of it in one go: that would block
+ * the thread that answers peers for tens of milliseconds.
  */
 import { DefaultDeserializer, DefaultSerializer } from "node:v8";
 import { assert } from "../../core/base/assert.ts";
@@ -29,7 +29,7 @@ class FrameSerializer extends DefaultSerializer {
 
   /** Node.js calls this for each typed array. */
   _writeHostObject(bytes: Uint8Array): void {
-    assert(bytes instanceof Uint8Array, "frames carry no views but of bytes");
+    assert(bytes instanceof Uint8Array, "the only typed arrays in a frame are byte arrays");
     const long = bytes.length >= longBytes;
     this.writeUint32((long ? aside : plain) + (Buffer.isBuffer(bytes) ? isBuffer : 0));
     this.writeUint32(bytes.length);
@@ -134,7 +134,7 @@ export class FrameDecoder<T> {
   }
 
   #frame(frame: Buffer): void {
-    assert(frame.length > prefixBytes, "a frame holds something");
+    assert(frame.length > prefixBytes, "a frame is not empty");
     const value = new FrameDeserializer(
       frame.subarray(prefixBytes),
       frame.readUInt32LE(lengthBytes),

@@ -1,6 +1,6 @@
 /**
  * The sizes at which the store, the writer, snapshots and backups take another path. Results must not depend on them.
- * Searches draw them small, so that ten rows take the paths of a million. They are not settings for operators.
+ * Searches pick small values, so that ten rows take the paths of a million. They are not settings for operators.
  */
 import { hashText } from "../../core/base/hash.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -8,7 +8,7 @@ import type { Rng } from "../../core/base/rng.ts";
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-/** For each threshold its usual value, then the small ones that are drawn. */
+/** For each threshold: its default, then the small values that searches choose from. */
 const values = {
   // Clocks
   /** Consecutive rows that share a span: writing one costs as much as writing this many single clocks. */
@@ -34,14 +34,14 @@ const values = {
   compressFromBytes: [2 * KiB, 20, 100],
   /** Payloads of this size or more are not packed: they compress as well on their own. */
   packBelowBytes: [16 * KiB, 40, 150],
-  /** A pack is full at this many versions or bytes. More hardly compresses better, and is read whole. */
+  /** A pack is full at this many versions or bytes. A larger one hardly compresses better, and must be read in full. */
   packVersions: [512, 1, 2, 3, 20],
   packBytes: [32 * KiB, 80, 400],
   /** Packs examined in one step of joining. */
   joinedPacks: [64, 2, 3],
   /** Versions whose content is dropped in one step. Few, because a content may be large. */
   strippedVersions: [64, 1, 2],
-  /** A redo record up to this size stays in its version's row for good: writing another page costs more. */
+  /** A redo record up to this size stays in its version's row permanently: writing another page costs more. */
   redoInRowBytes: [64, 0, 30],
   /** The same for a row that will be packed soon, which frees the space of its redo record. */
   redoUntilPackedBytes: [4 * KiB, 0, 50],
@@ -90,7 +90,7 @@ const values = {
   groupBytes: [MiB, 300],
   /** Bytes of the node's own versions per answer when catching up after a restart. */
   catchUpBytes: [8 * MiB, 1, 300],
-  /** Left to the next checkpoint, thousands of versions would be folded at once, and stop the writer for 30 ms. */
+  /** An idle writer folds at this many versions. Folding thousands at the next checkpoint would block it for 30 ms. */
   idleFoldAtVersions: [128, 1, 4],
   /** A round of collection needs this many tombstones. */
   collectAtTombstones: [1000, 1, 5],
@@ -145,7 +145,7 @@ function choose(index: (name: string, smallValues: number) => number): Threshold
 export const usualThresholds = choose(() => 0);
 
 /**
- * The thresholds of a seed; a new threshold changes no other. From 40 % to all of them are small. The rest stay as
+ * The thresholds of a seed; adding a threshold does not change the others. At least 40 % are small. The rest stay as
  * usual, since a store that always folds at once never has much to replay.
  */
 export function thresholdsOf(seed: string): Thresholds {

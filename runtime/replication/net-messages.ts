@@ -1,6 +1,6 @@
 /**
  * The messages between the main thread and the network thread. Client transactions do not pass through here: the main
- * thread sends them straight to the store process.
+ * thread sends them straight to the writer process.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { TransportStats, TransportTls } from "../transport/transport.ts";
@@ -26,7 +26,7 @@ export interface NetOptions {
     /** Default: `forgetAfterMinutes`. */
     readonly forgetStoppedAfterMinutes?: number | undefined;
   };
-  /** The socket on which the store process connects to the main thread. */
+  /** The socket on which the writer process connects to the main thread. */
   readonly clientSocket: SocketKey;
   readonly schema: readonly SchemaSource[];
   readonly name: string;
@@ -95,7 +95,7 @@ export type NetCommand =
     }
   /** The received snapshot is unusable. */
   | { readonly type: "refuseSnapshot"; readonly why: string }
-  /** End the store process and start it again. */
+  /** End the writer process and start it again. */
   | { readonly type: "restartStore"; readonly why: string }
   | { readonly type: "stop"; readonly graceMs: number };
 

@@ -11,13 +11,13 @@ export interface FailureWords {
 }
 
 export const ofPeers: FailureWords = {
-  failing: "what peers sent cannot be stored; it is tried again",
-  over: "what peers send can be stored again",
+  failing: "could not store changes from peers; retrying",
+  over: "changes from peers can be stored again",
 };
 
 export const ofClients: FailureWords = {
-  failing: "a transaction of a client could not be stored",
-  over: "transactions of clients can be stored again",
+  failing: "could not store a client transaction",
+  over: "client transactions can be stored again",
 };
 
 export class StoreFailures {
@@ -54,7 +54,7 @@ export class StoreFailures {
 
 /**
  * A failure expires after this long. Data from peers is retried every few seconds, so no new failure means that nothing
- * is waiting for the disk. Clients kept away by another's failed transaction are then let in to try again.
+ * is waiting for the disk. The node then reports ready again, so that clients can retry.
  */
 const forgottenMs = 120_000;
 

@@ -8,12 +8,12 @@ import { CertificateError, parseCertificates } from "./certificate-info.ts";
 import { type Credential, parseCredential, tryParse } from "./credentials.ts";
 
 /**
- * Most credentials per node name. A node gets one with each new certificate and each new actor. More are refused, so
+ * The limit on credentials per node name. A node gets one with each new certificate and each new actor. More are refused, so
  * that one hostile member cannot fill every node's memory with its own actors.
  */
 export const maxCredentialsPerName = 1024;
 
-/** Most credentials issued by former authorities, for all names together. */
+/** The limit on credentials issued by former authorities, for all names together. */
 const maxFormerCredentials = 32_768;
 
 export interface Author {
@@ -31,7 +31,7 @@ export type Learnt =
 
 export interface AuthorsOptions {
   readonly clusterId: number;
-  /** The cluster's name, as its certificates say it. */
+  /** The cluster's name, as written in its certificates. */
   readonly cluster: string;
   /** PEM of one or more authorities. @throws CertificateError */
   readonly ca: string;
@@ -126,12 +126,12 @@ export class Authors {
   /** @returns the added author, or why the credential is refused */
   #add(credential: Credential, vouched: boolean): string | KnownAuthor {
     const { certificate, cluster, name, keyId } = credential;
-    if (certificate.ca) return "its certificate is an authority's and no node's";
+    if (certificate.ca) return "its certificate is a CA certificate, not a node's";
     const former = !this.#isIssued(credential);
-    if (former && !vouched) return "its certificate is not of this cluster's authority";
+    if (former && !vouched) return "its certificate was not issued by this cluster's authority";
     // A former authority may have had another name for the cluster.
     if (!former && cluster !== this.#options.cluster)
-      return "its certificate is of another cluster";
+      return "its certificate belongs to another cluster";
     if (former && this.#former >= maxFormerCredentials) {
       return "there are too many credentials of former authorities";
     }

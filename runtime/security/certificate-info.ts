@@ -32,12 +32,12 @@ export interface CertificateInfo {
 /** Operators are warned about a certificate that expires within this time. */
 export const expiryWarningMs = 30 * 86_400_000;
 
-/** @throws CertificateError when `text` (PEM or DER) is no certificate. */
+/** @throws CertificateError when `text` (PEM or DER) is not a certificate. */
 export function parseCertificate(text: string | Uint8Array): X509Certificate {
   try {
     return new X509Certificate(text);
   } catch {
-    throw new CertificateError("it is not a certificate in PEM");
+    throw new CertificateError("not a certificate in PEM format");
   }
 }
 
@@ -73,7 +73,7 @@ export function refusalOf(
   const issuer = authorities.find(
     (authority) => certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
   );
-  if (issuer === undefined) return "its certificate is not of this cluster's authority";
+  if (issuer === undefined) return "its certificate was not issued by this cluster's authority";
   for (const [which, one] of [
     ["its certificate", certificate],
     ["the authority's certificate", issuer],
@@ -87,7 +87,7 @@ export function refusalOf(
 /** All certificates of a PEM text, in order. @throws CertificateError when there is none. */
 export function parseCertificates(pem: string): readonly X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
-  if (blocks === null) throw new CertificateError("it holds no certificate in PEM");
+  if (blocks === null) throw new CertificateError("no certificate in PEM format found");
   return blocks.map(parseCertificate);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Makes the certificates of a cluster: one authority, and one certificate a node, all with Ed25519
- * keys (RFC 8410). The cluster's name stands in O, a node's name in CN, and the addresses at which a
+ * Makes the certificates of a cluster: one authority, and one certificate per node, all with Ed25519
+ * keys (RFC 8410). The cluster's name is in O, a node's name in CN, and the addresses at which a
  * node may be dialled in the subject's alternative names. The key of a node also signs its changes.
  *
  * Reading certificates needs none of this: see `certificate-info.ts`.
@@ -44,7 +44,7 @@ const hostPattern =
   /^(?=.{1,253}$)(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?\.)*[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9])?$/i;
 const controlPattern = /\p{Cc}/u;
 
-/** `nowMs`: since 1970. @throws CertificateError when the name is not fit for a certificate. */
+/** `nowMs`: since 1970. @throws CertificateError if the name is not valid in a certificate. */
 export async function makeAuthority(options: {
   readonly cluster: string;
   readonly nowMs: number;
@@ -52,7 +52,9 @@ export async function makeAuthority(options: {
 }): Promise<KeyAndCertificate> {
   const { cluster, nowMs } = options;
   if (cluster.length === 0 || cluster.length > maxNameLength || controlPattern.test(cluster)) {
-    throw new CertificateError(`a cluster's name has 1 to ${maxNameLength} printable characters`);
+    throw new CertificateError(
+      `a cluster's name must have 1 to ${maxNameLength} printable characters`,
+    );
   }
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned(
@@ -75,7 +77,7 @@ export async function makeAuthority(options: {
 }
 
 /**
- * `hosts`: IP addresses and DNS names, at least one. The cluster is the authority's.
+ * `hosts`: IP addresses and DNS names, at least one. The cluster name is taken from the authority.
  * @throws CertificateError when a name or the authority is not usable.
  */
 export async function makeNodeCertificate(options: {
@@ -88,10 +90,11 @@ export async function makeNodeCertificate(options: {
   const { authority, name, hosts, nowMs } = options;
   if (!nodeNamePattern.test(name) || name.length > maxNameLength) {
     throw new CertificateError(
-      `a node's name has 1 to ${maxNameLength} letters, digits, ".", "_" and "-" and begins with a letter or digit, not ${JSON.stringify(name)}`,
+      `a node's name must have 1 to ${maxNameLength} letters, digits, ".", "_" and "-" and begin with a letter or digit, not ${JSON.stringify(name)}`,
     );
   }
-  if (hosts.length === 0) throw new CertificateError("a node has at least one address");
+  if (hosts.length === 0)
+    throw new CertificateError("a node's certificate needs at least one address");
   const { issuer, signingKey } = await openAuthority(authority);
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.create(
@@ -120,7 +123,7 @@ export async function makeNodeCertificate(options: {
   return { cert: `${certificate.toString("pem")}\n`, key: await privatePem(keys) };
 }
 
-/** The library's types are the browser's; Node.js's own are the same in all that is used. */
+/** The library expects the browser's WebCrypto types. Those of Node.js match in everything that it uses. */
 const webcryptoApi = webcrypto as unknown as Crypto;
 type KeyPair = { readonly publicKey: CryptoKey; readonly privateKey: CryptoKey };
 

@@ -12,7 +12,7 @@ const channelVersion = 1;
 /** The channel's other kinds are in `core/wire/host-messages.ts`. */
 export const credentialKinds = { wanted: 3, credentials: 4 } as const;
 
-/** Keys in one message. */
+/** The limit on keys in one message. */
 const maxKeysAsked = 64;
 
 export type CredentialMessage =
@@ -39,7 +39,7 @@ export function encodeCredentials(credentials: readonly Uint8Array[]): Uint8Arra
   return w.finish();
 }
 
-/** Null when the bytes are no such message. */
+/** Null if the bytes are not a message about keys. */
 export function decodeCredentialMessage(bytes: Uint8Array): CredentialMessage | null {
   const r = new Reader(bytes);
   try {

@@ -59,7 +59,7 @@ export function makeCredential(
 /** Parses a credential without verifying it. @throws CertificateError */
 export function parseCredential(clusterId: number, bytes: Uint8Array): Credential {
   if (bytes.length <= certificateAt || bytes.length > maxCredentialBytes || bytes[0] !== format) {
-    throw new CertificateError("it is no credential");
+    throw new CertificateError("malformed credential");
   }
   return complete(clusterId, bytes, parseCertificate(bytes.subarray(certificateAt)));
 }
@@ -85,7 +85,7 @@ export function privateKeyFor(certificate: X509Certificate, pem: string): KeyObj
   try {
     key = createPrivateKey(pem);
   } catch {
-    throw new CertificateError("it is not a private key in PEM");
+    throw new CertificateError("not a private key in PEM format");
   }
   if (!certificate.checkPrivateKey(key)) {
     throw new CertificateError("the key does not belong to the certificate");

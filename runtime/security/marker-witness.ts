@@ -12,7 +12,7 @@ import type { VersionRange } from "../../core/node/store.ts";
 const witnesses = 2;
 /** A single peer is believed after this long. */
 const soleWitnessMs = 30_000;
-/** Most ranges remembered. Overflow policy: all claims are forgotten and must be made again. */
+/** The limit on ranges remembered. Overflow policy: all claims are forgotten and must be made again. */
 const maxRanges = 262_144;
 
 /** Claims that start within this time are merged into one. */

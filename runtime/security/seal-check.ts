@@ -61,7 +61,7 @@ export interface SealCounts {
 /** The least time between two inline checks, so that they take at most a few percent of a core. */
 const atOnceEveryMs = 2;
 
-/** Most marks kept of recently proven chunks, since broadcast delivers some twice. About 5 MiB. */
+/** The limit on marks kept of recently proven chunks, since broadcast delivers some twice. About 5 MiB. */
 const maxRemembered = 32_768;
 
 export class SealCheck {
@@ -120,13 +120,13 @@ export class SealCheck {
   ): Entry | string | Promise<Entry> {
     if (chunk.seal === undefined) return "it is not signed";
     const seal = parseSeal(chunk.seal);
-    if (seal === null) return "its seal is of no known format";
+    if (seal === null) return "its signature has an unknown format";
     const owner = this.#options.find(seal.keyId);
-    if (owner === undefined) return "nobody proves whose key signed it";
+    if (owner === undefined) return "it is signed with an unknown key";
     const isRegional = this.#options.regionalOf?.(owner.actor) === chunk.actor;
     const author = isRegional ? { ...owner, actor: chunk.actor } : owner;
     if (author.actor !== chunk.actor)
-      return `it is signed by ${author.name}, who is another author`;
+      return `it is signed by ${author.name}, who is not its author`;
     if (author.former && !mayTake(author, chunk.version)) return unconfirmed;
     const { clusterId, giveWay } = this.#options;
     const signed = { seal, author, bytes: chunk.seal };
@@ -168,7 +168,7 @@ export class SealCheck {
           this.#proveLinked(byMark, entry);
           continue;
         }
-        entry.why = `the signature of ${entry.author.name} does not hold`;
+        entry.why = `the signature of ${entry.author.name} is invalid`;
         // The chunk that a bad seal links to needs its own signature checked.
         const before = chunkBefore(byMark, entry);
         if (before?.proven === false && before.why === null) tips.push(before);

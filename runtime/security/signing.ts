@@ -43,7 +43,7 @@ export interface Seal {
   readonly signature: Buffer;
 }
 
-/** Null when the bytes are no seal of a format known here. */
+/** Null if the bytes are not a seal in a known format. */
 export function parseSeal(bytes: Uint8Array): Seal | null {
   if (bytes.length !== sealBytes || bytes[0] !== format) return null;
   const seal = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -8,7 +8,7 @@ export const turnCost = 128 * 1024;
 /** The fixed cost of a chunk, on top of its bytes. */
 export const chunkCost = 512;
 
-export class Pace {
+export class VerifyBudget {
   #left = turnCost;
   #waiting = 0;
   #resting = 0;

@@ -69,7 +69,7 @@ export class ConnectionArbitration {
       }
       const stale = intent === "replace" || old.instance !== who.instance || !old.usable;
       if (!stale) {
-        this.#refuse(session, "duplicate", "there is a connection already");
+        this.#refuse(session, "duplicate", "a connection already exists");
         return;
       }
       old.abort(closeCodes.duplicate, "a newer connection takes its place");
@@ -127,7 +127,7 @@ export class ConnectionArbitration {
     const dialler = peers.known(to);
     const dial = dialler === undefined ? null : dialOf(dialler, session);
     if (dialler === undefined || dial === null) {
-      session.abort(closeCodes.duplicate, "it is not needed any more");
+      session.abort(closeCodes.duplicate, "the connection is no longer needed");
       return;
     }
     if (dialler.dial === dial) dialler.dial = null;
@@ -172,7 +172,7 @@ export class ConnectionArbitration {
     if (refusal.code !== "duplicate") {
       this.#owner.dialRefused(
         session,
-        `it turned this node away, saying ${JSON.stringify(refusal.reason)}`,
+        `refused by the peer, with the reason ${JSON.stringify(refusal.reason)}`,
         refusal.code === "self" ? "other" : "refusedByPeer",
       );
       session.abort(closeCodes.done, "refused");
@@ -245,6 +245,7 @@ export class ConnectionArbitration {
     succeeded(peer);
   }
 
+  /** Releases up to 0.2.0 classify refusals by their first words, so those must not change. */
   #refusal(session: Session, who: Introduction): string | null {
     const { self } = this.#owner;
     if (who.version !== protocolVersion) {

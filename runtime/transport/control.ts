@@ -8,7 +8,7 @@ import { Reader } from "../../core/wire/reader.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import { Writer } from "../../core/wire/writer.ts";
 
-/** Goes up when frames or lanes change so that older programs would misread them. */
+/** Incremented when frames or lanes change in a way that older releases would misread. */
 export const protocolVersion = 1;
 
 const kinds = { hello: 1, welcome: 2, refused: 3, bye: 4, done: 5, ping: 6, pong: 7 } as const;

@@ -2,7 +2,7 @@
 import type { PeerState } from "./peers.ts";
 import type { Carrier } from "./pipe.ts";
 import type { TransportEvents, TransportStats } from "./transport.ts";
-import { maxToldPerSecond } from "./limits.ts";
+import { maxReportsPerSecond } from "./limits.ts";
 
 export class TransportCounters {
   handshakes = 0;
@@ -34,7 +34,7 @@ export class TransportCounters {
     this.#events.fault?.(from, error);
   }
 
-  /** Reports each reason per source at most once a second, and at most `maxToldPerSecond` in all. */
+  /** Reports each reason per source at most once a second, and at most `maxReportsPerSecond` in all. */
   rejected(from: string, why: string, nowMs: number): void {
     this.#rejected++;
     if (nowMs - this.#sinceMs > 1000) {
@@ -43,7 +43,7 @@ export class TransportCounters {
     }
     // Leave out the port, because a sender can choose it freely.
     const key = `${from.slice(0, from.lastIndexOf(":"))} ${why}`;
-    if (this.#reported.has(key) || this.#reported.size >= maxToldPerSecond) return;
+    if (this.#reported.has(key) || this.#reported.size >= maxReportsPerSecond) return;
     this.#reported.add(key);
     this.#events.rejected(from, why);
   }

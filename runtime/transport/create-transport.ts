@@ -74,22 +74,24 @@ function listenAddress(options: TransportOptions): HostPort {
   const listen = parseHostPort(options.listen);
   if (listen !== null) return listen;
   throw new TransportError(
-    `cannot listen on ${JSON.stringify(options.listen)}: it is no host:port`,
+    `cannot listen on ${JSON.stringify(options.listen)}: expected host:port`,
   );
 }
 
 function checkAdvertised(advertise: string, credentials: Credentials | null): void {
   const parsed = parseHostPort(advertise);
   if (parsed === null || parsed.port === 0) {
-    throw new TransportError(`${JSON.stringify(advertise)} is no host:port that peers could dial`);
+    throw new TransportError(
+      `${JSON.stringify(advertise)} is not a host:port that peers could dial`,
+    );
   }
   if (isUnspecified(parsed.host)) {
     throw new TransportError(
-      `peers cannot dial ${advertise}: say under which address they reach this node (external_addr)`,
+      `peers cannot dial ${advertise}: set gossip.external_addr to the address at which they reach this node`,
     );
   }
   const refusal = credentials === null ? null : addressRefusal(credentials.certificate, advertise);
-  if (refusal !== null) throw new CertificateError(`peers would turn this node away: ${refusal}`);
+  if (refusal !== null) throw new CertificateError(`peers would refuse this node: ${refusal}`);
 }
 
 async function openCarriers(
@@ -159,7 +161,7 @@ async function resolved(host: string): Promise<string> {
   try {
     return (await lookup(host)).address;
   } catch {
-    throw new TransportError(`cannot listen on ${host}: the name is not known`);
+    throw new TransportError(`cannot listen on ${host}: could not resolve the host name`);
   }
 }
 

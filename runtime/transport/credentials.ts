@@ -28,7 +28,7 @@ export class Credentials {
       try {
         return createPrivateKey(tls.key);
       } catch {
-        throw new CertificateError("it is not a private key in PEM");
+        throw new CertificateError("not a private key in PEM format");
       }
     });
     if (!this.certificate.checkPrivateKey(key)) {
@@ -39,7 +39,7 @@ export class Credentials {
     this.cluster = describeCertificate(this.certificate).cluster;
   }
 
-  /** Why a peer with this certificate is turned away, or null. */
+  /** Why a peer with this certificate is refused, or null. */
   refusal(certificate: X509Certificate, nowMs: number): string | null {
     const refusal = refusalOf(certificate, this.authorities, nowMs);
     if (refusal !== null) return refusal;
@@ -53,7 +53,8 @@ export class Credentials {
 /** Why the certificate does not entitle its holder to `address`, or null if it does. */
 export function addressRefusal(certificate: X509Certificate, address: string): string | null {
   const parsed = parseHostPort(address);
-  if (parsed === null) return `it calls itself ${JSON.stringify(address)}, which is no host:port`;
+  if (parsed === null)
+    return `it calls itself ${JSON.stringify(address)}, which is not a host:port`;
   if (coversHost(certificate, withoutZone(parsed.host))) return null;
   const { name, hosts } = describeCertificate(certificate);
   return `it calls itself ${address}, but its certificate (${name}) covers ${hosts.join(", ")} only`;

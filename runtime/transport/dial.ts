@@ -31,7 +31,7 @@ export class Dial {
   readonly #owner: DialOwner;
   /** In the order in which they are tried. */
   readonly #carriers: readonly Carrier[];
-  /** Each with the way to start it again. */
+  /** Each session, with a function that dials it again. */
   readonly #sessions = new Map<Session, () => void>();
   readonly #timers = new Set<NodeJS.Timeout>();
   #waiting = 0;
@@ -78,7 +78,7 @@ export class Dial {
     for (const [session, again] of Array.from(this.#sessions)) {
       if (session.state !== "opening" || session.startedMs >= sinceMs) continue;
       again();
-      session.abort(closeCodes.duplicate, "it is tried again");
+      session.abort(closeCodes.duplicate, "retrying the handshake");
     }
   }
 
@@ -99,7 +99,7 @@ export class Dial {
     const parsed = parseHostPort(this.to);
     if (parsed === null || parsed.port === 0) {
       // Fail asynchronously, so that the owner has stored this dial by then.
-      setImmediate(() => this.#fail(`${JSON.stringify(this.to)} is no host:port to dial`));
+      setImmediate(() => this.#fail(`${JSON.stringify(this.to)} is not a valid host:port`));
       return;
     }
     let ips: readonly string[];

@@ -64,10 +64,10 @@ export function connectionLimitRefusal(
     strangers++;
     if (hostOf(pipe.remote) === host) fromThere++;
   }
-  if (strangers >= maxHandshakes) return "too many who have not said who they are";
+  if (strangers >= maxHandshakes) return "too many unidentified connections";
   return fromThere < maxHandshakesPerAddress
     ? null
-    : "too many from one address who have not said who they are";
+    : "too many unidentified connections from one address";
 }
 
 function hostOf(remote: string): string {

@@ -1,4 +1,4 @@
-/** Bounds of the network layer, each with its reason. Times are milliseconds. */
+/** Limits of the network layer, each with its reason. Times are milliseconds. */
 
 /** Connections to peers, dialled and accepted: three times the largest fleet that is tested. */
 export const maxConnections = 1024;
@@ -93,4 +93,4 @@ export const resolvedMs = 30_000;
 export const maxResolved = 1024;
 
 /** Rejections reported individually per second. Further ones are only counted. */
-export const maxToldPerSecond = 20;
+export const maxReportsPerSecond = 20;

@@ -110,13 +110,13 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       return;
     }
     if (this.#closing) {
-      this.#reportUnreachable(peer, [channel], "this node stops");
+      this.#reportUnreachable(peer, [channel], "this node is stopping");
       return;
     }
     if (!peer.outbox.push(channel, bytes)) {
       if (peer.overflowing.has(channel)) return;
       peer.overflowing.add(channel);
-      this.#reportUnreachable(peer, [channel], "too many bytes wait for it");
+      this.#reportUnreachable(peer, [channel], "the send queue for this peer is full");
       return;
     }
     if (peer.session !== null) peer.session.wake();
@@ -155,10 +155,10 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
       const { dial, move } = peer;
       peer.dial = null;
       peer.move = null;
-      dial?.giveUp("this node stops");
-      move?.giveUp("this node stops");
+      dial?.giveUp("this node is stopping");
+      move?.giveUp("this node is stopping");
     }
-    for (const session of this.#sessions) session.abort(closeCodes.going, "the node stops");
+    for (const session of this.#sessions) session.abort(closeCodes.going, "the node is stopping");
     await Promise.all(this.#carriers.map((carrier) => carrier.close()));
   }
 
@@ -260,7 +260,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   forbidden(ip: string): string | null {
     return this.#credentials !== null || this.#options.plaintextAnywhere || isLoopback(ip)
       ? null
-      : "plaintext is for this machine's own loopback only";
+      : "plaintext is allowed only on loopback addresses";
   }
 
   introduction(pipe: Pipe): Introduction {
@@ -291,7 +291,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   hello(session: Session, who: Introduction, intent: Intent): void {
-    if (this.#closing) session.abort(closeCodes.going, "the node stops");
+    if (this.#closing) session.abort(closeCodes.going, "the node is stopping");
     else this.#arbitration.hello(session, who, intent);
   }
 
@@ -320,7 +320,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   }
 
   message(session: Session, channel: Channel, bytes: Uint8Array): void {
-    assert(session.peer !== null, "a message comes from somebody known");
+    assert(session.peer !== null, "a message comes from an identified peer");
     this.#events.message(session.peer, channel, bytes);
   }
 
@@ -404,7 +404,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
         this.#checkSession(session, now, slackMs);
       } catch (error) {
         this.fault(session.pipe.remote, error);
-        session.abort(closeCodes.broken, "a fault of this node");
+        session.abort(closeCodes.broken, "internal error");
       }
     }
     for (const peer of this.peers.all()) {

@@ -9,7 +9,7 @@ export class Resolver {
     { readonly ips: readonly string[]; readonly untilMs: number }
   >();
 
-  /** At least one address, in the order of the system. @throws Error when the name is not known. */
+  /** At least one address, in the system's order. @throws Error if the name does not resolve */
   async resolve(host: string, nowMs: number): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host];
     const known = this.#known.get(host);

@@ -126,7 +126,7 @@ export class Session implements PipeEvents {
    * @param outbox the queue to send from; null to send nothing yet.
    */
   begin(peer: Peer, who: Introduction, outbox: SendQueue | null): void {
-    assert(this.state === "meeting", "a session begins once, when both have met");
+    assert(this.state === "meeting", "a session begins once, after the hello");
     this.state = "ready";
     this.peer = peer;
     this.instance = who.instance;
@@ -199,19 +199,19 @@ export class Session implements PipeEvents {
       const movedMs = this.peer === null ? sinceMs : Math.max(sinceMs, this.#lastProgressMs);
       const stuck = nowMs - movedMs > endingMs + slackMs;
       if (stuck || nowMs - sinceMs > maxEndingMs + slackMs) {
-        this.abort(closeCodes.broken, "its end took too long");
+        this.abort(closeCodes.broken, "closing the connection timed out");
         return;
       }
     }
     const met = this.state === "ready" || this.state === "ending";
     if (!met && !this.dialled && nowMs - this.startedMs > helloTimeoutMs + slackMs) {
-      this.abort(closeCodes.refused, "it did not say who it is");
+      this.abort(closeCodes.refused, "the peer did not identify itself in time");
       return;
     }
     if (this.state === "opening") return;
     const silentMs = this.#keepalive.silentMs(nowMs, this.pipe.heardMs, slackMs);
     if (silentMs > silenceMs) {
-      this.abort(closeCodes.broken, "it does not answer any more");
+      this.abort(closeCodes.broken, "the peer stopped responding");
     } else if (silentMs > pingAfterMs && this.pipe.kind !== "quic") {
       this.ping();
     }
@@ -244,7 +244,7 @@ export class Session implements PipeEvents {
     if (this.peer === null) return;
     const channel = channels[(bytes[0] as number) - 1];
     if (channel === undefined) {
-      this.#abortForViolation("a datagram of no channel");
+      this.#abortForViolation("a datagram has an unknown channel");
       return;
     }
     this.lastUsedMs = performance.now();
@@ -272,7 +272,7 @@ export class Session implements PipeEvents {
   #onControlFrame(frame: Uint8Array): void {
     const control = decodeControl(frame);
     if (control === null) {
-      this.#abortForViolation("a control frame that is not understood");
+      this.#abortForViolation("malformed control frame");
       return;
     }
     switch (control.type) {
@@ -311,7 +311,7 @@ export class Session implements PipeEvents {
       default:
         control satisfies never;
     }
-    this.#abortForViolation(`${control.type} out of turn`);
+    this.#abortForViolation(`unexpected ${control.type} frame`);
   }
 
   #onPong(): void {
@@ -408,7 +408,7 @@ export class Session implements PipeEvents {
   #advanceClose(): void {
     if (this.#byeReceived === null || this.state !== "ending") return;
     if (this.#framesReceived > this.#byeReceived) {
-      this.#abortForViolation("more frames than its bye told of");
+      this.#abortForViolation("more frames than the peer's bye announced");
       return;
     }
     if (this.#framesReceived === this.#byeReceived && this.#byeSent && !this.#doneSent) {

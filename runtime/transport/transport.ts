@@ -105,7 +105,7 @@ export interface TransportOptions {
   readonly listen: string;
   /** The address that peers dial. Default: `listening`. */
   readonly advertise?: Address;
-  /** Peers of another cluster are turned away. */
+  /** Peers of another cluster are refused. */
   readonly clusterId: number;
   /** Null: plaintext. */
   readonly tls: TransportTls | null;

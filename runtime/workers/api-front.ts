@@ -11,7 +11,7 @@ import type { Listener } from "../front/listener.ts";
 import type { TlsPem } from "../front/server-tls.ts";
 import { type ApiOptions, type ApiServer, startApi } from "../http/server/server.ts";
 import type { SpanOptions } from "../observe/spans.ts";
-import { ApiWorkers, mostWorkers } from "./api-workers.ts";
+import { ApiWorkers, maxWorkers } from "./api-workers.ts";
 
 export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed"> {
   /** The database. */
@@ -23,7 +23,7 @@ export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed">
   /** Where workers send their spans; null if tracing is off. */
   readonly collected: SpanOptions | null;
   /** The limit on reader processes, shared by all processes that serve clients. */
-  readonly mostReaders: number;
+  readonly maxReaders: number;
 }
 
 /** The reader processes of all API processes together: one per core, but at least this many. */
@@ -41,7 +41,7 @@ export function startApiFront(
     path: config.db.path,
     cores: fitCores(config.memoryBytes, cores),
     logged: { ...config.log, name: config.name },
-    mostReaders: fitReaders(config.memoryBytes, Math.max(minReaderLimit, cores)).maxReaders,
+    maxReaders: fitReaders(config.memoryBytes, Math.max(minReaderLimit, cores)).maxReaders,
   });
 }
 
@@ -52,18 +52,18 @@ export class ApiFront implements FrontEnd {
 
   private constructor(options: ApiFrontOptions, api: ApiServer, most: number) {
     this.#api = api;
-    const { service, metrics, log, config, path, logged, collected, mostReaders } = options;
+    const { service, metrics, log, config, path, logged, collected, maxReaders } = options;
     const { patience = {} } = options;
     const { mayBeOpen } = service;
     const worker = { path, config, mayBeOpen, log: logged, spans: collected, patience };
     const isFixed = config.workers !== "auto";
-    const parts = { node: service.node, api, metrics, log, worker, most, isFixed, mostReaders };
+    const parts = { node: service.node, api, metrics, log, worker, most, isFixed, maxReaders };
     this.workers = most === 0 ? null : new ApiWorkers(parts);
   }
 
   /** @throws ListenError */
   static async start(options: ApiFrontOptions): Promise<ApiFront> {
-    const most = mostWorkers(options.config.workers, options.cores);
+    const most = maxWorkers(options.config.workers, options.cores);
     let front: ApiFront | null = null;
     const handOver = (socket: Socket): boolean => front?.workers?.take(socket) ?? false;
     const api = await startApi({ ...options, ...(most === 0 ? {} : { handOver }) });

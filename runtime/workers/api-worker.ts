@@ -90,7 +90,7 @@ export class ApiWorker {
     return this.counts.connections + this.#given;
   }
 
-  /** How many of them are still on their way. */
+  /** How many connections are still being handed over. */
   get handing(): number {
     return this.#handing.size;
   }

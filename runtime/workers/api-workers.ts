@@ -20,7 +20,7 @@ import { WorkerNeed } from "./worker-need.ts";
 
 export interface ApiWorkersOptions {
   readonly node: NodeService;
-  /** Of the main process. */
+  /** The main process's HTTP server. */
   readonly api: Pick<ApiServer, "closeAfterAnswer" | "limits" | "take" | "tls">;
   readonly metrics: NodeMetrics;
   readonly log: Logger;
@@ -30,7 +30,7 @@ export interface ApiWorkersOptions {
   /** If true, `most` workers always run. Otherwise they start only when the main thread is busy. */
   readonly isFixed: boolean;
   /** The limit on reader processes, for the main process and all workers together. */
-  readonly mostReaders: number;
+  readonly maxReaders: number;
 }
 
 /** Totals over the reader pools of all workers. */
@@ -41,20 +41,20 @@ export interface WorkerReaders {
 }
 
 /** The limit for `auto`. Each worker takes about 50 MB. */
-const mostByItself = 32;
+const maxAutoWorkers = 32;
 
 /** @param workers as configured. @param cores available to the node. */
-export function mostWorkers(workers: ApiConfig["workers"], cores: number): number {
+export function maxWorkers(workers: ApiConfig["workers"], cores: number): number {
   if (workers !== "auto") return workers;
   // Reserve one core for the main process and the store. With two cores there is none to spare.
-  return cores <= 2 ? 0 : Math.min(cores - 1, mostByItself);
+  return cores <= 2 ? 0 : Math.min(cores - 1, maxAutoWorkers);
 }
 
 /**
- * Node.js hands over one connection at a time, and waits for the worker each time. A crowd would keep later clients
+ * Node.js hands over one connection at a time, and waits for the worker each time. A burst would keep later clients
  * waiting for seconds, so past this many the main process serves them itself for a moment.
  */
-const mostHanding = 16;
+const maxHanding = 16;
 const noHandingMs = 100;
 
 const lookMs = 1000;
@@ -141,7 +141,7 @@ export class ApiWorkers {
       return true;
     }
     const nowMs = performance.now();
-    if (best.handing >= mostHanding) this.#handsAgainMs = nowMs + noHandingMs;
+    if (best.handing >= maxHanding) this.#handsAgainMs = nowMs + noHandingMs;
     if (nowMs < this.#handsAgainMs) return false;
     best.give(socket);
     return true;
@@ -152,7 +152,7 @@ export class ApiWorkers {
     this.#broadcast({ type: "readerTooLarge", pid });
   }
 
-  // What a reload changes
+  // Reloads
 
   reloadTokens(tokens: ApiConfig["tokens"]): void {
     if (isDeepStrictEqual(tokens, this.#tokens)) return;
@@ -209,7 +209,7 @@ export class ApiWorkers {
 
   #poll(): void {
     const used = this.#use.part();
-    // Load without clients is not work that workers could take over.
+    // Workers can take over only the load that clients cause.
     const main = this.#options.api.limits.own.connections === 0 ? 0 : used;
     const counted = ++this.#polls % looksToCount === 0;
     for (const worker of this.#workers) {
@@ -267,7 +267,7 @@ export class ApiWorkers {
   #onUp(worker: ApiWorker): void {
     const { api, log } = this.#options;
     this.#failed = 0;
-    log.info({ pid: worker.pid }, "an API worker takes connections");
+    log.info({ pid: worker.pid }, "an API worker is accepting connections");
     if (this.#lastSent.size === 0) api.limits.share(() => this.#shareCounts());
     this.#lastSent.set(worker, null);
     this.#shareCounts();
@@ -300,12 +300,12 @@ export class ApiWorkers {
     if (worker.isLeaving) return;
     if (!worker.isUp) {
       this.#againMs = performance.now() + Math.min(againMs * 2 ** this.#failed++, maxAgainMs);
-      log.warn({ pid: worker.pid }, "an API worker could not start; it is tried again");
+      log.warn({ pid: worker.pid }, "could not start an API worker; retrying");
       return;
     }
     log.warn(
       { pid: worker.pid },
-      "an API worker has ended and is replaced; its connections are lost",
+      "an API worker exited and is being replaced; its connections are lost",
     );
     this.#scaleTo(this.#wanted);
   }
@@ -318,7 +318,7 @@ export class ApiWorkers {
     this.#isShareScheduled = true;
     setImmediate(() => {
       this.#isShareScheduled = false;
-      const { api, mostReaders } = this.#options;
+      const { api, maxReaders } = this.#options;
       const there = [...this.#lastSent.keys()];
       api.limits.takeElsewhere(sumOf(there.map(({ counts }) => counts)));
       const readers = this.readers.size;
@@ -330,7 +330,7 @@ export class ApiWorkers {
         if (told !== null && told.readers === news.readers && areSame(counts, told.counts))
           continue;
         this.#lastSent.set(worker, news);
-        worker.send({ type: "elsewhere", ...news, mostReaders });
+        worker.send({ type: "elsewhere", ...news, maxReaders });
       }
     });
   }

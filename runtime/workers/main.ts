@@ -95,7 +95,7 @@ function take(message: ToWorker, all: Parts): void {
       break;
     case "elsewhere":
       api.limits.takeElsewhere(message.counts);
-      node.shareReaders(message.mostReaders, message.readers);
+      node.shareReaders(message.maxReaders, message.readers);
       break;
     case "closeAfterAnswer":
       api.closeAfterAnswer(message.connections);

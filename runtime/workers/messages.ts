@@ -128,7 +128,7 @@ export type ToWorker =
       readonly counts: Counts;
       readonly readers: number;
       /** The limit for all processes together. */
-      readonly mostReaders: number;
+      readonly maxReaders: number;
     }
   | {
       readonly type: "tell";

@@ -68,7 +68,7 @@ export class RemoteLive implements LiveQueries {
   readonly #calls: Calls<MainCalls, PlainError>;
   readonly #send: (message: ToMain) => void;
   readonly #listeners = new Map<SinkNumber, Listener>();
-  /** The changes of pace that have not been reported yet. */
+  /** Subscribers that have fallen behind or caught up since the last report. */
   #behind = new Map<SinkNumber, boolean>();
   readonly #nextSink: () => SinkNumber;
 

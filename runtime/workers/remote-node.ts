@@ -190,6 +190,6 @@ export class RemoteNode implements NodeService {
 
   /** Only the live query code watches table changes, and it runs in the main process. */
   onChange(_changed: Parameters<NodeService["onChange"]>[0], _wish?: ChangeFilter): () => void {
-    throw new Error("changes of tables are told in the main process");
+    throw new Error("onChange is available only in the main process");
   }
 }

@@ -14,14 +14,14 @@ const busyLooks = 2;
 const calmLooks = 60;
 
 export class WorkerNeed {
-  readonly #most: number;
+  readonly #max: number;
   #busy = 0;
   #calm = 0;
   /** The most workers needed at any sample of the current calm period. */
   #needed = 0;
 
   constructor(most: number) {
-    this.#most = most;
+    this.#max = most;
   }
 
   /**
@@ -33,10 +33,10 @@ export class WorkerNeed {
     const sum = workers.reduce((all, part) => all + part, 0);
     const isBusy = there === 0 ? main >= busyPart : sum >= busyPart * there;
     this.#busy = isBusy ? this.#busy + 1 : 0;
-    if (this.#busy >= busyLooks && there < this.#most) {
+    if (this.#busy >= busyLooks && there < this.#max) {
       this.#busy = 0;
       this.#calm = 0;
-      return Math.min(this.#most, Math.max(2, there * 2));
+      return Math.min(this.#max, Math.max(2, there * 2));
     }
     // Keep one for new connections while the main thread is busy with connections that it cannot hand over.
     const enough = Math.max(1, Math.ceil(sum / aimedPart));

@@ -9,7 +9,7 @@ import type { ChangeFilter } from "../service/node-service.ts";
 import type { TableChange } from "../store/tables/change-feed.ts";
 
 export type TableChanges = readonly TableChange[] | null;
-/** For each actor, the version up to which all are here. A listener always gets all actors. */
+/** For each actor, the version up to which all its writes are applied here. A listener always gets all actors. */
 export type Versions = Readonly<Record<string, number>>;
 
 /** The tables whose changes the store must report. */
@@ -19,14 +19,14 @@ export interface ListenOrder {
 }
 
 /** See `NodeService.onChange`. */
-export type TellChanges = (
+export type ReportChanges = (
   changes: TableChanges,
   versions: Versions,
   commit: number | null,
 ) => void;
 
 interface Listener {
-  readonly changed: TellChanges;
+  readonly changed: ReportChanges;
   readonly wish: ChangeFilter;
   /** The number of the order that covers this listener. Changes may be missed until the store has answered it. */
   readonly order: number;
@@ -65,7 +65,7 @@ export class ChangeListeners {
     };
   }
 
-  /** Sends the order again after the store process has restarted. */
+  /** Sends the order again after the writer process has restarted. */
   renew(): void {
     if (this.#all.size === 0) return;
     this.#lost = true;
@@ -91,7 +91,7 @@ export class ChangeListeners {
     if (changes === null) this.#lost = false;
   }
 
-  /** Sends the union of all listeners' wishes to the store. */
+  /** Sends the union of all listeners' filters to the store. */
   #sendOrder(): void {
     if (this.#all.size === 0) {
       this.#covered = null;
@@ -125,7 +125,7 @@ function covers(covered: ListenOrder | null, { tables, exact = false }: ChangeFi
 export function listenTo(
   store: Pick<SqliteStore, "onChanges" | "engine" | "lastCommit">,
   order: ListenOrder | null,
-  listeners: { readonly take: TellChanges },
+  listeners: { readonly take: ReportChanges },
 ): void {
   if (order === null) {
     store.onChanges(null);

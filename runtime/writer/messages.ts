@@ -1,5 +1,5 @@
 /**
- * The messages between the store process and the network thread, and between it and the main thread, which has its own
+ * The messages between the writer process and the network thread, and between it and the main thread, which has its own
  * connection. Answers come in the order of the commands, one each, so both threads always know which of their commands
  * the store is running.
  */
@@ -53,7 +53,7 @@ export interface StoredSchema {
 /** A transaction in a group. */
 export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
-  /** The `machineMs` from which it must not be started; null: no deadline. */
+  /** It must not start at or after this `machineMs`; null: no deadline. */
   readonly deadlineMs: number | null;
   readonly key: string | null;
   /** If set, the transaction runs only with this schema version. */
@@ -113,7 +113,7 @@ export type TransactCommand =
 export type TransactAnswer =
   /** The first message, sent when the store is ready, with the results of the last groups. */
   | { readonly type: "hello"; readonly groups: readonly CommittedGroup[] }
-  /** By index. */
+  /** The results, by member index. */
   | { readonly type: "group"; readonly results: readonly PlainResult[] }
   /**
    * Unsolicited: the rows that a commit or merge changed, sent before the transaction is answered. Null `changes` mark
@@ -216,7 +216,7 @@ export type StoreAnswer =
       readonly region: string;
       readonly movesTo: string | null;
     }
-  /** `credential`: what proves the author's key; null where versions are not signed. */
+  /** `credential`: what proves the author's key; null if versions are not signed. */
   | {
       readonly type: "renewed";
       readonly actor: ActorId;

@@ -1,5 +1,5 @@
 /**
- * A small file that records what the store process is running. It is read when a transaction is overdue, because a
+ * A small file that records what the writer process is running. It is read when a transaction is overdue, because a
  * process inside a SQLite statement cannot answer messages. The file also holds the pid, so that a process that
  * outlived its parent can be found and killed.
  */
@@ -60,7 +60,7 @@ export class ProgressWriter {
   }
 }
 
-/** Resets the file before a store process is started. @throws file system errors */
+/** Resets the file before a writer process is started. @throws file system errors */
 export function beginProgress(path: string): void {
   killOrphan(path);
   const file = openSync(path, "w");
@@ -81,7 +81,7 @@ export function readProgress(path: string): Progress {
 }
 
 /**
- * A store process exits with its parent unless it is stuck in a SQLite statement. Such an orphan holds the database
+ * A writer process exits with its parent unless it is stuck in a SQLite statement. Such an orphan holds the database
  * lock and nobody needs its result, so it is killed. The caller must know that no node runs on this database.
  */
 function killOrphan(path: string): void {
@@ -93,7 +93,7 @@ function killOrphan(path: string): void {
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
     // Older releases had the script in the folder "store-process".
     if (!/runtime.writer|store-process/.test(words)) return;
-    // A copy of a running node's folder names that node's store process.
+    // A copy of a running node's folder names that node's writer process.
     if (!hasOpen(pid, path)) return;
   } catch {
     // No such file, or no such process.

@@ -1,4 +1,4 @@
-/** Decides what happens to the transactions that were in flight when the store process died. */
+/** Decides what happens to the transactions that were in flight when the writer process died. */
 import type { PlainError, PlainResult } from "../service/result.ts";
 import type { CommittedGroup } from "./messages.ts";
 import type { Group, Waiting } from "./client/transaction-queue.ts";
@@ -9,16 +9,16 @@ export type Refusal = Pick<PlainError, "code" | "message">;
 export const refusals = {
   timedOut: {
     code: "timeout",
-    message: "the transaction took longer than its timeout; nothing of it was kept",
+    message: "the transaction took longer than its timeout and was rolled back",
   },
   overloaded: {
     code: "overloaded",
-    message: "too many transactions wait for the store; try again later",
+    message: "too many transactions are queued; try again later",
   },
   tooLarge: {
     code: "refused",
     message:
-      "the transaction takes more memory than limits.memory leaves; nothing of it was kept: do it in parts, or raise the limit",
+      "the transaction needs more memory than limits.memory allows and was rolled back: split it up, or raise the limit",
   },
   withdrawn: {
     code: "refused",
@@ -31,7 +31,7 @@ export const refusals = {
   shuttingDown: { code: "shutting_down", message: "the node is stopping" },
   crashed: {
     code: "store_failed",
-    message: "the store process ended while it ran this transaction; the node's log says more",
+    message: "the writer process exited while running this transaction; see the node's log",
   },
 } as const satisfies Record<string, Refusal>;
 
@@ -41,7 +41,7 @@ const maxCrashes = 2;
 export interface Recovered {
   readonly replies: readonly (readonly [member: Waiting, result: PlainResult])[];
   readonly refused: readonly (readonly [member: Waiting, why: Refusal])[];
-  /** To be run again, each transaction by itself. */
+  /** Transactions to retry, each in its own group. */
   readonly again: readonly Waiting[];
 }
 

@@ -45,7 +45,7 @@ interface Signs {
   readonly gossip: Pick<SigningKey, "clusterId">;
 }
 
-/** Null where versions are not signed. @throws CertificateError when the certificate cannot sign. */
+/** Null if versions are not signed. @throws CertificateError when the certificate cannot sign. */
 export function signingKeyOf({ tls, sign, gossip }: Signs): SigningKey | null {
   if (tls === null || !sign) return null;
   const signing = { clusterId: gossip.clusterId, cert: tls.cert, key: tls.key };

@@ -139,7 +139,7 @@ class SimTransport implements Transport {
 
   send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array): void {
     const node = this.#world.find(to);
-    if (this.#closing !== null || this.closed) this.#tell(to, [channel], "this node stops");
+    if (this.#closing !== null || this.closed) this.#tell(to, [channel], "this node is stopping");
     else if (node === undefined) this.#tell(to, [channel], "there is nobody of this name");
     else if (node === this) this.#tell(to, [channel], "it is this very node");
     else if (!reliable) this.#datagram(node, channel, bytes);
@@ -151,7 +151,7 @@ class SimTransport implements Transport {
     if (peer.queued > 0 && peer.queued + bytes.length > maxQueuedBytes) {
       if (peer.overflowing) return;
       peer.overflowing = true;
-      this.#tell(node.address, [channel], "too many bytes wait for it");
+      this.#tell(node.address, [channel], "the send queue for this peer is full");
       return;
     }
     peer.queue.push({ channel, bytes, at: 0 });
@@ -221,7 +221,7 @@ class SimTransport implements Transport {
     this.#counts.handshakesRefused++;
     this.#counts.rejected++;
     this.#events.rejected(sender.address, why);
-    sender.#drop(this.address, `it turned this node away: another cluster than its own`);
+    sender.#drop(this.address, `refused by the peer: another cluster than its own`);
   }
 
   #deliver(sender: SimTransport, channel: Channel, bytes: Uint8Array): void {

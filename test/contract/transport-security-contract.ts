@@ -62,7 +62,7 @@ export function transportSecurityContract(kind: "quic" | "tcp"): void {
       other.transport.send(strict.address, "gossip", true, numbered(1));
       await until("it is told", () => strict.rejected.length > 0);
       expect(strict.rejected[0]?.from).toMatch(/^127\.0\.0\.1:\d+$/);
-      expect(strict.rejected[0]?.why).toMatch(/^turned away: .* authority/);
+      expect(strict.rejected[0]?.why).toMatch(/^refused by this node: .* authority/);
     });
 
     test("a certificate that names another cluster", async () => {

@@ -144,7 +144,7 @@ async function examine(fleet: Fleet): Promise<void> {
     const log = readFileSync(fleet.path(`n${node}.log`), "utf8");
     const alarms = log.match(/^\S+ (ERROR|FATAL|.*(bug in Patina|internal error:)).*/gm) ?? [];
     // On a busy machine the watchdog reports a node that is only slow.
-    const alarm = alarms.find((line) => !line.includes("stands still"));
+    const alarm = alarms.find((line) => !line.includes("is not responding"));
     if (alarm !== undefined) throw new Error(`n${node} logged: ${alarm}`);
     const said = await fleet
       .command(node, "doctor", "--deep", "--json")

@@ -39,11 +39,11 @@ const askAgainMs = 30_000;
 const asksAtOnce = 16;
 /** Peers to compare even if their hash matches: enough to find one with different UNIQUE indexes. */
 const maxCompared = 64;
-/** Most items listed in one line of the log or the status. */
-const maxTold = 12;
+/** The maximum number of items in one line of the log or the status. */
+const maxListed = 12;
 
 const faultHint =
-  "a reload does not correct this: put the right schema files on the nodes that are wrong, move their database away and start them; they are filled by the others";
+  "a reload does not correct this: on each node with the wrong schema, install the right schema files, move the database away and restart; the node then copies the data from its peers";
 const rolloutHint = "put the same schema files on all nodes and reload";
 
 interface Other {
@@ -73,7 +73,7 @@ export class SchemaWatch {
     return this.#groups(Infinity).map(({ what, nodes }) => `${listed(nodes)}: ${what}`);
   }
 
-  /** Peers whose schema differs, those of a roll-out included. */
+  /** The number of peers whose schema differs, also during a rollout. */
   get peers(): number {
     let count = 0;
     for (const [peer, other] of this.#others) {
@@ -93,7 +93,7 @@ export class SchemaWatch {
         return;
       }
       this.forget(nowMs, peer);
-      // The hash says nothing of UNIQUE indexes, so a comparison that is still open must go on.
+      // The hash does not cover UNIQUE indexes, so a pending comparison must continue.
       if (before.differences === undefined || before.askedMs === -Infinity)
         this.compare(peer, nowMs);
       return;
@@ -127,7 +127,7 @@ export class SchemaWatch {
     }
   }
 
-  /** The peer has the same schema, or will not be back. */
+  /** Call when the peer has the same schema, or has left for good. */
   forget(nowMs: number, peer: string): void {
     if (!this.#others.delete(peer)) return;
     this.#lastChangeMs = nowMs;
@@ -174,7 +174,7 @@ export class SchemaWatch {
     const theirs = await this.#options.ask(peer);
     // The entry may have been removed or replaced meanwhile.
     if (this.#others.get(peer) !== other) return;
-    // A schema changed meanwhile, so this answer may be stale. The next look asks again.
+    // A schema changed meanwhile, so this answer may be stale. The next poll asks again.
     if (other.askedMs !== nowMs) return;
     if (theirs === null) {
       if (!other.alike) other.differences ??= null;
@@ -216,12 +216,12 @@ export class SchemaWatch {
     this.#logged.set(what, level);
     const message =
       fault === true
-        ? "nodes have different schemas and may show other rows"
+        ? "nodes have different schemas and may return different rows"
         : still
-          ? "nodes have different schemas, and none has changed its own lately"
-          : "nodes have different schemas, as while new files are rolled out";
+          ? "nodes have different schemas, and the rollout seems to be stuck"
+          : "nodes have different schemas, which is normal during a rollout of schema files";
     const hint = fault === true ? faultHint : rolloutHint;
-    const shown = nodes.slice(0, maxTold);
+    const shown = nodes.slice(0, maxListed);
     this.#options.log(level, message, { nodes: shown, differences: what, hint });
   }
 
@@ -243,7 +243,7 @@ export class SchemaWatch {
       if (other.sinceMs > sinceMs || !this.#options.isHere(peer)) continue;
       const what =
         differences === null
-          ? "its release does not say in what"
+          ? "the details are unknown, because it runs an older release"
           : listed(differences.map(describeDifference), "; ");
       const fault = differences === null ? null : differences.some(({ lasting }) => lasting);
       const group = groups.get(what) ?? { what, nodes: [], fault };
@@ -271,8 +271,8 @@ function isDue(nowMs: number, { askedMs, differences }: Other): boolean {
 }
 
 function listed(all: readonly string[], between = ", "): string {
-  const more = all.length - maxTold;
-  const shown = all.slice(0, maxTold).join(between);
+  const more = all.length - maxListed;
+  const shown = all.slice(0, maxListed).join(between);
   return more > 0 ? `${shown}${between}${more} more` : shown;
 }
 

@@ -23,7 +23,7 @@ export class DueTimers {
     return this.#heap.size;
   }
 
-  /** @param nowMs of `performance.now()` */
+  /** @param nowMs from `performance.now()` */
   add(nowMs: number, token: number, delayMs: number): void {
     this.#heap.push(nowMs + delayMs, token);
     this.#arm(nowMs);

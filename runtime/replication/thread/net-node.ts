@@ -22,7 +22,7 @@ import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { Joining } from "./peers/joining.ts";
 import type { NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
-import { makeSealing, rotateSigning } from "./signatures/net-signing.ts";
+import { makeSigning, rotateSigning } from "./signatures/net-signing.ts";
 import { logNotice } from "./monitoring/notice-log.ts";
 import { freshAuthorReason, logOpened } from "./monitoring/opened-log.ts";
 import { randomHexId } from "../../process/random.ts";
@@ -35,6 +35,7 @@ import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
 import { answerCall, type Reply } from "../../process/rpc.ts";
 import { assert } from "../../../core/base/assert.ts";
+import { afterDamage } from "../../store/file/store-error.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
@@ -43,12 +44,11 @@ const epochAgainMs = 1000;
 const collectEveryMs = 10_000;
 /** The limit to which that interval backs off while rounds fail. */
 const collectEveryMaxMs = 120_000;
-const damageTold =
-  "the database is damaged: stop the node and restore a backup, or move the file away to begin empty and be filled by the peers";
-const leftTold = "parts of the cluster's schema cannot be applied on this node";
-const movingTold =
-  "the node stays in its former region until another node, which stays there, has all that it holds of regional tables; if there is none, start one";
-const faultTold =
+const damageMessage = `the database is damaged: ${afterDamage}`;
+const leftMessage = "parts of the cluster's schema cannot be applied on this node";
+const movingMessage =
+  "the node stays in its former region until another node of that region has all its regional rows; if the region has no other node, start one";
+const faultMessage =
   "data from the network triggered a bug in Patina, and that connection was closed: please report it";
 /** How long the store gets to finish its work at shutdown. */
 const storeGraceMs = 2000;
@@ -117,7 +117,7 @@ export class NetNode {
     store: () => this.#parts.store,
     look: () => this.#tick(),
     forgettable: (regional) => this.#collect(regional),
-    damaged: (what) => this.#reports.log("error", damageTold, { what }),
+    damaged: (what) => this.#reports.log("error", damageMessage, { what }),
   });
 
   /** Opens the database, listens, and begins to join. Errors are reported to the main thread. */
@@ -132,7 +132,7 @@ export class NetNode {
     if (opened === null) return;
     const { tls } = this.#options;
     if (this.#signing !== null && tls !== null) {
-      this.#parts.sealing = makeSealing(this.#parts, this.#signing, tls.ca, opened);
+      this.#parts.sealing = makeSigning(this.#parts, this.#signing, tls.ca, opened);
     }
     const epoch = Math.max(opened.epoch + 1, Date.now());
     if (!(await this.#saveEpoch(epoch))) return;
@@ -143,7 +143,7 @@ export class NetNode {
     const { node: nodeId, actor, schema } = opened;
     const { region, movesTo } = opened;
     const identity: Identity = { address, nodeId, epoch, actor, name, region };
-    if (movesTo !== null) this.#reports.log("warn", movingTold, { from: region, to: movesTo });
+    if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);
     if (doubt === "none") this.#admitWrites(null);
@@ -245,7 +245,7 @@ export class NetNode {
     const { schema, news: changes, left } = news;
     if (changes.length > 0)
       this.#reports.log("info", "the cluster's schema has changed", { changes });
-    if (left.length > 0) this.#reports.log("warn", leftTold, { left });
+    if (left.length > 0) this.#reports.log("warn", leftMessage, { left });
     this.#reports.send({ type: "schema", schema });
   }
 
@@ -265,7 +265,7 @@ export class NetNode {
     while (!this.#stopping && this.#newestEpoch === epoch) {
       const answer = await this.#parts.store?.call({ type: "saveEpoch", epoch });
       if (answer?.type !== "failed") return;
-      this.#reports.log("warn", "the node's epoch cannot be stored; it is tried again", {
+      this.#reports.log("warn", "could not store the node's epoch; retrying", {
         why: answer.why,
       });
       await new Promise((resolve) => setTimeout(resolve, epochAgainMs).unref());
@@ -284,7 +284,7 @@ export class NetNode {
         kind: gossip.transport,
         events: this.#transportEvents(),
         withoutQuic: (why) =>
-          this.#reports.log("warn", "no QUIC: the node talks TLS over TCP alone", { why }),
+          this.#reports.log("warn", "QUIC is not available; using only TLS over TCP", { why }),
       });
       return this.#parts.transport;
     } catch (error) {
@@ -325,19 +325,19 @@ export class NetNode {
       datagramBytes: () => {},
       udp: (to, passes) => {
         if (passes) this.#reports.rareLog("info", "UDP reaches a peer again", { to });
-        else this.#reports.rareLog("warn", "UDP does not reach a peer: TCP does", { to });
+        else this.#reports.rareLog("warn", "UDP does not reach a peer; using TCP", { to });
       },
       behind: () => parts.sealing?.behind ?? false,
       rejected: (from, why) => {
         this.#requests.rejectedDoors++;
-        this.#reports.rareLog("warn", "a stranger was turned away", {
+        this.#reports.rareLog("warn", "rejected a connection or packet", {
           from,
           why: explainRefusal(why, "refusedHere"),
         });
       },
       fault: (from, error) => {
         const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
-        this.#reports.rareLog("error", faultTold, { from, why });
+        this.#reports.rareLog("error", faultMessage, { from, why });
       },
     };
   }
@@ -370,7 +370,7 @@ export class NetNode {
         this.#requests.quarantined.add(version);
         if (why === null) return;
         const told =
-          "versions wait, and their rows are not shown: this node's schema lacks a table or column that they need";
+          "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
         this.#reports.rareLog("warn", told, { why, author: version.actor });
       },
       moved: (actor) => this.#requests.moved(actor),
@@ -404,15 +404,14 @@ export class NetNode {
     store.renew(sinceMs, (answer) => {
       if (answer.type !== "renewed") {
         const told = answer.type === "failed" ? answer.why : answer.type;
-        if (!this.#stopping)
-          this.#fail(`the node cannot go on under a fresh author: ${told}`, "disk");
+        if (!this.#stopping) this.#fail(`could not switch to a new author id: ${told}`, "disk");
         return;
       }
       const { actor, credential } = answer;
       assert(actor !== host.replica.actor, "a renewal changes the author");
       if (credential !== null) sealing?.own(credential);
       host.handle({ type: "author", actor });
-      reports.log("warn", "the node goes on under a fresh id", {
+      reports.log("warn", "the node continues under a new id", {
         why,
         actor,
         writtenAgain: answer.versions.length,
@@ -458,7 +457,7 @@ export class NetNode {
   async #rotate(tls: TransportTls): Promise<string | null> {
     try {
       const signing = signingKeyOf({ ...this.#options, tls });
-      // The transport goes first because it checks the files. It goes back if the store refuses the key.
+      // The transport goes first because it checks the files. It is reverted if the store refuses the key.
       this.#parts.transport?.rotate(tls);
       const why =
         signing === null || this.#signing === null
@@ -587,10 +586,10 @@ function doubtOf({ mayBeImage, addressBefore }: Opened, address: Address): Autho
 /** Adds advice to the known errors of binding an address. */
 function listenReason(addr: string, why: string): string {
   if (why.includes("EADDRINUSE")) {
-    return `${addr} is in use by another process; stop that one, or take another port`;
+    return `${addr} is in use by another process; stop that process, or choose another port`;
   }
   if (why.includes("EADDRNOTAVAIL")) {
-    return `this machine has no address ${addr}; listen on one that it has, and say by gossip.external_addr what peers dial`;
+    return `this machine has no address ${addr}; listen on one of its own addresses, and set gossip.external_addr to the address that peers use`;
   }
   return why;
 }

@@ -2,7 +2,7 @@
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../../transport/transport.ts";
-import type { Sealing } from "./signatures/signing.ts";
+import type { Signing } from "./signatures/signing.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
 import type {
   CommittedVersion,
@@ -33,8 +33,8 @@ export interface NodeParts {
   store: StoreClient | null;
   host: ReplicaHost | null;
   transport: Transport | null;
-  /** Null where versions are not signed. */
-  sealing: Sealing | null;
+  /** Null if versions are not signed. */
+  sealing: Signing | null;
 }
 
 const storeInfoKeptMs = 1000;
@@ -69,7 +69,7 @@ export class NetRequests {
     assert(this.#waits === null, "the network thread starts one replica");
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
     this.#waits = new WaitHost({ replica: host.replica, join, isQuarantined }, (to, message) => {
-      // The version that is asked about may still be in a batch.
+      // The version in question may still be in a batch.
       if (message.kind === "askApplied") host.hurry();
       this.#parts.transport?.send(to, "host", true, encodeHost(message));
     });
@@ -105,7 +105,7 @@ export class NetRequests {
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const why = error.message;
-      this.#parts.reports.rareLog("warn", "a host sent what cannot be read", { from, why });
+      this.#parts.reports.rareLog("warn", "could not decode a message from a peer", { from, why });
       return;
     }
     if (message === null || this.questions.heard(performance.now(), from, message)) return;
@@ -203,9 +203,10 @@ export class NetRequests {
     const version = first?.chunks[0]?.version;
     if (version === undefined) return [];
     const { wanted, applied } = await this.waitPeers(version, "all", awaitPeersMs);
-    if (applied === wanted) return wanted === 0 ? [] : [`all ${wanted} other nodes know it`];
+    if (applied === wanted)
+      return wanted === 0 ? [] : [`all ${wanted} other nodes have applied the command`];
     return [
-      `${applied} of ${wanted} other nodes know it; the rest follow once they can be reached`,
+      `${applied} of ${wanted} other nodes have applied the command; the rest will once they are reachable`,
     ];
   }
 
@@ -230,7 +231,7 @@ function refused(answer: StoreAnswer | undefined): Extract<MigrateReply, { type:
   return { type: "refused", why: answer.why, mentions: answer.mentions ?? null };
 }
 
-function sealCounters(sealing: Sealing | null): Record<string, number> {
+function sealCounters(sealing: Signing | null): Record<string, number> {
   if (sealing === null) return {};
   const { waiting, keys, ...counts } = sealing.stats();
   return { ...totals(counts, "seals_"), seals_waiting: waiting, author_keys: keys };

@@ -8,7 +8,7 @@ import type { NetCommand, NetOptions } from "../net-messages.ts";
 import { NetNode } from "./net-node.ts";
 
 const port = parentPort;
-assert(port !== null, "this file is the start of a worker thread");
+assert(port !== null, "this file runs in a worker thread");
 
 // Collect the garbage from loading before any peer can ping. Later this thread never pauses for a forced collection.
 await collect();

@@ -75,8 +75,8 @@ export interface SnapshotNeed {
   readonly era: number;
 }
 
-const forgottenWithout = "the others have forgotten deleted rows without this node";
-const oddOne = "this node's rows are others than those of all members that hold the same versions";
+const forgottenWithout = "the other nodes purged deleted rows while this node was away";
+const oddOne = "this node's rows differ from those of all members that hold the same versions";
 
 export interface HostCounters {
   appliedVersions: number;
@@ -201,7 +201,7 @@ export class ReplicaHost {
     if (first !== undefined) this.#reportApplied(first.actor);
   }
 
-  /** The store has another schema, or has applied versions that waited. @param waiting some still do */
+  /** Call when the schema has changed or quarantined versions were applied. @param waiting whether any remain */
   schemaChanged(hash: string, waiting: boolean, summary: StoreSummary): void {
     this.replica.schemaChanged(hash, waiting);
     if (hash !== this.#schemaHash) this.#trace({ k: "schema", hash });
@@ -235,7 +235,7 @@ export class ReplicaHost {
     }
   }
 
-  /** Sends the batched commits now, because somebody is waiting for them to arrive. */
+  /** Sends the batched commits now, because a client is waiting for them to arrive. */
   hurry(): void {
     this.#commitBatcher.flush();
   }
@@ -412,7 +412,7 @@ export class ReplicaHost {
     this.#options.notice(notice);
   }
 
-  /** The data state as the trace has it. */
+  /** The node's data state, as a trace event. */
   state(): LiveState {
     const { hash, rows } = this.replica.summary;
     const { heads, gaps } = this.books();

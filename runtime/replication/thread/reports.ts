@@ -41,7 +41,10 @@ export class Reports {
     }
     window.count++;
     if (window.count > rarePerWindow) return;
-    const last = window.count === rarePerWindow ? { more: "not logged for some seconds" } : {};
+    const last =
+      window.count === rarePerWindow
+        ? { more: "further lines like this are suppressed for up to 10 s" }
+        : {};
     this.log(level, message, { ...fields, ...last });
   }
 

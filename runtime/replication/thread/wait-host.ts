@@ -1,4 +1,4 @@
-/** Runs the machine for clients' waits with real timers and the transport. */
+/** Runs the state machine for clients' waits (`core/wait`) with real timers and the transport. */
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import {
   type WaitEffect,

@@ -26,7 +26,7 @@ export function bytesTo(ip: string, port: number, found: (bytes: number) => void
     // Connecting a UDP socket sends nothing. It only looks up the route and picks the local address.
     socket.connect(port, ip, () => told(carriedBy(interfaceOf(socket.address().address))));
   } catch {
-    // Not an address to which anything could be sent.
+    // The address is not a valid destination.
     told(ethernetBytes);
   }
 }

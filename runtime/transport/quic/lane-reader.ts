@@ -73,14 +73,14 @@ export class LaneReader {
       const part = readPart(connection, stream, most - sum);
       if (part === null) break;
       if (part === "broken") {
-        this.#sink.broke("it broke off a lane");
+        this.#sink.broke("the peer reset a stream");
         break;
       }
       const [bytes, end] = part;
       sum += bytes;
       this.#unaccounted.read(bytes);
       if (bytes > 0) this.#sink.data(lane, streamReadBuffer.subarray(0, bytes));
-      if (end && !this.#sink.ended) this.#sink.broke("it ended a lane");
+      if (end && !this.#sink.ended) this.#sink.broke("the peer closed a stream");
     }
     return sum;
   }

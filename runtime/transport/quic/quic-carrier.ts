@@ -39,7 +39,7 @@ import { openSocket, sendPacket } from "./udp-socket.ts";
 
 /** The limit on bytes queued for the kernel. Beyond it, connections wait too. */
 const maxSendQueueBytes = 4 * 1024 * 1024;
-/** How many ids of recently ended connections are kept, so that their late packets are not taken for strangers'. */
+/** How many ids of recently ended connections are kept, so that their late packets are not reported as unknown traffic. */
 const maxEnded = 4096;
 
 type Header = ReturnType<typeof quiche.Header.fromSlice>;
@@ -92,7 +92,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     );
   }
 
-  /** @throws Error of the system when the address cannot be used. */
+  /** @throws Error (a system error) if the address cannot be used. */
   static async listen(
     host: string,
     port: number,
@@ -121,7 +121,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
       this.#guard(pipe, () => this.#connect(pipe, packetBytes));
     };
     if (!this.#v6 && !isIPv4(ip)) {
-      setImmediate(() => pipe.drop("this node listens on IPv4, which does not reach it"));
+      setImmediate(() => pipe.drop("this node listens on IPv4 and cannot reach an IPv6 address"));
     } else if (known !== null) {
       setImmediate(begin, known);
     } else {
@@ -135,7 +135,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     const now = performance.now();
     for (const pipe of this.#handshakes) {
       if (now - pipe.startedMs <= helloTimeoutMs) continue;
-      this.#guard(pipe, () => pipe.drop("its handshake took too long"));
+      this.#guard(pipe, () => pipe.drop("the handshake timed out"));
     }
     for (const pipe of this.#keys.keys()) this.#guard(pipe, () => pipe.checkPath());
   }
@@ -144,7 +144,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     this.#closed = true;
     if (this.#flushing !== null) clearImmediate(this.#flushing);
     this.#deadlines.close();
-    for (const pipe of this.#keys.keys()) pipe.drop("the node stops");
+    for (const pipe of this.#keys.keys()) pipe.drop("the node is stopping");
     // Packets handed to the socket in this turn leave it in the next.
     await new Promise<void>((resolve) => {
       setImmediate(resolve);
@@ -224,7 +224,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   /** Handles an incoming packet. No exception escapes, whatever the packet contains or claims as its source. */
   #onMessage(packet: Buffer, from: RemoteInfo): void {
     if (from.port === 0) {
-      this.#reject(from, "it sends from port 0, where nobody can be answered");
+      this.#reject(from, "invalid source port 0");
       return;
     }
     try {
@@ -241,7 +241,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     } catch (error) {
       this.#owner.fault(pipe.remote, error);
       // `drop` frees the ids before it calls any handler, so this recursion ends.
-      if (!pipe.over) this.#guard(pipe, () => pipe.drop("a fault of this node"));
+      if (!pipe.over) this.#guard(pipe, () => pipe.drop("internal error"));
     }
   }
 
@@ -293,7 +293,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   }
 
   #rejectGarbage(from: RemoteInfo): void {
-    this.#reject(from, "not a packet of ours");
+    this.#reject(from, "not a Patina packet");
   }
 
   #reject(from: RemoteInfo, why: string): void {
@@ -328,7 +328,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     if (hasToken) {
       firstId = this.#tokens.check(source, header.token as Uint8Array, now);
       if (firstId === null || header.dcid.length !== connectionIdBytes) {
-        this.#owner.handshakeRefused(source, "its token is not one of ours");
+        this.#owner.handshakeRefused(source, "invalid retry token");
         return;
       }
     } else if (this.#handshakes.size >= retryFromHandshakes) {

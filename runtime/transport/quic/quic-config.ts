@@ -26,7 +26,7 @@ const datagramQueue = 512;
 const sharedLanes = 3;
 const ownLanes = 2;
 
-/** @throws Error when BoringSSL does not take the certificates. */
+/** @throws Error if BoringSSL rejects the certificates. */
 export function makeConfig(credentials: Credentials): QuicheConfig {
   const { ca, cert, key } = credentials.tls;
   const config = quiche.Config.withBoringSslCtx(

@@ -18,15 +18,15 @@ const alerts: Readonly<Partial<Record<number, string>>> = {
   44: "the certificate was revoked",
   45: "the certificate has expired or is not valid yet",
   46: "the certificate was not accepted",
-  48: "the certificate is not of the cluster's authority",
+  48: "the certificate was not issued by the cluster's authority",
   51: "the certificate's key could not be proven",
-  116: "there is no certificate",
-  120: "it does not speak Patina's protocol",
+  116: "no certificate was presented",
+  120: "unsupported application protocol",
 };
 
 /** @param whose the side that raised the error. A certificate in the message is the other side's. */
 export function describeError(error: ConnectionError, whose: "ours" | "theirs"): string {
-  const subject = whose === "ours" ? "turned away" : "it turned this node away";
+  const subject = whose === "ours" ? "refused by this node" : "refused by the peer";
   if (!error.isApp && error.errorCode >= 0x100 && error.errorCode <= 0x1ff) {
     const alert = error.errorCode - 0x100;
     return `${subject}: ${alerts[alert] ?? `TLS alert ${alert}`}`;

@@ -158,7 +158,7 @@ export class QuicPipe implements Pipe {
       bytes,
       false,
     );
-    assert(taken === bytes.length, "a stream takes what its capacity tells");
+    assert(taken === bytes.length, "a stream accepts as many bytes as its capacity");
     this.#lossProbesLeft = maxSearches;
     this.#ack.wrote();
     this.#owner.dirty(this);
@@ -281,7 +281,7 @@ export class QuicPipe implements Pipe {
 
   /** The other side has restarted and knows nothing of this connection. */
   reset(): void {
-    this.#finish(null, "it has restarted");
+    this.#finish(null, "the peer has restarted");
   }
 
   /** Ends the connection without notifying the peer, for example when its handshake takes too long. */
@@ -319,7 +319,7 @@ export class QuicPipe implements Pipe {
     if (!connection.isReadable()) return;
     for (const stream of connection.readable()) {
       if (this.#inStreams.includes(stream)) continue;
-      this.#closeForViolation("it opened a stream that has no meaning");
+      this.#closeForViolation("the peer opened an unknown stream");
       this.#owner.dirty(this);
       return;
     }

@@ -6,7 +6,7 @@ import { isIPv6 } from "node:net";
 /** Kernel buffer size, enough for a burst of large packets. The system may grant less. */
 const bufferBytes = 4 * 1024 * 1024;
 
-/** @throws Error of the system when the address cannot be used. */
+/** @throws Error (a system error) if the address cannot be used. */
 export async function openSocket(host: string, port: number): Promise<Socket> {
   const socket = createSocket({
     type: isIPv6(host) ? "udp6" : "udp4",

@@ -24,12 +24,12 @@ export class UnaccountedBytes {
   packet(bytes: number, opened: boolean): string | null {
     this.#totalBytes += bytes;
     if (!opened) {
-      return this.#totalBytes > maxHandshakeBytes ? "it sends more than a handshake takes" : null;
+      return this.#totalBytes > maxHandshakeBytes ? "the handshake exceeds its size limit" : null;
     }
     this.#payloadBytes += Math.max(0, bytes - packetBytes);
     const idle = this.#payloadBytes - this.#read;
     const much = idle > maxIdleBytes && idle * maxIdlePart > this.#totalBytes;
-    return much ? "it sends too much that has no meaning" : null;
+    return much ? "the peer sent too many bytes that carry no message" : null;
   }
 
   /** Counts bytes read from a lane or a datagram. */

@@ -60,7 +60,7 @@ export class TcpCarrier implements RotatingCarrier {
     this.#server.on("drop", () => this.#owner.handshakeRefused("", "too many connections"));
   }
 
-  /** @throws Error of the system when the address cannot be used. */
+  /** @throws Error (a system error) if the address cannot be used. */
   static async listen(
     host: string,
     port: number,
@@ -130,7 +130,7 @@ export class TcpCarrier implements RotatingCarrier {
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });
-    for (const pipe of this.#pipes) pipe.finish("the node stops");
+    for (const pipe of this.#pipes) pipe.finish("the node is stopping");
     this.#reading.close();
     for (const socket of this.#opening.values()) socket.destroy();
     await closed;

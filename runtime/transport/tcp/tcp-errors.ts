@@ -1,31 +1,31 @@
 /** Readable messages for socket and TLS errors. */
 import type { Cause } from "../transport.ts";
 
-const ours = "turned away: ";
-const theirs = "it turned this node away: ";
+const ours = "refused by this node: ";
+const theirs = "refused by the peer: ";
 
 /** The peer disconnected; neither side rejected the other. */
-const broke = "the connection broke";
+const broke = "connection reset by peer";
 
 const system: Readonly<Partial<Record<string, string>>> = {
-  ECONNREFUSED: "nobody listens there",
+  ECONNREFUSED: "connection refused",
   ECONNRESET: broke,
   EPIPE: broke,
-  ENETUNREACH: "there is no way to its network",
-  EHOSTUNREACH: "there is no way to it",
+  ENETUNREACH: "network is unreachable",
+  EHOSTUNREACH: "no route to host",
   ETIMEDOUT: "no answer",
 };
 
 /** What OpenSSL finds wrong with the other side's certificate. */
 const verification: Readonly<Partial<Record<string, string>>> = {
-  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "there is no certificate",
+  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: "no certificate was presented",
   ERR_SSL_CERTIFICATE_VERIFY_FAILED: "the certificate was not accepted",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "the certificate is not of the cluster's authority",
-  SELF_SIGNED_CERT_IN_CHAIN: "the certificate is not of the cluster's authority",
-  DEPTH_ZERO_SELF_SIGNED_CERT: "the certificate is not of the cluster's authority",
-  UNABLE_TO_GET_ISSUER_CERT: "the certificate is not of the cluster's authority",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "the certificate is not of the cluster's authority",
-  CERT_SIGNATURE_FAILURE: "the certificate is not of the cluster's authority",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "the certificate was not issued by the cluster's authority",
+  SELF_SIGNED_CERT_IN_CHAIN: "the certificate was not issued by the cluster's authority",
+  DEPTH_ZERO_SELF_SIGNED_CERT: "the certificate was not issued by the cluster's authority",
+  UNABLE_TO_GET_ISSUER_CERT: "the certificate was not issued by the cluster's authority",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "the certificate was not issued by the cluster's authority",
+  CERT_SIGNATURE_FAILURE: "the certificate was not issued by the cluster's authority",
   CERT_HAS_EXPIRED: "the certificate has expired",
   CERT_NOT_YET_VALID: "the certificate is not valid yet",
 };
@@ -35,9 +35,10 @@ export function reasonOf(error: Error): string {
   if (code === undefined) return error.message;
   const cause = causeOf(error);
   if (cause === "refusedByPeer") {
-    if (code.endsWith("UNKNOWN_CA")) return `${theirs}the certificate is not of its authority`;
+    if (code.endsWith("UNKNOWN_CA"))
+      return `${theirs}the certificate was not issued by its authority`;
     if (code.endsWith("EXPIRED")) return `${theirs}the certificate has expired or is not valid yet`;
-    if (code.endsWith("CERTIFICATE_REQUIRED")) return `${theirs}there is no certificate`;
+    if (code.endsWith("CERTIFICATE_REQUIRED")) return `${theirs}no certificate was presented`;
     return theirs + code;
   }
   if (cause === "refusedHere") return ours + (verification[code] ?? code);

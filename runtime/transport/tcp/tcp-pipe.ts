@@ -196,7 +196,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
     } catch (error) {
       this.#owner.fault(this, error);
       try {
-        this.finish("a fault of this node");
+        this.finish("internal error");
       } catch (again) {
         // `finish` destroys the socket before it calls any handler, so only the error is left to report.
         this.#owner.fault(this, again);
@@ -239,6 +239,6 @@ export class TcpPipe implements Pipe, ReadingPipe {
     );
     if (this.over) return;
     if (well) this.#reading.arrived(this, bytes.length);
-    else this.finish("what it sends is not Patina's protocol");
+    else this.finish("received data that is not Patina's protocol");
   }
 }

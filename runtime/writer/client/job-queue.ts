@@ -23,15 +23,15 @@ export function changes(command: StoreCommand): boolean {
 }
 
 /**
- * What follows when a command fails because of a bug. A change may have been committed before it failed: a restart of
- * the store process tells the node. The node ends only if its identity is in doubt.
+ * What to do when a command fails because of a bug. A change may have been committed first, and restarting
+ * the writer process brings the node up to date. The node exits only if its identity is in doubt.
  */
 export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
   if (["info", "check", "planSchema", "upkeep"].includes(command.type)) return "continue";
   return changes(command) ? "restart" : "end";
 }
 
-/** Whether the command is safe to resend after a crash of the store process, which may already have run it. */
+/** Whether the command is safe to resend after a crash of the writer process, which may already have run it. */
 export function mayRepeat(sent: StoreCommand): boolean {
   return sent.type !== "operate" || handlingOf[sent.command.type].isRepeatable;
 }

@@ -1,5 +1,5 @@
 /**
- * The parent's side of the store process: starts it, sends it the node's own commands, and restarts it when it dies or
+ * The parent's side of the writer process: starts it, sends it the node's own commands, and restarts it when it dies or
  * must be killed. Client transactions reach it from the main thread (`transaction-client.ts`), but the versions that
  * they create are reported here.
  */
@@ -46,10 +46,10 @@ const maxRestarts = 5;
 const restartWindowMs = 60_000;
 /** How long to wait at startup for another process to release the file lock. */
 const lockWaitMs = 10_000;
-/** The same for a restart of the store process: another program may be running a long VACUUM. */
+/** The same for a restart of the writer process: another program may be running a long VACUUM. */
 const lockWaitAgainMs = 600_000;
 const uncertain =
-  "the store process ended during this change, which was made as a whole or not at all: patina schema plan FILE… tells which";
+  "the writer process exited during this change, which was applied completely or not at all: run patina schema plan FILE… to see which";
 
 export class StoreClient {
   readonly #options: StoreClientOptions;
@@ -100,7 +100,7 @@ export class StoreClient {
     client.#stopped = true;
     client.#child?.kill();
     if (answer.type === "failed") return answer;
-    return { type: "failed", why: "the store process gave no answer", code: "bug" };
+    return { type: "failed", why: "the writer process did not answer", code: "bug" };
   }
 
   get pid(): number {
@@ -152,7 +152,7 @@ export class StoreClient {
       this.#lastJob = { command: { type: "close" }, done: resolve, queuedMs: machineMs() };
     });
     const timer = setTimeout(() => {
-      this.#options.log("warn", "the store process did not stop in time and was killed");
+      this.#options.log("warn", "the writer process did not stop in time and was killed");
       this.#abandon();
     }, graceMs);
     this.#pump();
@@ -160,7 +160,11 @@ export class StoreClient {
     if (answer !== undefined && answer.type !== "done") {
       const why = answer.type === "failed" ? answer.why : answer.type;
       // Nothing is lost: the next start recovers whatever this close left unfinished.
-      this.#options.log("warn", "the database is left as it is", { why });
+      this.#options.log(
+        "warn",
+        "could not close the database cleanly; the next start recovers it",
+        { why },
+      );
       this.#abandon();
     }
     await closed;
@@ -169,7 +173,7 @@ export class StoreClient {
 
   /** Kills the process as if it had crashed, and starts it again. */
   restart(why: string): void {
-    this.#options.log("warn", "the store process is restarted", { why });
+    this.#options.log("warn", "the writer process is being restarted", { why });
     this.#kill();
   }
 
@@ -225,7 +229,7 @@ export class StoreClient {
       return;
     }
     const job = this.#inFlight.shift();
-    assert(job !== undefined, "an answer answers something");
+    assert(job !== undefined, "every answer belongs to a command in flight");
     this.#busySinceMs = machineMs();
     job.done(answer);
     if (answer.type === "failed") this.#jobFailed(job, answer);
@@ -240,10 +244,14 @@ export class StoreClient {
       this.#end(failed);
       return;
     }
-    this.#options.log("error", "a command of the store failed because of a bug in Patina", {
-      command: command.type,
-      why,
-    });
+    this.#options.log(
+      "error",
+      "a command in the writer process failed because of a bug in Patina",
+      {
+        command: command.type,
+        why,
+      },
+    );
     if (next === "restart") this.#kill();
   }
 
@@ -296,13 +304,13 @@ export class StoreClient {
     if (starting !== null && !this.#wasReady) {
       const why =
         failed === null
-          ? `the store process ended while it was opening the database (${code ?? signal})`
-          : `the store process cannot be started: ${failed}`;
+          ? `the writer process exited while opening the database (${code ?? signal})`
+          : `could not start the writer process: ${failed}`;
       starting({ type: "failed", why, code: "bug" });
       return;
     }
     if (!this.#killed) {
-      this.#options.log("error", "the store process ended by itself and is started again", {
+      this.#options.log("error", "the writer process exited unexpectedly and is being restarted", {
         code,
         signal,
       });
@@ -312,7 +320,7 @@ export class StoreClient {
     if (this.#restarts.length > maxRestarts) {
       const first = this.#restarts.shift() as number;
       if (!this.#killed && nowMs - first < restartWindowMs) {
-        this.#end({ why: "the store process ends again and again", code: "bug" });
+        this.#end({ why: "the writer process keeps exiting", code: "bug" });
         return;
       }
     }
@@ -399,7 +407,7 @@ export class StoreClient {
   }
 
   #failPendingJobs(): void {
-    const why = "the store process ended before this was done";
+    const why = "the writer process exited before the request was complete";
     for (const job of [...this.#inFlight.splice(0), ...this.#queue.takeAll()])
       job.done({ type: "failed", why, code: "open" });
   }
@@ -414,14 +422,14 @@ export class StoreClient {
   }
 }
 
-/** The file in which this database's store process records what it is running. */
+/** The file in which this database's writer process records what it is running. */
 export function progressPathOf(dbPath: string): string {
   return `${dbPath}-progress`;
 }
 
 function unusable(path: string, error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException;
-  if (code === "ENOENT") return `${path}: its folder is not there; make it`;
+  if (code === "ENOENT") return `${path}: its directory does not exist; create it`;
   if (code === "EACCES" || code === "EROFS") {
     return `${path} cannot be written: give the node's user write permission on the file and its directory`;
   }

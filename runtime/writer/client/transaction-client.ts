@@ -1,5 +1,5 @@
 /**
- * The main thread's side of the store process: sends it client transactions in groups, on a separate connection, and
+ * The main thread's side of the writer process: sends it client transactions in groups, on a separate connection, and
  * receives their results. SQLite cannot be interrupted when a transaction exceeds its timeout, so `store-client.ts`
  * then kills and restarts the process. Each transaction in flight is either found committed or run again. None takes
  * effect twice.
@@ -19,11 +19,11 @@ import type { StoreEnd } from "./store-client.ts";
 import { earliestOf, type Group, TransactionQueue, type Waiting } from "./transaction-queue.ts";
 
 export interface TransactionClientOptions {
-  /** The file in which the store process records what it is running. */
+  /** The file in which the writer process records what it is running. */
   readonly progressPath: string;
   /** Called before transactions are answered. */
   answering(): void;
-  /** Asks for the store process to be killed and restarted. */
+  /** Asks for the writer process to be killed and restarted. */
   restart(why: string): void;
   /** Called on a fatal failure of the store. */
   ended(end: StoreEnd): void;
@@ -42,7 +42,7 @@ export class TransactionClient {
   readonly #queue = new TransactionQueue(Date.now() * 1000);
   readonly #socket: PrivateSocket;
   #pipe: FramePipe<TransactAnswer> | null = null;
-  /** Whether the current store process has sent its `hello`. */
+  /** Whether the current writer process has sent its `hello`. */
   #ready = false;
   /** At most two groups, in the order in which the store answers. */
   #inFlight: Group[] = [];
@@ -72,11 +72,15 @@ export class TransactionClient {
         );
         this.#pipe = pipe;
       },
-      (error) => options.ended({ why: `no socket for the store: ${error.message}`, code: "bug" }),
+      (error) =>
+        options.ended({
+          why: `could not create the socket for the writer process: ${error.message}`,
+          code: "bug",
+        }),
     );
   }
 
-  /** What the store process needs to connect. */
+  /** What the writer process needs to connect. */
   get key(): SocketKey {
     return this.#socket.key;
   }
@@ -143,7 +147,7 @@ export class TransactionClient {
       return false;
     }
     member.isTooLarge = true;
-    this.#options.restart("a transaction takes too much memory");
+    this.#options.restart("a transaction uses too much memory");
     return true;
   }
 

@@ -38,11 +38,14 @@ export function bindActor(
       useKey(store, signing, certificate, own.credential, own.fresh);
       return { type: "bound" };
     case "renamed":
-      return { type: "renew", why: `its certificate named it ${own.name} before` };
+      return {
+        type: "renew",
+        why: `the node's name in its certificate has changed from ${own.name}`,
+      };
     case "unproven":
       if (nothingUnsigned(store)) return { type: "renew", why: "nothing was written yet" };
       throw new StoreOpenError(
-        `${path} holds versions without signatures, which nodes that check them refuse: set gossip.sign to false in the whole cluster, or begin with an empty file and insert the rows again`,
+        `${path} holds unsigned versions, which nodes that check signatures refuse: set gossip.sign to false on all nodes, or start with an empty file and insert the rows again`,
       );
   }
 }
@@ -91,7 +94,7 @@ export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
   const own = ownershipOf(signing.clusterId, store.actor, certificate, store.credentials());
   if (own.type !== "owned") {
     throw new StoreOpenError(
-      "the certificate names another node than the one whose versions this node has signed; a new name takes effect at the next start",
+      "the new certificate has a different node name than the one in use; a new name takes effect at the next start",
     );
   }
   useKey(store, signing, certificate, own.credential, own.fresh);

@@ -34,7 +34,7 @@ export function carryOut(
     const plans = [...engine.plans.values()];
     const plan = plans.find(({ schema }) => foldCase(schema.name) === foldCase(asked));
     if (plan === undefined) {
-      told.add(`${asked}: there is no such table any more`);
+      told.add(`${asked}: the table no longer exists`);
       continue;
     }
     const { id, schema } = plan;
@@ -46,13 +46,13 @@ export function carryOut(
         `${schema.name}: applied first by ${first.join(", ")}, held back by all others${time}`,
       );
     } else if (canary === undefined) {
-      told.add(`${schema.name}: it is no canary, and nothing is held back`);
+      told.add(`${schema.name}: not a canary table; nothing is held back`);
     } else if (order === "release") {
       ops.set(id, opOfCanary({ ...canary, upTo }));
-      told.add(`${schema.name}: released; what is written from now on is held back again`);
+      told.add(`${schema.name}: released; later writes are held back again`);
     } else {
       ops.set(id, opOfCanary(canary, true));
-      told.add(`${schema.name}: released, and no canary any more`);
+      told.add(`${schema.name}: released, and no longer a canary table`);
     }
   }
   return { ops: [...ops.values()], told: [...told] };

@@ -20,7 +20,7 @@ export class CommandRefusedError extends Error {
 
 /** The node's schema files ask for something that the cluster's schema does not have. */
 export function clusterDecides(asked: readonly string[]): CommandRefusedError {
-  const message = `the cluster's schema was set by patina schema apply, and these files ask for another one: ${asked.join("; ")}; to change it on all nodes, run patina schema apply FILE…`;
+  const message = `the cluster's schema was set by patina schema apply, and these files differ from it: ${asked.join("; ")}; to change it on all nodes, run patina schema apply FILE…`;
   return new CommandRefusedError("cluster_decides", message);
 }
 
@@ -31,9 +31,9 @@ export function destructiveChange(
 ): CommandRefusedError {
   const list = loses.join("; ");
   const messages = {
-    drop: `the schema leaves out what the cluster has, and this would be dropped: ${list}; put it back, or drop it with --allow-destructive`,
+    drop: `the new schema omits objects that the cluster has, which would be dropped: ${list}; put them back, or drop them with --allow-destructive`,
     change: `this would drop or change data: ${list}; correct the rows or the schema, or go ahead with --allow-destructive`,
-    undo: `taking the change back would drop or change data: ${list}; other nodes may have more that has not arrived here; to go ahead, add --allow-destructive`,
+    undo: `undoing the change would drop or change data: ${list}; other nodes may have more that has not arrived here; to go ahead, add --allow-destructive`,
   };
   return new CommandRefusedError("destructive", messages[by]);
 }
@@ -46,25 +46,25 @@ export function nothingToUndo(found: NotUndoable): CommandRefusedError {
 }
 
 const afterReseed =
-  " (a reseed brings no undo data for other regions than its first node's: a backup of this region from before the change has the values)";
+  " (a reseed restores undo data only for the region of its first node: a backup of this region from before the change has the values)";
 
 function notUndoableMessage(found: NotUndoable, toAsk: string): string {
   switch (found.why) {
     case "none":
-      return "there is no change to take back: patina schema apply has changed nothing within seven days, or all of that is taken back";
+      return "no schema change to undo: patina schema apply has made none in the last seven days, or all have been undone";
     case "elsewhere":
-      return `this node was not there when the schema was changed last, got several changes at once, or had no room to keep what went: ask ${toAsk}`;
+      return `this node has no undo data for the last schema change (it was down, received several changes at once, or lacked disk space): ask ${toAsk}`;
     case "incomplete":
       return `this node may lack rows of table ${found.table} that the change dropped: run patina schema undo on ${toAsk}; if no node has them all, --allow-incomplete restores what this node has`;
     case "another": {
       const { next, isHere } = found;
       const time = new Date(next.atMs).toISOString().slice(0, 16).replace("T", " ");
-      const way = `the last one that stands is of ${time} UTC: patina schema undo --change ${next.name}`;
-      if (isHere === null) return `that is not the change to take back next; ${way}`;
+      const way = `the latest change still in effect was made at ${time} UTC: patina schema undo --change ${next.name}`;
+      if (isHere === null) return `that change is not the next one to undo; ${way}`;
       const where = isHere
-        ? "in this region, too"
-        : "and this node has no rows of it: ask another node of this region, if some are lacking";
-      return `the last change is taken back, ${where}${isHere ? "" : afterReseed}; ${way}`;
+        ? "also in this region"
+        : "and this node has no saved rows for it: if rows are missing, ask another node of this region";
+      return `the last change is already undone, ${where}${isHere ? "" : afterReseed}; ${way}`;
     }
   }
 }
@@ -81,6 +81,6 @@ export function stalePlan(planned: string, now: string): CommandRefusedError {
     "stale_plan",
     was === is
       ? `the files are not those that plan ${planned} was made for: make a new plan, and check it`
-      : `the plan was made for schema ${was}, but the schema is ${is} by now: make a new plan, and check it`,
+      : `the plan was made for schema ${was}, but the schema is ${is} now: make a new plan, and check it`,
   );
 }

@@ -18,11 +18,11 @@ import { requestFingerprint } from "./request-fingerprint.ts";
 
 export interface GroupAnswer {
   readonly committed: CommittedVersion[];
-  /** For the clients, by index. */
+  /** The results for the clients, by member index. */
   readonly results: PlainResult[];
 }
 
-/** The state that a member's body records while it runs. The store itself reports only how it ended. */
+/** What a transaction records while it runs. The store itself reports only how it ended. */
 interface Attempt {
   readonly member: GroupTransaction;
   readonly index: number;
@@ -33,9 +33,9 @@ interface Attempt {
   idle: boolean;
 }
 
-/** All clients share one connection, where these functions would tell of another token's rows. */
+/** All clients share one connection, where these functions would reveal another token's writes. */
 const asksConnection = /\b(?:last_insert_rowid|changes)\b/i;
-/** Makes both 0, as on a new connection. */
+/** Resets those functions to 0, as on a new connection. */
 const resetCounts = `CREATE TEMP TABLE IF NOT EXISTS patina_reset (id INTEGER PRIMARY KEY);
 REPLACE INTO temp.patina_reset VALUES (0);
 DELETE FROM temp.patina_reset WHERE id = 1`;
@@ -204,6 +204,6 @@ function runBound(
 }
 
 function timedOut(seconds: number): PlainResult {
-  const message = "the transaction was not begun before its time ran out; nothing was changed";
+  const message = "the transaction timed out before it started; nothing was changed";
   return failedResult(0, { code: "timeout", message }, seconds);
 }

@@ -16,16 +16,16 @@ interface Row {
   readonly print?: Uint8Array | null;
 }
 
-export class FirstAnswers {
+export class LegacyAnswers {
   readonly #db: Db;
   readonly #get: Statement;
   size: number;
 
   /** @returns null if the database has no such answers */
-  static open(db: Db): FirstAnswers | null {
+  static open(db: Db): LegacyAnswers | null {
     const table = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_answer'");
     if (table.get() === undefined) return null;
-    const answers = new FirstAnswers(db);
+    const answers = new LegacyAnswers(db);
     if (answers.size > 0) return answers;
     db.exec("DROP TABLE patina_answer");
     return null;
@@ -51,7 +51,7 @@ export class FirstAnswers {
     this.#db.prepare("UPDATE patina_answer SET version = NULL WHERE key = ?").run(key);
   }
 
-  /** @returns whether there is more to forget. */
+  /** @returns whether more expired answers remain */
   forgetSome(wallMs: number): boolean {
     const { changes } = this.#db
       .prepare(

@@ -1,5 +1,5 @@
 /**
- * The store process, which owns the only writing connection. It runs commands one at a time and answers each. Timeouts
+ * The writer process, which owns the only writing connection. It runs commands one at a time and answers each. Timeouts
  * are enforced by the callers.
  */
 import { childHeapGrowsPercent, tuneOnceStarted } from "../../process/v8-options.ts";

@@ -105,7 +105,7 @@ export class NodeStore {
     const { left, unlike } = this.sqlite.cluster;
     return [
       ...unlike.map(({ what }) => what),
-      ...left.map((what) => `not here: ${what}`),
+      ...left.map((what) => `not applied on this node: ${what}`),
       ...this.sqlite.schemaChanges.late.waiting(),
       ...this.#unfinished(),
     ];
@@ -114,7 +114,7 @@ export class NodeStore {
   #unfinished(): readonly string[] {
     return this.sqlite.schemaChanges.isUnfinished
       ? [
-          "the other nodes apply the change, but this node's disk has no room for it; make room, and it follows",
+          "the other nodes apply the change, but this node lacks the disk space for it; free some space, and it will retry",
         ]
       : [];
   }
@@ -174,7 +174,7 @@ export class NodeStore {
     schema: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
   ): Operated {
-    // The plan of an earlier release has the id of the schema alone.
+    // In a plan from an earlier release, the id covers only the schema, not the files.
     if (state !== null && state !== schemaState(this.sqlite)) {
       const now = planId(this.sqlite, schema);
       if (state !== now) throw stalePlan(state, now);
@@ -237,7 +237,9 @@ export class NodeStore {
         const outcome = schemaChanges.undo(wallMs, next);
         // Not thrown: the versions so far are stored, and must be sent.
         if (outcome.type === "failed") {
-          lines.push(`stopped by ${outcome.code}: ${outcome.error}; mend that, and run it again`);
+          lines.push(
+            `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
+          );
           break;
         }
         versions.push(...versionsOf(outcome));
@@ -257,7 +259,7 @@ export class NodeStore {
         // Not thrown: the versions so far are stored, and must be sent.
         if (outcome.type === "failed") {
           failures.push(
-            `stopped by ${outcome.code}: ${outcome.error}; mend that, and run it again`,
+            `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
           );
           break;
         }
@@ -287,7 +289,7 @@ export class NodeStore {
     } catch {
       return error;
     }
-    const why = `${error.refusal.why}; or make the table anew with --allow-destructive`;
+    const why = `${error.refusal.why}; or rewrite the table with --allow-destructive`;
     return new SchemaRefusedError({ ...error.refusal, why });
   }
 
@@ -332,7 +334,7 @@ export class NodeStore {
   }
 
   schema(): StoredSchema {
-    // Defaults past 2^53 are bigints, which JSON has no word for.
+    // Defaults past 2^53 are bigints, which JSON cannot represent.
     const text = JSON.stringify(this.sqlite.tables, (_, value: unknown) => {
       return typeof value === "bigint" ? String(value) : value;
     });
@@ -348,7 +350,7 @@ export class NodeStore {
 function regionalNews({ lost, schema }: Undoable): string[] {
   const tables = lost.flatMap(({ table, regional }) => (regional ? [table] : [])).join(", ");
   const more = schema === null ? "" : "; run patina schema undo once in each other region";
-  return tables === "" ? [] : [`${tables}: the rows of this region are back${more}`];
+  return tables === "" ? [] : [`${tables}: the rows of this region are restored${more}`];
 }
 
 /** @throws Error if the commit failed */

@@ -7,7 +7,7 @@
  * records its author's head from before it ran, and a later reader compares heads.
  */
 import type { Db, Statement } from "../../store/file/db.ts";
-import { FirstAnswers } from "./legacy-answers.ts";
+import { LegacyAnswers } from "./legacy-answers.ts";
 import { KeptAnswers, type Keyed } from "./kept-answers.ts";
 import type { CommittedGroup } from "../messages.ts";
 import { packResult, unpackResult } from "./packed-result.ts";
@@ -53,14 +53,14 @@ interface KeptResult extends Committed {
 const keyReused = {
   code: "key_reused",
   message: "this idempotency key was used for another transaction; nothing was changed",
-  hint: "give each transaction a key of its own, such as a random UUID",
+  hint: "give each transaction a unique key, such as a random UUID",
 } as const;
 
 export class OutcomeTable {
   readonly #db: Db;
   readonly #put: Statement;
   readonly #kept: KeptAnswers;
-  readonly #first: FirstAnswers | null;
+  readonly #first: LegacyAnswers | null;
 
   /** @param keptMs how long idempotency keys are remembered. */
   constructor(db: Db, keptMs: number) {
@@ -68,7 +68,7 @@ export class OutcomeTable {
     db.exec(layout);
     this.#put = db.prepare("REPLACE INTO patina_outcome VALUES (?, ?, ?, ?, ?, ?)");
     this.#kept = new KeptAnswers(db, keptMs);
-    this.#first = FirstAnswers.open(db);
+    this.#first = LegacyAnswers.open(db);
   }
 
   get answers(): number {

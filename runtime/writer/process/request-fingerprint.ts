@@ -9,7 +9,7 @@ import type { Statement } from "../../service/node-service.ts";
 /** Long enough that two requests do not collide by accident. */
 const printBytes = 16;
 
-/** The same for the same statements and parameters, however a client spelt them in JSON. */
+/** Equal for equal statements and parameters, however a client formatted the JSON. */
 export function requestFingerprint(statements: readonly Statement[]): Uint8Array {
   const hash = createHash("sha256");
   for (const { sql, parameters } of statements) hash.update(statementText(sql, parameters));

@@ -1,5 +1,5 @@
 /**
- * Schedules work in the store process. Client transactions go before the node's own commands, which wait only for a
+ * Schedules work in the writer process. Client transactions go before the node's own commands, which wait only for a
  * bounded time. Tasks run one at a time, and new messages are read between them.
  */
 import { machineMs } from "../../process/clock.ts";

@@ -38,7 +38,7 @@ export function schemaState(store: SqliteStore): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 12);
 }
 
-/** The id of a plan: the first half stands for the present schema, the second for the files. */
+/** The id of a plan: the first half identifies the current schema, the second the files. */
 export function planId(store: SqliteStore, schema: readonly SchemaSource[]): string {
   const split = splitSchema(schema);
   const statements = split.ok ? split.objects.map(({ local, sql }) => `${local} ${sql}`) : [];
@@ -108,7 +108,7 @@ function settled(store: SqliteStore, schema: readonly SchemaSource[], isOld = fa
   return { sources, before: storedSchema(store.engine.db), after: split.objects };
 }
 
-/** Refuses what no flag allows. @param isOld the schema is one that an undo restores @throws SchemaRefusedError */
+/** Refuses changes that not even --allow-destructive permits. @param isOld whether the schema is one that an undo restores @throws SchemaRefusedError */
 export function refuseChange(
   store: SqliteStore,
   schema: readonly SchemaSource[],
@@ -150,8 +150,8 @@ export function effectsOf(
 }
 
 /**
- * What an undo drops, replaces, fills in or sets aside, one line each. Also refuses what no flag allows.
- * @param isAllowed nothing needs to be counted @throws SchemaRefusedError
+ * What an undo drops, replaces, fills in or sets aside, one line each. Also runs `refuseChange`.
+ * @param isAllowed whether losses are permitted, so that none need counting @throws SchemaRefusedError
  */
 export function lossesByUndo(store: SqliteStore, found: Undoable, isAllowed: boolean): string[] {
   const { engine, schemaChanges } = store;
@@ -162,7 +162,7 @@ export function lossesByUndo(store: SqliteStore, found: Undoable, isAllowed: boo
   const filled = [...madeUp, ...local].map((one) => filledData(engine.db, one));
   if (found.schema === null) return filled.map(({ text }) => text);
   const { sources, before, after } = settled(store, found.schema, true);
-  // These get their former rows back, so the present ones tell nothing.
+  // These get their former rows back, so their current rows are irrelevant.
   const rebuilt = new Set(rebuiltBy(before, after).map(({ to }) => to.name));
   const changed = affectedTables(engine, sources, after, copies)
     .filter(({ schema }) => !rebuilt.has(schema.name))
@@ -200,11 +200,10 @@ function rebuiltTableNames(
 /** The writes that an undo loses when it restores a table's former key or a column's former merge policy. */
 function lostByUndo(before: readonly SchemaObject[], after: readonly SchemaObject[]): string[] {
   return rebuiltBy(before, after).flatMap(({ to, columns }) => {
-    if (columns === null) return [`what was written to table ${to.name} since it got its new key`];
+    if (columns === null) return [`writes to table ${to.name} since its primary key changed`];
     const named = to.columns.filter((column) => columns.has(idOf(column)));
     return named.map(
-      ({ name }) =>
-        `what was written to column ${to.name}.${name} since it got its new way to merge`,
+      ({ name }) => `writes to column ${to.name}.${name} since its merge policy changed`,
     );
   });
 }
@@ -268,7 +267,7 @@ function refuseLocalParent(before: readonly SchemaObject[], after: readonly Sche
   const found = toLocalTables(after).find(({ from, to }) => !known.has(`${from.name} ${to.name}`));
   if (found === undefined) return;
   const { from, to } = found;
-  const why = `table ${from.name} refers to ${to.name}, of which each node has rows of its own where it is local; leave the foreign key out, make ${from.name} local too, or keep ${to.name} replicated`;
+  const why = `table ${from.name} refers to ${to.name}, which would be local, with different rows on each node; remove the foreign key, make ${from.name} local too, or keep ${to.name} replicated`;
   throw new SchemaRefusedError({ source: from.source, line: from.line, name: from.name, why });
 }
 

@@ -13,7 +13,7 @@ import { deadReferences } from "../../store/schema/dead-references.ts";
 import { restrictFilesOf } from "../../store/engine/backup-access.ts";
 import { StoreOpenError } from "../../store/engine/open-database.ts";
 import { isAboutRow, StoreError, storeError } from "../../store/file/store-error.ts";
-import { type ListenOrder, listenTo, type TellChanges } from "../change-listeners.ts";
+import { type ListenOrder, listenTo, type ReportChanges } from "../change-listeners.ts";
 import { type Binding, bindActor, rekey, takeFreshActor } from "./author-key.ts";
 import { checkSigningKey, FreshActor, type SigningKey } from "../signing-key.ts";
 import type {
@@ -42,7 +42,7 @@ export interface GroupDone {
 }
 
 const lockPollMs = 20;
-/** How often the store checks whether another program has written a local table that somebody follows. */
+/** How often the store checks whether another program has written a local table that has listeners. */
 const outsideWritesMs = 250;
 const hourMs = 3_600_000;
 /** The first scrub starts this long after startup, when a node has usually caught up. */
@@ -56,7 +56,7 @@ export class StoreServer {
   #path = "";
   /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
-  /** The mode of the database file when it was last looked at. */
+  /** The mode of the database file at the last check. */
   #mode: number | undefined;
   #outsideWrites: NodeJS.Timeout | undefined;
 
@@ -111,8 +111,8 @@ export class StoreServer {
     return this.#opened().groups.committed();
   }
 
-  /** Reports only the ordered tables from now on: first null, then the changes, each with the new versions. */
-  listen(order: ListenOrder | null, tell: TellChanges): void {
+  /** Reports only the requested tables from now on: first null, then the changes, each with the new versions. */
+  listen(order: ListenOrder | null, tell: ReportChanges): void {
     listenTo(this.#opened().sqlite, order, { take: tell });
     clearInterval(this.#outsideWrites);
     if (order === null) return;
@@ -123,7 +123,7 @@ export class StoreServer {
     try {
       this.#store?.sqlite.engine.changes.noticeOutsideWrites();
     } catch (error) {
-      // A lock passes, and the next command has a caller to report damage to.
+      // A lock is temporary, and the next command has a caller to report damage to.
       if (storeError(this.#path, error) === null) throw error;
     }
   }
@@ -340,7 +340,7 @@ function protocol(
   }
 }
 
-/** Whole versions only, and at least one of them if there is any. */
+/** Returns complete versions only, and at least one if any exists. */
 function ownAbove(store: SqliteStore, actor: ActorId, after: number): readonly Chunk[] {
   const head = store.holdings().find((holding) => holding.actor === actor)?.head ?? 0;
   const chunks: Chunk[] = [];

@@ -1,5 +1,5 @@
 /**
- * When the writer copies the write-ahead log into the database. A checkpoint syncs both files, which stops the writer
+ * Decides when to checkpoint the write-ahead log. A checkpoint syncs both files, which stops the writer
  * for 5 to 10 ms. So a busy writer does it seldom, and has the log synced on another thread first.
  */
 import type { SqliteStore } from "../../store/sqlite-store.ts";
@@ -33,7 +33,7 @@ export class WalUpkeep {
     if (mayStop) file.checkpointWal({ maxBytes: thresholds.walRestartBytes, waitMs: 20 });
     else {
       file.syncWalSoon();
-      // The file keeps its size when the log restarts, so its size does not tell how much is new.
+      // The file keeps its size when the log restarts, so its size does not show how much is new.
       this.#isDue =
         bytes > thresholds.walRestartBytes || file.walPagesLeft() >= thresholds.walCopyPages;
     }

@@ -28,7 +28,7 @@ export interface Installed {
   readonly leftOut: number;
   /** The path of the former database. Null if it was empty. */
   readonly aside: string | null;
-  /** The path of a reseed's regional backup that could not be taken in; else null. */
+  /** The path of a reseed's regional backup that could not be imported; otherwise null. */
   readonly regionLeft: string | null;
 }
 

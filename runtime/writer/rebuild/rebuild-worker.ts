@@ -37,7 +37,7 @@ async function fit({
 }: Extract<RebuildStep, { type: "fit" }>): Promise<Proof> {
   try {
     if (digest !== null && (await digestOf(snapshot)) !== digest) {
-      return { type: "refused", why: "it is not what its giver has sent: its digest differs" };
+      return { type: "refused", why: "the snapshot's checksum differs from the sender's" };
     }
     const schema = schemaForSnapshot(path, files);
     return trust === null

@@ -1,4 +1,4 @@
-/** Takes the regional rows of a backup into a node of a reseeded cluster. */
+/** Imports the regional rows of a backup into a node of a reseeded cluster. */
 import { reseededEra } from "../../../core/node/collection.ts";
 import { copyRegion, regionalVersions } from "../../../core/node/copy-region.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
@@ -6,13 +6,13 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 
 /**
  * Where a backup waits for the node's first snapshot. If its region has forgotten tombstones, its versions cannot wait
- * for the cluster's schema by themselves: only the backup tells which of their rows are gone.
+ * for the cluster's schema by themselves: only the backup shows which of their rows were deleted.
  */
 export function waitingRegionOf(path: string): string {
   return `${path}-region`;
 }
 
-/** Without them, a waiting backup cannot be taken in yet. */
+/** A waiting backup can be imported only once the node has regional tables. */
 export function hasRegionalTables({ tables }: SqliteStore): boolean {
   return tables.some(({ regional }) => regional === true);
 }

@@ -54,7 +54,7 @@ export async function verifySnapshot(
   let proof: Proof | null = null;
   try {
     if (from.collection.era > trust.era) {
-      const why = "it says that more deleted rows were forgotten than other members know of";
+      const why = "the snapshot claims a later purge of deleted rows than the other members report";
       return { type: "refused", why };
     }
     createLike(snapshot, proven);
@@ -134,7 +134,7 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
     all.filter((want) => !isRegional(want)),
     isApplied,
   );
-  // After the others, among which is the cluster's schema.
+  // These come after the other versions, which include the cluster's schema.
   why ??= await take(all.filter(isRegional), isApplied);
   into.engine.roots = null;
   const lacking = missingInSchema(into.engine);

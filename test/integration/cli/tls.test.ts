@@ -123,7 +123,7 @@ test("nothing is overwritten unasked", async () => {
 
 test.each([
   [["init", "--dir", "x"], "--cluster"],
-  [["init", "--dir", "x", "--cluster", ""], "a cluster's name has"],
+  [["init", "--dir", "x", "--cluster", ""], "a cluster's name must have"],
   [["node", "--dir", "empty", "--name", "a", "--address", "::1"], "patina tls init"],
   [["node", "--dir", "good", "--name", "../a", "--address", "::1"], "a node's name"],
   [["node", "--dir", "good", "--name", "ca", "--address", "::1"], "the authority's"],

@@ -57,7 +57,12 @@ test.each<[string, Files, number, RegExp]>([
   ["an authority that is none", { ca: "letter.pem" }, 3, /tls\.ca_file: .*letter\.pem: .*no/],
   ["a key that is none", { key: "letter.pem" }, 3, /tls\.key_file: .*letter\.pem: .*not/],
   ["another's key", { cert: "certs/b.pem" }, 3, /tls\.key_file: .*a\.key: .*does not belong/],
-  ["another authority's", { ca: "others/ca.pem" }, 3, /tls\.cert_file: .*not of this cluster's/],
+  [
+    "another authority's",
+    { ca: "others/ca.pem" },
+    3,
+    /tls\.cert_file: .*not issued by this cluster's/,
+  ],
   ["one for another address", { cert: "certs/far.pem", key: "certs/far.key" }, 3, /covers 10\.0/],
   ["a file that is not there", { cert: "certs/c.pem" }, 3, /cert_file: .*no such file/],
   ["a table without a key", { schema: "keyless.sql" }, 7, /keyless\.sql:1: .*no primary key/],

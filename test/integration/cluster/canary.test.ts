@@ -12,7 +12,7 @@ test("CN01, CN02: what is written to a canary table is applied on one node first
   const kv = (node: NodeProcess) => () => node.rows("SELECT * FROM kv").catch(() => null);
   expect(await client.canary("start", ["kv"])).toEqual([
     "kv: applied first by n0, held back by all others",
-    "all 2 other nodes know it",
+    "all 2 other nodes have applied the command",
   ]);
   const { peers } = await clientOf(writer).execute("INSERT INTO kv VALUES ('a', 'new')", [], {
     wait: 1,
@@ -46,7 +46,7 @@ test("CN01, CN02: what is written to a canary table is applied on one node first
 
   const released = await patina(["canary", "release", "kv", "--api-addr", writer.api]);
   expect([released.stdout.split("\n")[0], released.status]).toEqual([
-    "kv: released; what is written from now on is held back again",
+    "kv: released; later writes are held back again",
     0,
   ]);
   await expect.poll(kv(again), { timeout: 20_000 }).toEqual([["a", "new"]]);

@@ -40,7 +40,7 @@ describe("network namespaces", skipFor(whyNoNamespaces()), () => {
     network.hosts(1, "127.0.0.1 localhost\n");
     const alone = await cluster.start(1, ["--set", `gossip.bootstrap=seed.patina.test:${port}`]);
     expect(await aliveOf(alone)).toBe(1);
-    expect(cluster.log(1)).toContain("a bootstrap name cannot be looked up");
+    expect(cluster.log(1)).toContain("could not resolve a bootstrap name");
     // The other knows nobody: it has to be found.
     await cluster.start(0, ["--set", "gossip.bootstrap="]);
     network.hosts(1, `${network.place(0).gossip} seed.patina.test\n`);

@@ -85,7 +85,7 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   };
   await expect
     .poll(logAfterForgeries, { interval: 1000 })
-    .toContain("what no signature proves was turned away");
+    .toContain("rejected data without a valid signature");
   await sleep(3500);
 
   const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1");
@@ -111,5 +111,5 @@ test("a node that signs does not take up a database that was written without sig
   const plain = await cluster.start(0, ["--set", "gossip.sign=false"]);
   await plain.transact([["INSERT INTO kv VALUES ('a', '1')", []]]);
   await plain.end("SIGTERM");
-  await expect(cluster.start(0)).rejects.toThrow(/holds versions without signatures/);
+  await expect(cluster.start(0)).rejects.toThrow(/holds unsigned versions/);
 });

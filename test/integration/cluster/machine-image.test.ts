@@ -80,7 +80,7 @@ test("AU04: the image of a machine goes on as a fresh author, and no answered wr
   const both = await Promise.all([cluster.start(2), cluster.start(3, certificate)]);
   await bothWrite(cluster, both);
   expect((await authorsOf(cluster.nodes)).size).toBe(4);
-  expect(cluster.log(2) + cluster.log(3)).toMatch(/goes on under a fresh id.*(cop|original)/);
+  expect(cluster.log(2) + cluster.log(3)).toMatch(/continues under a new id.*(cop|original)/);
 }, 400_000);
 
 test("AU01: a copy that only the others can tell from the original is found out at once", async () => {
@@ -93,7 +93,7 @@ test("AU01: a copy that only the others can tell from the original is found out 
   await bothWrite(cluster, both);
   expect((await authorsOf(cluster.nodes)).size).toBe(4);
   expect(cluster.log(2) + cluster.log(3)).toMatch(
-    /goes on under a fresh id.*a copy of this node was started at/,
+    /continues under a new id.*a copy of this node was started at/,
   );
 }, 400_000);
 
@@ -112,5 +112,5 @@ test("AU02, AU03: a machine that is set back to an older image gives no number t
   const back = await cluster.start(2);
   await bothWrite(cluster, [back]);
   expect(await back.rows("SELECT count(*) FROM kv")).toEqual([[35]]);
-  expect(cluster.log(2)).toMatch(/goes on under a fresh id.*an older copy/);
+  expect(cluster.log(2)).toMatch(/continues under a new id.*an older copy/);
 }, 400_000);

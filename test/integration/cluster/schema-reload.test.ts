@@ -155,7 +155,7 @@ test("full-text search that comes by a reload finds what was there, and what oth
   await expect.poll(() => a.rows(search), { timeout: 10_000 }).toEqual([["2"]]);
 });
 
-test("a store process that is started again keeps the schema of the last reload", async () => {
+test("a writer process that is started again keeps the schema of the last reload", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   writeFileSync(

@@ -101,7 +101,7 @@ export function server(
       cores: 8,
       logged: { format: "json", level: "warn", name: "small" },
       collected: null,
-      mostReaders: 8,
+      maxReaders: 8,
     });
     const { workers } = api;
     if (workers !== null && all.workers !== "auto") {

@@ -95,7 +95,7 @@ test("a node that starts on a copy of a running node's files leaves that node al
   copyFileSync(from, to);
   await cluster.start(1);
   await original.transact(["INSERT INTO kv VALUES ('a', '1')"]);
-  expect(cluster.log(0)).not.toContain("the store process ended");
+  expect(cluster.log(0)).not.toContain("the writer process exited");
 });
 
 test("what runs under an idempotency key runs once, killed or not", async () => {

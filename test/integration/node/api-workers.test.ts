@@ -14,7 +14,8 @@ describe("a node with API workers", needsLinux, () => {
   test("knows a new schema on each of them once the reload has answered, and ends with all of them", async () => {
     const cluster = await startedCluster({ nodes: 1, settings: { "api.workers": 2 } });
     const node = cluster.node(0);
-    const up = (): number => cluster.log(0).split("an API worker takes connections").length - 1;
+    const up = (): number =>
+      cluster.log(0).split("an API worker is accepting connections").length - 1;
     await vi.waitUntil(() => up() === 2, { timeout: 60_000 });
     /** Each on a connection of its own: they meet both workers. */
     const both = async (sql: string): Promise<number[]> => {

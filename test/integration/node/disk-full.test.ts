@@ -37,7 +37,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   expect(await full.rows("SELECT count(*) > 0 FROM kv")).toEqual([[1]]);
   expect(await cluster.node(2).rows("SELECT count(*) > 0 FROM kv")).toEqual([[1]]);
 
-  const told = "what peers sent cannot be stored";
+  const told = "could not store changes from peers; retrying";
   await expect.poll(() => cluster.log(1), { timeout: 60_000 }).toContain("disk is full");
   expect(cluster.log(1)).toContain(told);
   const ready = async (): Promise<unknown> => {
@@ -46,7 +46,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   };
   expect(await ready()).toEqual([
     503,
-    { ready: false, why: expect.stringContaining("what peers send cannot be stored") },
+    { ready: false, why: expect.stringContaining("could not store changes from peers") },
   ]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(503);
   expect((await full.get<{ gaps: number }>("/v1/status")).gaps).toBeGreaterThan(0);
@@ -55,7 +55,7 @@ test("a full disk stops one node's writes, not the cluster", needsSmallDisk, asy
   await cluster.agree(120_000);
   await expect
     .poll(() => cluster.log(1), { timeout: 60_000 })
-    .toContain("what peers send can be stored again");
+    .toContain("changes from peers can be stored again");
   expect(await ready()).toEqual([200, { ready: true }]);
   expect((await fetch(`${full.api}/v1/health`)).status).toBe(200);
   expect((await full.get<{ gaps: number }>("/v1/status")).gaps).toBe(0);
@@ -89,14 +89,14 @@ test(
     disk.fill();
     expect(await write("large", 8 << 20)).toBe(507);
     const why =
-      /"why":"what clients write cannot be stored: [^"]*the disk is full; free some space/;
+      /"why":"could not store writes from clients: [^"]*the disk is full; free some space/;
     expect(await get("/readyz")).toEqual([503, expect.stringMatching(why)]);
     expect(await get("/v1/health")).toEqual([
       503,
       expect.stringMatching(/"store_failing":"[^"]*the disk is full; free some space/),
     ]);
     expect((await get("/metrics"))[1]).toMatch(/^patina_ready 0$/m);
-    expect(cluster.log(0)).toContain("a transaction of a client could not be stored");
+    expect(cluster.log(0)).toContain("could not store a client transaction");
     // What is to blame on its statement says nothing of the disk.
     expect(await write("before", 10)).toBe(400);
     expect((await get("/readyz"))[0]).toBe(503);
@@ -106,7 +106,7 @@ test(
     expect(await get("/readyz")).toEqual([200, '{"ready":true}']);
     expect((await get("/v1/health"))[0]).toBe(200);
     expect((await get("/metrics"))[1]).toMatch(/^patina_ready 1$/m);
-    expect(cluster.log(0)).toContain("transactions of clients can be stored again");
+    expect(cluster.log(0)).toContain("client transactions can be stored again");
   },
 );
 

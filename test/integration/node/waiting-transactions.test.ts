@@ -1,4 +1,4 @@
-/** What becomes of transactions that wait for the store process: when it is closed, and when they are withdrawn. */
+/** What becomes of transactions that wait for the writer process: when it is closed, and when they are withdrawn. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -117,7 +117,7 @@ test(
   },
 );
 
-test("a store process that ends while it opens the database again is started once more", async () => {
+test("a writer process that ends while it opens the database again is started once more", async () => {
   const opened = await open();
   const { client, ends } = opened;
   onTestFinished(() => client.close(5000));
@@ -128,7 +128,7 @@ test("a store process that ends while it opens the database again is started onc
   expect([client.restarts, ends]).toEqual([2, []]);
 });
 
-test("a change of the schema that a store process was at when it ended is not made twice", async () => {
+test("a change of the schema that a writer process was at when it ended is not made twice", async () => {
   const { client } = await open();
   onTestFinished(() => client.close(5000));
   const change = async (text: string): Promise<string> => {

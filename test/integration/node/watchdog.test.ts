@@ -1,4 +1,4 @@
-/** What stands still in a real node: it is told, the process ends so that a service manager starts it again, and nothing is lost. */
+/** What is not responding in a real node: it is told, the process ends so that a service manager starts it again, and nothing is lost. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -9,7 +9,7 @@ import { plannedCluster, type TestCluster } from "../../support/node-process.ts"
 
 const watchful = { "watchdog.stuck_ms": 1000, "watchdog.restart": true };
 
-/** A module that runs first in every thread: the network thread stands still for ever once a file is there. */
+/** A module that runs first in every thread: the network thread is not responding for ever once a file is there. */
 const stuckOnDemand = (file: string): string => `
 import { existsSync } from "node:fs";
 import { isMainThread, workerData } from "node:worker_threads";
@@ -31,7 +31,7 @@ async function startWith(cluster: TestCluster, env: NodeJS.ProcessEnv): Promise<
   return node;
 }
 
-test("a network thread that stands still ends the node, and its next start has everything", async () => {
+test("a network thread that is not responding ends the node, and its next start has everything", async () => {
   const cluster = await plannedCluster({ nodes: 1, settings: watchful });
   const [module, file] = [join(cluster.dir, "stuck.mjs"), join(cluster.dir, "now")];
   writeFileSync(module, stuckOnDemand(file));
@@ -39,7 +39,7 @@ test("a network thread that stands still ends the node, and its next start has e
   expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
   writeFileSync(file, "");
   expect(await node.exited).toEqual({ code: 1, signal: null });
-  expect(cluster.log(0)).toMatch(/the network thread stands still/);
+  expect(cluster.log(0)).toMatch(/the network thread is not responding/);
   expect(cluster.log(0)).toMatch(/is stuck: exiting so that the node is restarted/);
 
   const again = await cluster.start(0);
@@ -48,21 +48,21 @@ test("a network thread that stands still ends the node, and its next start has e
 });
 
 test(
-  "a store process that stands still ends the node; the next start is not kept out by it",
+  "a writer process that is not responding ends the node; the next start is not kept out by it",
   needsLinux,
   async () => {
     const cluster = await plannedCluster({ nodes: 1, settings: watchful });
     const node = await cluster.start(0);
     expect((await node.transact(["INSERT INTO kv VALUES ('a', '1')"])).version).toBe(1);
     const store = childrenOf(node.pid).find((pid) => commandOf(pid).includes("runtime/writer"));
-    if (store === undefined) throw new Error("the node has a store process");
+    if (store === undefined) throw new Error("the node has a writer process");
     process.kill(store, "SIGSTOP");
     // One with a time of its own would be cut off at that.
     const insert = "INSERT INTO kv VALUES ('b', '1')";
     const lost = node.transact([insert], "?timeout=0").catch(() => "no answer");
     expect(await node.exited).toEqual({ code: 1, signal: null });
     expect(await lost).toBe("no answer");
-    expect(cluster.log(0)).toMatch(/the store process stands still/);
+    expect(cluster.log(0)).toMatch(/the writer process is not responding/);
 
     const again = await cluster.start(0);
     expect(await again.rows("SELECT k FROM kv")).toEqual([["a"]]);

@@ -1,10 +1,10 @@
-/** How long versions took from their commit to their apply here, by author, over the last minutes. */
+/** Replication lag by author over the last minutes: the time from a version's commit until it was applied here. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 
 const windowMs = 5 * 60_000;
 /** Samples kept per author; older ones are overwritten. */
 const samplesKept = 1024;
-/** Authors with samples; a fleet has hundreds. */
+/** The limit on authors with samples; a fleet has hundreds. */
 const maxAuthors = 4096;
 
 class Samples {

@@ -14,7 +14,7 @@ export function logNotice(notice: Notice, reports: Reports): void {
     }
     case "divergence": {
       const { peer, table } = notice;
-      const what = "rows differ from a peer's though both hold the same versions";
+      const what = "rows differ from a peer's, although both nodes hold the same versions";
       reports.log("error", what, { peer, table });
       break;
     }
@@ -36,8 +36,8 @@ export function logNotice(notice: Notice, reports: Reports): void {
     case "collected": {
       const { members, why } = notice;
       if (why === null) {
-        reports.log("info", "all members have forgotten deleted rows", { members });
-      } else reports.log("info", "deleted rows cannot be forgotten yet", { why });
+        reports.log("info", "all members have purged deleted rows", { members });
+      } else reports.log("info", "deleted rows cannot be purged yet", { why });
       break;
     }
     case "synced":

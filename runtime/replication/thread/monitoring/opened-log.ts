@@ -8,9 +8,9 @@ export function logOpened(
   warn: (message: string, fields: object) => void,
 ): void {
   if (upgraded?.why === null) {
-    warn("the database of an older release was upgraded, and a copy of it kept", {
+    warn("the database of an older release was upgraded; a copy of the old file was kept", {
       copy: upgraded.path,
-      hint: "to go back, restore the copy with that release; else remove it",
+      hint: "to go back, restore the copy with that release; otherwise remove the copy",
     });
   } else if (upgraded !== null) {
     warn("the database of an older release was upgraded without a copy", { why: upgraded.why });
@@ -18,12 +18,12 @@ export function logOpened(
   if (schemaTrouble.length > 0) {
     warn("this node's schema files or tables differ from the cluster's schema, which is in force", {
       differences: schemaTrouble,
-      hint: "patina schema apply FILE… gives all nodes one schema; patina schema show prints the present one for db.schema_paths",
+      hint: "patina schema apply FILE… gives all nodes one schema; patina schema show prints the current schema, to save in db.schema_paths",
     });
   }
   if (lacking.length > 0) {
     const why =
-      "the schema files lack what the database has; it stays: put it back into them, or a reload is refused";
+      "the database has tables or columns that the schema files lack; they are kept, but a reload fails until the files declare them again";
     warn(why, { lacking });
   }
   if (postponed !== null) {
@@ -51,7 +51,7 @@ export function logOpened(
   }
   if (renewal !== null) {
     const why = freshAuthorReason(renewal.why);
-    warn("the node goes on under a fresh id", { ...renewal, why });
+    warn("the node continues under a new id", { ...renewal, why });
   }
 }
 
@@ -59,7 +59,7 @@ export function logOpened(
 const reasons: Readonly<Record<string, string>> = {
   copy: "the database is a copy of a file that may be in use elsewhere",
   backup: "the database was restored from a backup",
-  "lost commits": "the machine stopped, and the last commits may be lost here",
+  "lost commits": "the machine stopped abruptly, and this node may have lost its last commits",
 };
 
 /** @param why as the store or the protocol names it */

@@ -23,8 +23,8 @@ export interface JoiningOptions {
 const soonMs = 20;
 const soonForMs = 2000;
 const laterMs = 250;
-const unmetTold =
-  "members from before the restart have not been heard of: wait=decided answers 202 until they are";
+const unmetMessage =
+  "some members known before the restart have not been seen yet: wait=decided answers 202 until they are";
 
 export class Joining {
   readonly watch: JoinWatch;
@@ -50,7 +50,7 @@ export class Joining {
       absent: () => (begun ? host.absentMembers() : null),
       members: () => this.watch.toSave(performance.now()),
       failed: (why) =>
-        reports.rareLog("warn", "the list of known peers cannot be saved for the next start", {
+        reports.rareLog("warn", "could not save the list of known peers for the next start", {
           why,
         }),
     });
@@ -78,8 +78,8 @@ export class Joining {
         begun = true;
       },
       failing: (name, why) => {
-        if (why === null) reports.log("info", "a bootstrap name is known now", { name });
-        else reports.log("warn", "a bootstrap name cannot be looked up", { name, why });
+        if (why === null) reports.log("info", "a bootstrap name resolves again", { name });
+        else reports.log("warn", "could not resolve a bootstrap name", { name, why });
       },
     });
   }
@@ -128,7 +128,7 @@ export class Joining {
       reports.log("warn", what, { versions });
     }
     const members = this.watch.unmet(nowMs);
-    if (members.length > 0) reports.log("warn", unmetTold, { members });
+    if (members.length > 0) reports.log("warn", unmetMessage, { members });
   }
 
   #report(why: string | null): void {

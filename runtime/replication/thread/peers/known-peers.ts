@@ -19,9 +19,9 @@ const keptMs = 24 * 3_600_000;
 /** Delay before saving, because membership changes come in bursts. */
 const settleMs = 1000;
 const maxBytes = 128 * 1024;
-/** The latest ones are kept. */
+/** The limit on absent members saved; the most recent are kept. */
 const maxAbsent = 100;
-/** A crash makes the wait for absent members longer by this much at most. */
+/** The interval of periodic saves. A crash extends the wait for absent members by at most this much. */
 const saveEveryMs = 10 * 60_000;
 
 const absentMembers = v.array(
@@ -56,7 +56,7 @@ export function knownPeersPath(dbPath: string): string {
 }
 
 export class KnownPeers {
-  /** As the last run saved them. */
+  /** The members that the previous run saved. */
   readonly members: readonly FormerMember[];
   readonly #options: KnownPeersOptions;
   readonly #path: string;
@@ -161,7 +161,7 @@ function read(
       members: v.parse(formerMembers, file.members ?? []) as FormerMember[],
     };
   } catch {
-    // There is none yet, or it is damaged.
+    // The file does not exist yet, or is damaged.
     return { seen: latest(seen), absent: [], members: [] };
   }
 }

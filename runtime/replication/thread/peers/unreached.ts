@@ -7,8 +7,8 @@ import { explainRefusal } from "./other-cluster.ts";
 import type { Cause } from "../../../transport/transport.ts";
 
 const againMs = 300_000;
-/** Most addresses remembered. Past that all are forgotten, and may be logged again. */
-const maxTold = 256;
+/** The limit on addresses remembered. Past it all are forgotten, and may be logged again. */
+const maxLogged = 256;
 
 export class Unreached {
   readonly #logged = new Map<Address, { readonly why: string; readonly atMs: number }>();
@@ -26,11 +26,11 @@ export class Unreached {
     if (!alone && cause !== "refusedByPeer") return;
     const told = this.#logged.get(to);
     if (told?.why === why && nowMs - told.atMs < againMs) return;
-    if (this.#logged.size >= maxTold) this.#logged.clear();
+    if (this.#logged.size >= maxLogged) this.#logged.clear();
     this.#logged.set(to, { why, atMs: nowMs });
     const message = alone
-      ? "a node to join through is not reached"
-      : "a peer does not let this node in";
+      ? "could not reach a bootstrap node"
+      : "a peer refused this node's connection";
     this.#log(message, { to, why: explainRefusal(why, cause) });
   }
 }

@@ -18,7 +18,7 @@ const soleWitnessMs = 30_000;
 /** A node that started empty has finished fetching history once none has arrived for this long. */
 const fetchedMs = 600_000;
 /**
- * Most members remembered per author, and most authors. Overflow policy: all claims are forgotten and must be made
+ * Limits on the members remembered per author, and on authors. Overflow policy: all claims are forgotten and must be made
  * again.
  */
 const maxClaims = 64;

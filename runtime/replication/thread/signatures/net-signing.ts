@@ -1,20 +1,20 @@
 /** Signed versions on the network thread: sets up the checks in front of the replica, and rotates the signing key. */
 import { regionalAuthor } from "../../../../core/node/region.ts";
 import { readCertificate } from "../../../security/certificate-info.ts";
-import { Sealing } from "./signing.ts";
+import { Signing } from "./signing.ts";
 import type { SigningKey } from "../../../writer/signing-key.ts";
 import type { Opened } from "../../../writer/client/store-client.ts";
 import { isReachable, type NodeParts } from "../net-requests.ts";
 
 /** @param parts the node's components; its replica and transport may be set later */
-export function makeSealing(
+export function makeSigning(
   parts: NodeParts,
   signing: SigningKey,
   ca: string,
   opened: Opened,
-): Sealing {
+): Signing {
   const headAtStart = new Map(opened.holdings.map(({ actor, head }) => [actor, head]));
-  return new Sealing({
+  return new Signing({
     clusterId: signing.clusterId,
     cluster: readCertificate(signing.cert).cluster,
     ca,
@@ -23,7 +23,7 @@ export function makeSealing(
     deliver: ({ address }, channel, bytes, more) =>
       parts.host?.message(address, channel, bytes, more),
     rejected: ({ address, name }, why, count) => {
-      parts.reports.rareLog("warn", "what no signature proves was turned away", {
+      parts.reports.rareLog("warn", "rejected data without a valid signature", {
         from: address,
         name,
         why,
@@ -73,5 +73,5 @@ export async function rotateSigning(
     return null;
   }
   const why = answer?.type === "failed" ? answer.why : "the store is closed";
-  return `the new certificate does not sign, the old one goes on: ${why}`;
+  return `could not sign with the new certificate, so the old one stays in use: ${why}`;
 }

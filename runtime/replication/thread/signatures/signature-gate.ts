@@ -16,7 +16,7 @@ import { encodeDone, maxSyncBytes, syncDecoders } from "../../../../core/wire/sy
 import type { Peer } from "../../../transport/transport.ts";
 import type { Author } from "../../../security/authors.ts";
 import { MarkerWitnesses } from "../../../security/marker-witness.ts";
-import { chunkCost, type Pace } from "../../../security/verify-budget.ts";
+import { chunkCost, type VerifyBudget } from "../../../security/verify-budget.ts";
 import { type SealCheck, unconfirmed } from "../../../security/seal-check.ts";
 import { assert } from "../../../../core/base/assert.ts";
 
@@ -26,7 +26,7 @@ export type GatedChannel = "gossip" | "sync";
 export interface GateOptions {
   readonly check: SealCheck;
   /** Shared with `check`. */
-  readonly pace: Pace;
+  readonly pace: VerifyBudget;
   /** Monotonic. */
   readonly nowMs: () => number;
   /** Passes a message to the replica. `more`: whether others follow at once. */
@@ -78,7 +78,7 @@ interface Conduct {
 }
 
 /**
- * Most bytes queued per peer and channel. Overflow policy: new messages are dropped; anti-entropy brings them again.
+ * The limit on bytes queued per peer and channel. Overflow policy: new messages are dropped; anti-entropy brings them again.
  */
 const maxLaneBytes = 16 * 1024 * 1024;
 /** A peer that sent a version with an invalid signature is ignored for this long, doubled each time. */
@@ -90,7 +90,7 @@ export const proofWaitMs = 2000;
 const maxUnprovenKeys = 4096;
 const maxPeers = 4096;
 
-export class SealGate {
+export class SignatureGate {
   readonly #options: GateOptions;
   readonly #lanes = new Map<string, Lane>();
   readonly #conduct = new Map<Address, Conduct>();
@@ -182,7 +182,11 @@ export class SealGate {
       lane.bytes -= item.bytes.length;
       this.#waiting--;
       if (own === null) {
-        this.#reject(item.from, "a version from a peer that sent forged ones", 1);
+        this.#reject(
+          item.from,
+          "versions from this peer are ignored for now, because it sent an invalid signature",
+          1,
+        );
         continue;
       }
       const verdicts = whys.slice(at, at + own.length);
@@ -292,7 +296,7 @@ function needsCheck(bytes: Uint8Array): boolean {
   return carriesChunks(kind) || kind === "rowStates" || kind === "syncDone";
 }
 
-/** The chunks that the message carries. One that cannot be read carries none; the replica turns it away. */
+/** The chunks that the message carries. A malformed one has none; the replica rejects it. */
 function chunksOf({ channel, bytes }: Item): readonly Chunk[] {
   if (!carriesChunks(kindOf(bytes))) return [];
   if (channel === "gossip") {

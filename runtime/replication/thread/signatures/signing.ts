@@ -11,17 +11,22 @@ import {
   encodeWanted,
 } from "../../../security/credential-messages.ts";
 import type { Credential } from "../../../security/credentials.ts";
-import { type GateOptions, type GatedChannel, type GateStats, SealGate } from "./signature-gate.ts";
-import { Pace } from "../../../security/verify-budget.ts";
+import {
+  type GateOptions,
+  type GatedChannel,
+  type GateStats,
+  SignatureGate,
+} from "./signature-gate.ts";
+import { VerifyBudget } from "../../../security/verify-budget.ts";
 import { Pasts, type PastsOptions } from "./former-authority.ts";
 import { SealCheck, type SealCheckOptions, type SealCounts } from "../../../security/seal-check.ts";
 
-export interface SealingOptions
+export interface SigningOptions
   extends AuthorsOptions,
     PastsOptions,
     Pick<GateOptions, "deliver" | "rejected">,
     Pick<SealCheckOptions, "regionalOf"> {
-  /** Credentials of the database, this node's own among them. */
+  /** The credentials stored in the database, including this node's own. */
   readonly credentials: readonly Uint8Array[];
   /** Sends a message of the host channel, reliably. */
   readonly send: (to: Address, bytes: Uint8Array) => void;
@@ -31,36 +36,36 @@ export interface SealingOptions
   readonly vouched: (by: Peer, credential: Credential) => void;
 }
 
-/** Most key requests remembered, to match answers against. Overflow policy: all are forgotten, and are asked again. */
+/** The limit on key requests remembered, to match answers against. Overflow policy: all are forgotten, and are asked again. */
 const maxAsked = 4096;
 
-export interface SealingStats extends GateStats, SealCounts {
+export interface SigningStats extends GateStats, SealCounts {
   readonly keys: number;
 }
 
-export class Sealing {
-  readonly #options: SealingOptions;
+export class Signing {
+  readonly #options: SigningOptions;
   readonly #authors: Authors;
   readonly #check: SealCheck;
-  readonly #gate: SealGate;
+  readonly #gate: SignatureGate;
   /** Which peer was asked for which key, after it sent versions signed with that key. */
   readonly #asked = new Set<string>();
 
   /** @throws CertificateError if the authority's certificate is invalid */
-  constructor(options: SealingOptions) {
+  constructor(options: SigningOptions) {
     const { clusterId, nowMs, deliver, rejected, others, send } = options;
     this.#options = options;
     const pasts = new Pasts(options);
     this.#authors = new Authors(options);
     this.#authors.load(options.credentials);
-    const pace = new Pace();
+    const pace = new VerifyBudget();
     this.#check = new SealCheck({
       clusterId,
       ...(options.regionalOf === undefined ? {} : { regionalOf: options.regionalOf }),
       find: (keyId) => this.#authors.find(keyId),
       giveWay: () => pace.rest(),
     });
-    this.#gate = new SealGate({
+    this.#gate = new SignatureGate({
       check: this.#check,
       pace,
       nowMs,
@@ -76,7 +81,7 @@ export class Sealing {
     });
   }
 
-  stats(): SealingStats {
+  stats(): SigningStats {
     return { ...this.#gate.stats(), ...this.#check.counts, keys: this.#authors.size };
   }
 
@@ -90,7 +95,7 @@ export class Sealing {
     this.#gate.message(from, channel, bytes);
   }
 
-  /** A message of the host channel; false when it is not about keys. */
+  /** Handles a message on the host channel. @returns false if it is not about keys */
   hostMessage(from: Peer, bytes: Uint8Array): boolean {
     const message = decodeCredentialMessage(bytes);
     if (message === null) return false;

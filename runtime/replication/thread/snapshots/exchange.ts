@@ -1,19 +1,19 @@
-/** Connects the giver and the taker of snapshots with the node: its transport, its replica and its main thread. */
+/** Connects the snapshot sender and receiver to the node: its transport, its replica and its main thread. */
 import type { Address } from "../../../../core/base/ids.ts";
 import { encodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
 import type { PeerSnapshot } from "../../net-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
 import type { SnapshotNeed } from "../replica-host.ts";
-import { SnapshotGiver } from "./sender.ts";
-import { SnapshotTaker } from "./receiver.ts";
+import { SnapshotSender } from "./sender.ts";
+import { SnapshotReceiver } from "./receiver.ts";
 import type { TransferHost } from "./transfer.ts";
 import { assert } from "../../../../core/base/assert.ts";
 
 export class SnapshotExchange {
   readonly #parts: NodeParts;
   readonly #rtts: ReadonlyMap<Address, number>;
-  readonly #giver: SnapshotGiver;
-  readonly #taker: SnapshotTaker;
+  readonly #sender: SnapshotSender;
+  readonly #receiver: SnapshotReceiver;
   /** Callbacks for the copies that the main thread is making, by path. */
   readonly #copies = new Map<string, (why: string | null) => void>();
   #need: SnapshotNeed | null = null;
@@ -31,26 +31,26 @@ export class SnapshotExchange {
       send: (to, message) => parts.transport?.send(to, "host", true, encodeHost(message)),
       log: (level, message, fields) => parts.reports.rareLog(level, message, fields),
     };
-    this.#giver = new SnapshotGiver({
+    this.#sender = new SnapshotSender({
       ...host,
       mayGive: () => parts.host?.replica.giveSnapshot() ?? false,
       copy: (path) => this.#copy(path),
     });
-    this.#taker = new SnapshotTaker({
+    this.#receiver = new SnapshotReceiver({
       ...host,
       progress: (what) => this.#report(what, null),
       taken: (from, path, digest) => {
         assert(this.#need !== null, "a snapshot is fetched only when one is needed");
         const snapshot = { from, path, era: this.#need.era, digest };
-        this.#report(`it checks the snapshot that it has got from ${from}`, snapshot);
+        this.#report(`verifying the snapshot received from ${from}`, snapshot);
       },
     });
   }
 
   /** @returns whether the message was about snapshots. */
   heard(from: Address, message: HostMessage): boolean {
-    if (message.kind === "askSnapshot") void this.#giver.asked(from, message.id, message.from);
-    else if (message.kind === "snapshotPart") void this.#taker.heard(from, message);
+    if (message.kind === "askSnapshot") void this.#sender.asked(from, message.id, message.from);
+    else if (message.kind === "snapshotPart") void this.#receiver.heard(from, message);
     else return false;
     return true;
   }
@@ -63,7 +63,7 @@ export class SnapshotExchange {
 
   /** Rejects the received snapshot. */
   refuse(why: string): void {
-    this.#taker.refuse(why);
+    this.#receiver.refuse(why);
   }
 
   /** Call when the requested copy is ready, or with `why` if it failed. */
@@ -75,16 +75,16 @@ export class SnapshotExchange {
   }
 
   tick(): void {
-    void this.#giver.tick();
+    void this.#sender.tick();
     const members = this.#parts.host?.replica.membership;
     if (this.#need === null || members === undefined) return;
     const { region } = members.identity;
     const isNear = (peer: Address): boolean => members.identityOf(peer)?.region === region;
-    this.#taker.want(nearestFirst(this.#need.peers, isNear, this.#rtts));
+    this.#receiver.want(nearestFirst(this.#need.peers, isNear, this.#rtts));
   }
 
   close(): Promise<void> {
-    return this.#giver.close();
+    return this.#sender.close();
   }
 
   #report(what: string, snapshot: PeerSnapshot | null): void {

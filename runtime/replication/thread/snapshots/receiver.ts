@@ -1,4 +1,4 @@
-/** Runs the taker of snapshots, which downloads into a file beside the database. */
+/** Runs the snapshot receiver, which downloads into a file beside the database. */
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../../core/base/ids.ts";
 import { TransferReceiver, type ReceiverEffect } from "../../../../core/snapshot/receiver.ts";
@@ -7,44 +7,44 @@ import { mark } from "../../../process/marks.ts";
 import { requireFreeSpace } from "../../../store/file/disk-space.ts";
 import { tell, type TransferHost, windowBytes } from "./transfer.ts";
 
-export interface TakerHost extends TransferHost {
+export interface ReceiverHost extends TransferHost {
   /** Reports progress in readable form. */
   readonly progress: (what: string) => void;
   /** Called when the snapshot is complete in this file. @param digest in hex, according to the sender */
   readonly taken: (from: Address, path: string, digest: string) => void;
 }
 
-export class SnapshotTaker {
-  readonly #host: TakerHost;
+export class SnapshotReceiver {
+  readonly #host: ReceiverHost;
   readonly #partial: string;
-  readonly #taker = new TransferReceiver(windowBytes);
+  readonly #receiver = new TransferReceiver(windowBytes);
   /** Parts are written one after the other, off this thread: a ping must not wait for the disk. */
   #writing = Promise.resolve();
 
-  constructor(host: TakerHost) {
+  constructor(host: ReceiverHost) {
     this.#host = host;
     this.#partial = `${host.dbPath}.snapshot-partial`;
   }
 
-  /** About once a second, while this node needs a snapshot. @param givers the best first */
+  /** Call about once a second while this node needs a snapshot. @param givers the peers to ask, best first */
   want(givers: readonly Address[]): void {
-    void this.#run((nowMs, out) => this.#taker.want(nowMs, givers, out));
+    void this.#run((nowMs, out) => this.#receiver.want(nowMs, givers, out));
   }
 
   heard(from: Address, part: SnapshotPart): Promise<void> {
-    if (!this.#taker.expects(from)) return this.#writing;
+    if (!this.#receiver.expects(from)) return this.#writing;
     if (part.from >= windowBytes) mark("snapshot: later window");
     this.#writing = this.#writing
-      .then(() => this.#run((nowMs, out) => this.#taker.heard(nowMs, from, part, out)))
+      .then(() => this.#run((nowMs, out) => this.#receiver.heard(nowMs, from, part, out)))
       .catch(({ message }: Error) =>
-        this.#run((nowMs, out) => this.#taker.failed(nowMs, from, part, message, out)),
+        this.#run((nowMs, out) => this.#receiver.failed(nowMs, from, part, message, out)),
       );
     return this.#writing;
   }
 
   /** Rejects the completed snapshot, so that another peer is asked. */
   refuse(why: string): void {
-    void this.#run((nowMs, out) => this.#taker.refuse(nowMs, why, out));
+    void this.#run((nowMs, out) => this.#receiver.refuse(nowMs, why, out));
   }
 
   async #run(work: (nowMs: number, out: ReceiverEffect[]) => void): Promise<void> {

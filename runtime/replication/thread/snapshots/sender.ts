@@ -1,4 +1,4 @@
-/** Runs the giver of snapshots with files beside the database. */
+/** Runs the snapshot sender, which keeps its copies in files beside the database. */
 import { open, rm, stat } from "node:fs/promises";
 import type { Address } from "../../../../core/base/ids.ts";
 import {
@@ -12,19 +12,19 @@ import { digestOf } from "../../../store/file/digest.ts";
 import { requireFreeSpace } from "../../../store/file/disk-space.ts";
 import { partBytes, tell, type TransferHost, windowBytes } from "./transfer.ts";
 
-export interface GiverHost extends TransferHost {
+export interface SenderHost extends TransferHost {
   readonly mayGive: () => boolean;
-  /** Copies the database to a new file. @throws why it cannot */
+  /** Copies the database to a new file. @throws Error with the reason if it fails */
   readonly copy: (to: string) => Promise<void>;
 }
 
-export class SnapshotGiver {
-  readonly #host: GiverHost;
-  readonly #giver: TransferSender;
+export class SnapshotSender {
+  readonly #host: SenderHost;
+  readonly #sender: TransferSender;
 
-  constructor(host: GiverHost) {
+  constructor(host: SenderHost) {
     this.#host = host;
-    this.#giver = new TransferSender({
+    this.#sender = new TransferSender({
       mayGive: host.mayGive,
       partBytes,
       windowBytes,
@@ -33,16 +33,16 @@ export class SnapshotGiver {
   }
 
   asked(taker: Address, id: number, from: number): Promise<void> {
-    return this.#run((nowMs, out) => this.#giver.asked(nowMs, taker, id, from, out));
+    return this.#run((nowMs, out) => this.#sender.asked(nowMs, taker, id, from, out));
   }
 
-  /** About once a second. */
+  /** Call about once a second. */
   tick(): Promise<void> {
-    return this.#run((nowMs, out) => this.#giver.tick(nowMs, out));
+    return this.#run((nowMs, out) => this.#sender.tick(nowMs, out));
   }
 
   close(): Promise<void> {
-    return this.#run((nowMs, out) => this.#giver.close(nowMs, out));
+    return this.#run((nowMs, out) => this.#sender.close(nowMs, out));
   }
 
   async #run(work: (nowMs: number, out: SenderEffect[]) => void): Promise<void> {
@@ -51,10 +51,10 @@ export class SnapshotGiver {
     for (const effect of effects) {
       if (effect.type === "copy") {
         const copy = await this.#copy(effect.id).catch(({ message }: Error) => message);
-        await this.#run((nowMs, out) => this.#giver.copied(nowMs, copy, out));
+        await this.#run((nowMs, out) => this.#sender.copied(nowMs, copy, out));
       } else if (effect.type === "read") {
         const window = await this.#read(effect).catch(() => null);
-        await this.#run((_, out) => this.#giver.read(effect, window, out));
+        await this.#run((_, out) => this.#sender.read(effect, window, out));
       } else if (effect.type === "remove") {
         // A file that cannot be removed now is removed at the next start.
         await rm(this.#pathOf(effect.id), { force: true }).catch(() => {});

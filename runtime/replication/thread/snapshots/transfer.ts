@@ -1,4 +1,4 @@
-/** What the hosts of the giver and the taker of snapshots have in common. */
+/** Definitions shared by the snapshot sender and receiver. */
 import type { Address } from "../../../../core/base/ids.ts";
 import type { TransferEffect } from "../../../../core/snapshot/transfer.ts";
 import type { HostMessage } from "../../../../core/wire/host-messages.ts";

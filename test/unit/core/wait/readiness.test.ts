@@ -53,7 +53,7 @@ describe("alone", () => {
 
   test("RD03: a refused node is not ready, whatever it holds, and reports which peer refused it and why", () => {
     const why =
-      'it turned this node away, saying "it belongs to the cluster with id 2, this node to 1"';
+      'refused by the peer, with the reason "it belongs to the cluster with id 2, this node to 1"';
     expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: "refusedByPeer" })).toBeNull();
     const readiness = new Readiness(0);
     readiness.unreached(b, unreachedOf(why, "refusedByPeer"));

@@ -1,4 +1,4 @@
-/** The watchdog tells once of what stands still, and again when it goes on. */
+/** The watchdog tells once of what is not responding, and again when it goes on. */
 import { pino } from "pino";
 import { expect, test, vi } from "vitest";
 import { Watchdog } from "../../../../runtime/node/watchdog.ts";
@@ -44,12 +44,12 @@ test("a store that is at one command for long is told of once, and that it goes 
   const state = watched(false);
   await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(2));
   state.busyMs = 100;
-  await vi.waitFor(() => expect(state.lines).toEqual(["the store process stands still"]));
+  await vi.waitFor(() => expect(state.lines).toEqual(["the writer process is not responding"]));
   const told = state.alive();
   await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(told + 2));
   state.busyMs = 0;
   await vi.waitFor(() => expect(state.lines).toHaveLength(2));
-  expect(state.lines[1]).toBe("the store process goes on");
+  expect(state.lines[1]).toBe("the writer process is responding again");
   expect(state.gaveUp).toEqual([]);
   state.stop();
 });

@@ -1,4 +1,4 @@
-/** The way into the main thread for the store process alone. */
+/** The way into the main thread for the writer process alone. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";

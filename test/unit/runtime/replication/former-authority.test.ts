@@ -58,7 +58,7 @@ describe("after the authority was replaced", () => {
     sealing.hostMessage(peer, encodeCredentials([alice.credential.bytes]));
     expect(saved).toEqual([]);
     expect(rejected).toEqual([
-      "carol: a credential: its certificate is not of this cluster's authority (1)",
+      "carol: a credential: its certificate was not issued by this cluster's authority (1)",
     ]);
   });
 

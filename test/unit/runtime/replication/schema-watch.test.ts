@@ -123,7 +123,9 @@ describe("different schemas", () => {
     const cluster = new Cluster();
     cluster.set("n2", null);
     await cluster.run(3600);
-    expect(cluster.logged).toEqual(["info N2 its release does not say in what"]);
+    expect(cluster.logged).toEqual([
+      "info N2 the details are unknown, because it runs an older release",
+    ]);
     expect(cluster.asked).toBeLessThan(200);
   });
 

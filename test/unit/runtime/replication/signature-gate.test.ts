@@ -149,7 +149,7 @@ describe("the gate", () => {
     expect(delivered).toEqual([push(good)]);
     expect(rejected).toEqual([
       "carol: the signature of alice does not hold (1)",
-      "carol: a version from a peer that sent forged ones (1)",
+      "carol: versions from this peer are ignored for now, because it sent an invalid signature (1)",
     ]);
     clock.ms += 1001;
     sealing.message(peer, "gossip", push(later));
@@ -232,7 +232,7 @@ describe("keys", () => {
     await sleep(proofWaitMs / 2);
     expect(delivered).toEqual([]);
     await settled();
-    expect(rejected).toEqual(["carol: nobody proves whose key signed it (1)"]);
+    expect(rejected).toEqual(["carol: it is signed with an unknown key (1)"]);
     clock.ms += 1001;
     sealing.message(peer, "gossip", push(alice.write(1)[0] as Chunk));
     await settled();
@@ -251,8 +251,8 @@ describe("keys", () => {
     const stranger = await (await makeFleet()).node("alice");
     sealing.hostMessage(peer, encodeCredentials([stranger.credential.bytes, Uint8Array.of(1)]));
     expect(rejected).toEqual([
-      "carol: a credential: its certificate is not of this cluster's authority (1)",
-      "carol: a credential: it is no credential (1)",
+      "carol: a credential: its certificate was not issued by this cluster's authority (1)",
+      "carol: a credential: malformed credential (1)",
     ]);
     expect(saved).toEqual([]);
   });

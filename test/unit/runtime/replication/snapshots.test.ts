@@ -9,8 +9,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { type Address, address } from "../../../../core/base/ids.ts";
 import type { HostMessage } from "../../../../core/wire/host-messages.ts";
 import { nearestFirst } from "../../../../runtime/replication/thread/snapshots/exchange.ts";
-import { SnapshotGiver } from "../../../../runtime/replication/thread/snapshots/sender.ts";
-import { SnapshotTaker } from "../../../../runtime/replication/thread/snapshots/receiver.ts";
+import { SnapshotSender } from "../../../../runtime/replication/thread/snapshots/sender.ts";
+import { SnapshotReceiver } from "../../../../runtime/replication/thread/snapshots/receiver.ts";
 import { partBytes } from "../../../../runtime/replication/thread/snapshots/transfer.ts";
 import { removeSnapshots } from "../../../../runtime/writer/rebuild/database-files.ts";
 import { deep } from "../../../depth.ts";
@@ -30,8 +30,8 @@ interface Mail {
 
 class World {
   readonly folder = mkdtempSync(join(tmpdir(), "patina-snapshots-"));
-  readonly givers = new Map<Address, SnapshotGiver>();
-  readonly taker: SnapshotTaker;
+  readonly givers = new Map<Address, SnapshotSender>();
+  readonly taker: SnapshotReceiver;
   readonly mail: Mail[] = [];
   nowMs = 0;
   /** Parts with content that have arrived. */
@@ -47,7 +47,7 @@ class World {
       writeFileSync(join(this.folder, peer), bytes);
       this.start(peer);
     }
-    this.taker = new SnapshotTaker({
+    this.taker = new SnapshotReceiver({
       ...this.#host(self),
       progress: (what) => void (this.progress = what),
       taken: (from, path, digest) => {
@@ -62,7 +62,7 @@ class World {
     const host = this.#host(peer);
     removeSnapshots(host.dbPath);
     const copy = (to: string) => copyFile(host.dbPath, to);
-    this.givers.set(peer, new SnapshotGiver({ ...host, mayGive: () => mayGive, copy }));
+    this.givers.set(peer, new SnapshotSender({ ...host, mayGive: () => mayGive, copy }));
   }
 
   #host(from: Address) {

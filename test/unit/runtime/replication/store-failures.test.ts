@@ -15,10 +15,10 @@ test("a store that takes nothing is told of at first, with each new reason, ever
   failures.note(72_000, null);
   failures.note(73_000, null);
   expect(lines).toEqual([
-    'error what peers sent cannot be stored; it is tried again {"why":"the disk is full"}',
-    'error what peers sent cannot be stored; it is tried again {"why":"the disk is full"}',
-    'error what peers sent cannot be stored; it is tried again {"why":"the disk failed"}',
-    "info what peers send can be stored again {}",
+    'error could not store changes from peers; retrying {"why":"the disk is full"}',
+    'error could not store changes from peers; retrying {"why":"the disk is full"}',
+    'error could not store changes from peers; retrying {"why":"the disk failed"}',
+    "info changes from peers can be stored again {}",
   ]);
   expect(states).toHaveLength(72);
   expect(states.slice(-3)).toEqual(["the disk is full", "the disk failed", null]);

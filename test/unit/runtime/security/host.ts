@@ -2,7 +2,7 @@
 import { expect, vi } from "vitest";
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import type { Peer } from "../../../../runtime/transport/transport.ts";
-import { Sealing } from "../../../../runtime/replication/thread/signatures/signing.ts";
+import { Signing } from "../../../../runtime/replication/thread/signatures/signing.ts";
 import { clusterId, clusterName, type Fleet, type SigningNode } from "./fleet.ts";
 
 export const peer: Peer = { address: "10.0.0.1:1" as Address, name: "carol" };
@@ -28,7 +28,7 @@ export function hostOf(fleet: Fleet, options: HostOptions = {}) {
   const clock = { ms: 1000 };
   const heads = new Map(options.heads);
   const up = new Set<ActorId>();
-  const sealing = new Sealing({
+  const sealing = new Signing({
     clusterId,
     cluster: clusterName,
     ca: fleet.authority.cert,

@@ -88,7 +88,7 @@ describe("seals", () => {
     expect(await check.check([sealed(signer, own), here, there])).toEqual([
       null,
       null,
-      expect.stringContaining("another author"),
+      expect.stringContaining("not its author"),
     ]);
   });
 
@@ -108,7 +108,7 @@ describe("seals", () => {
     const seal = Uint8Array.from(chunk.seal as Uint8Array);
     seal[sealBytes - 1] = (seal[sealBytes - 1] as number) ^ 1;
     expect(await check.check([{ ...chunk, seal }])).toEqual([
-      expect.stringContaining("does not hold"),
+      expect.stringContaining("is invalid"),
     ]);
   });
 
@@ -144,11 +144,11 @@ describe("seals", () => {
     ]);
     expect(whys).toEqual([
       "it is not signed",
-      "its seal is of no known format",
-      "nobody proves whose key signed it",
-      "it is signed by alice, who is another author",
-      "nobody proves whose key signed it",
-      "nobody proves whose key signed it",
+      "its signature has an unknown format",
+      "it is signed with an unknown key",
+      "it is signed by alice, who is not its author",
+      "it is signed with an unknown key",
+      "it is signed with an unknown key",
     ]);
   });
 
@@ -240,7 +240,7 @@ describe("credentials", () => {
     const stranger = await (await makeFleet()).node("alice");
     expect(known.learn(stranger.credential.bytes)).toMatchObject({
       type: "refused",
-      why: "its certificate is not of this cluster's authority",
+      why: "its certificate was not issued by this cluster's authority",
     });
     const other = await (await makeFleet("other")).node("alice");
     expect(known.learn(other.credential.bytes)).toMatchObject({ type: "refused" });

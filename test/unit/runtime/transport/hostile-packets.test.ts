@@ -44,7 +44,7 @@ test("a handshake that never stops is ended", async () => {
     bytes += 10 * first.length;
   }, 1);
   onTestFinished(() => clearInterval(flood));
-  await until("it is told", () => a.rejected.some(({ why }) => /handshake takes/.test(why)));
+  await until("it is told", () => a.rejected.some(({ why }) => /handshake exceeds/.test(why)));
   expect(bytes).toBeGreaterThan(maxHandshakeBytes);
   expect(a.transport.stats().handshakesRefused).toBeGreaterThan(0);
   await takesOthers(a);

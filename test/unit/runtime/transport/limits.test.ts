@@ -150,7 +150,7 @@ describe("what waits for a peer that does not come", () => {
     expect(transport.queuedBytes(to)).toBeLessThanOrEqual(maxQueuedBytes);
     expect(transport.queuedBytes(to)).toBeGreaterThan(maxQueuedBytes - 2 * mebibyte.length);
     await turn();
-    expect(unreachable).toEqual(["too many bytes wait for it"]);
+    expect(unreachable).toEqual(["the send queue for this peer is full"]);
   });
 
   test("a few datagrams, the newest of them", () => {

@@ -218,7 +218,7 @@ describe("a hostile peer", () => {
           session.look(nowMs, 0);
         }
         expect(b.closed).toBeNull();
-        if (ms >= 4000) expect(a.closed?.why).toBe("its end took too long");
+        if (ms >= 4000) expect(a.closed?.why).toBe("closing the connection timed out");
       }
       nowMs += 1000;
       b.session.data(2, frame);
@@ -234,7 +234,7 @@ describe("a hostile peer", () => {
         b.session.data(0, framed(encodeControl({ type: "ping" })));
         b.session.look(nowMs, 0);
       }
-      expect(b.closed?.why).toBe("its end took too long");
+      expect(b.closed?.why).toBe("closing the connection timed out");
     });
   });
 

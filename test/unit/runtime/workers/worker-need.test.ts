@@ -1,7 +1,7 @@
 /** When API workers come and go. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { mostWorkers } from "../../../../runtime/workers/api-workers.ts";
+import { maxWorkers } from "../../../../runtime/workers/api-workers.ts";
 import { WorkerNeed } from "../../../../runtime/workers/worker-need.ts";
 
 /** Work that spreads evenly, in cores; what there is after each look. */
@@ -17,8 +17,8 @@ function follow(need: WorkerNeed, work: number, there: number, looks: number): n
 
 describe("the number of API workers", () => {
   test("is 0 where there are no cores to spare, and what is configured where it is", () => {
-    expect([1, 2, 3, 8, 128].map((cores) => mostWorkers("auto", cores))).toEqual([0, 0, 2, 7, 32]);
-    expect([mostWorkers(0, 64), mostWorkers(3, 1)]).toEqual([0, 3]);
+    expect([1, 2, 3, 8, 128].map((cores) => maxWorkers("auto", cores))).toEqual([0, 0, 2, 7, 32]);
+    expect([maxWorkers(0, 64), maxWorkers(3, 1)]).toEqual([0, 3]);
   });
 
   test("stays 0 while the main thread has room, also with a short burst", () => {

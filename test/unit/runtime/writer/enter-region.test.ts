@@ -1,4 +1,4 @@
-/** The store process takes a node's regional tables to another region, and may end at any moment. */
+/** The writer process takes a node's regional tables to another region, and may end at any moment. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ test("RG03: a move of which nobody was told is told when it is asked for again",
     progressPath: join(folder, "progress"),
     lockWaitMs: 0,
   };
-  // The parent of a store process makes it.
+  // The parent of a writer process makes it.
   writeFileSync(options.progressPath, new Uint8Array(64));
   const move = { type: "enterRegion", region: "iad", upTo: 1 } as const;
   const start = (wanted: string, region: string): StoreServer => {

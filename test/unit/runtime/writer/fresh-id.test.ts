@@ -25,7 +25,7 @@ test("a file of a node that signed nothing yet", async () => {
     progressPath: join(folder, "progress"),
     lockWaitMs: 0,
   };
-  // The parent of a store process makes it.
+  // The parent of a writer process makes it.
   writeFileSync(unsigned.progressPath, new Uint8Array(64));
   const open = (options: OpenStore): unknown => {
     const server = new StoreServer();

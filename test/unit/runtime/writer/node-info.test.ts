@@ -1,4 +1,4 @@
-/** What the store process tells the node of its rows, for metrics and health. */
+/** What the writer process tells the node of its rows, for metrics and health. */
 import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../runtime/writer/process/node-store.ts";

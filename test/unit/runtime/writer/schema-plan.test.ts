@@ -96,7 +96,7 @@ describe("the plan of a schema", () => {
     const disks = "CREATE TABLE disks (id INTEGER PRIMARY KEY, host INTEGER REFERENCES Hosts (id))";
     node.changeSchema(files(hosts, disks));
     const why =
-      /^2\.sql:1: table disks refers to hosts, of which each node .* leave the foreign key out/;
+      /^2\.sql:1: table disks refers to hosts, which would be local.* remove the foreign key/;
     expect(() => node.planSchema(files(local, disks))).toThrow(why);
     expect(() => node.changeSchema(files(local, disks), { destructive: true })).toThrow(why);
     const [alone, both] = [

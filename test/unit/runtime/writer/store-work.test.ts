@@ -1,4 +1,4 @@
-/** What waits for the store process, and what becomes of it when the process ends. */
+/** What waits for the writer process, and what becomes of it when the process ends. */
 import { describe, expect, test } from "vitest";
 import { type Job, JobQueue } from "../../../../runtime/writer/client/job-queue.ts";
 import { recover } from "../../../../runtime/writer/recovery.ts";

@@ -1,4 +1,4 @@
-/** The main thread's side of the store process, with a process that this test plays. */
+/** The main thread's side of the writer process, with a process that this test plays. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

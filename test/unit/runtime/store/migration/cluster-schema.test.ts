@@ -256,7 +256,7 @@ describe("a plan", () => {
       expect(steps).toEqual(["dropped: 2 columns (kv.v, kv.w)"]);
       expect(loses).toEqual(["column kv.v: 1 value", "column kv.w: 2 values"]);
       expect(() => node.changeSchema(bad)).toThrow(
-        /dropped: column kv.v: 1 value; column kv.w: 2 values; put it back, or drop it with --allow-destructive$/,
+        /dropped: column kv.v: 1 value; column kv.w: 2 values; put them back, or drop them with --allow-destructive$/,
       );
       expect(node.changeSchema(bad, { destructive: true }).news).toEqual(steps);
       const child = "CREATE TABLE child (id INTEGER PRIMARY KEY, k TEXT REFERENCES kv)";

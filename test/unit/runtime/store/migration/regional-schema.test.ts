@@ -87,21 +87,21 @@ describe("the schema and regions", () => {
     ]);
     change(ams, kv);
     expect(undo(ams).at(-1)).toBe(
-      "near: the rows of this region are back; run patina schema undo once in each other region",
+      "near: the rows of this region are restored; run patina schema undo once in each other region",
     );
     for (const { sqlite } of nodes) sqlite.schemaChanges.forgetOldUndo(Date.now());
     expect([rowsOf(ams), rowsOf(iad)]).toEqual([[["a", "x", 1]], []]);
     // What is written there meanwhile stays.
     write(iad2, "INSERT INTO near VALUES ('c', 'new', 4)");
-    expect(undo(iad)).toEqual(["near: the rows of this region are back"]);
+    expect(undo(iad)).toEqual(["near: the rows of this region are restored"]);
     const now = [inIad[0], ["c", "new", 4]];
     expect([rowsOf(ams), rowsOf(iad), rowsOf(iad2)]).toEqual([[["a", "x", 1]], now, now]);
     // Nothing is missing in either region any more, and nobody has asked for the change before.
-    const refused = /is taken back, in this region, too; the last .* --change (\w{8}\/\d+)$/;
+    const refused = /is already undone, also in this region; the latest .* --change (\w{8}\/\d+)$/;
     for (const node of [ams, iad, iad2]) expect(() => undo(node)).toThrow(refused);
     expect([rowsOf(ams), rowsOf(iad2)]).toEqual([[["a", "x", 1]], now]);
     const other = { destructive: true, change: "00000000/1" };
-    expect(() => ams.undoSchema(other)).toThrow(/^that is not the change to take back next; /);
+    expect(() => ams.undoSchema(other)).toThrow(/^that change is not the next one to undo; /);
     const next = { ...other, change: `${"a".repeat(8)}/1` };
     expect(iad.undoSchema(next).news.join()).toMatch(/^dropped: /);
     for (const { sqlite } of nodes) expect([sqlite.check(), sqlite.cluster.left]).toEqual([[], []]);
@@ -149,7 +149,7 @@ describe("the schema and regions", () => {
     undo(ams);
     ams.sqlite.renew(actorId("d".repeat(32)));
     ams.sqlite.enterRegion("iad");
-    expect(() => undo(ams)).toThrow(/a reseed brings no undo data .* a backup of this region/);
+    expect(() => undo(ams)).toThrow(/a reseed restores undo data .* a backup of this region/);
   });
 
   test.each(["one by one", "together"])(

@@ -124,7 +124,9 @@ test("SC08: the first change can be undone only by a node that was up with the s
   const later = open("d", t);
   meet(a, b, empty, later);
   for (const node of [empty, later])
-    expect(() => node.undoSchema(destructive)).toThrow(/^this node was not there .* ask the node/);
+    expect(() => node.undoSchema(destructive)).toThrow(
+      /^this node has no undo data .* ask the node/,
+    );
   b.undoSchema();
   expect(meet(a, b, empty, later)).toEqual([[1, "ann", "of ann"]]);
 });

@@ -38,7 +38,7 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
 
   test("SC08: brings back names, columns and tables with their rows, on all nodes, from any of them", () => {
     withTwo((a, b, send) => {
-      expect(() => a.undoSchema(destructive)).toThrow("there is no change to take back");
+      expect(() => a.undoSchema(destructive)).toThrow("no schema change to undo");
       send(b, a.changeSchema([{ name: "s.sql", text: before }]).versions);
       const rows = sql(
         a.sqlite,
@@ -214,7 +214,7 @@ describe("what begins anew", () => {
       expect(fullState(b.sqlite)).toEqual(fullState(a.sqlite));
       // Taken back, they have the rows of before.
       expect(() => b.undoSchema()).toThrow(
-        /what was written to column hit.n since .*; what was written to table people since|table people since .*column hit.n/,
+        /writes to column hit.n since .*; writes to table people since|table people since .*column hit.n/,
       );
       const back = b.undoSchema({ destructive: true });
       for (const { chunks } of back.versions) a.sqlite.receive(t0, chunks, []);
