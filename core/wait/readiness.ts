@@ -5,6 +5,13 @@
  */
 import type { Address } from "../base/ids.ts";
 
+/** A reason for not being ready begins with one of these if it resolves without an operator. */
+export const transientStates = {
+  joining: "the node has not joined yet",
+  catchingUp: "the node is catching up",
+  stopping: "the node is being stopped",
+} as const;
+
 /** The facts that readiness is decided from. */
 export interface Surroundings {
   /** How many other members are alive. */
@@ -103,7 +110,7 @@ export class Readiness {
       (mayBegin && gone && waitedMs >= firstAfterMs);
     if (!begins) {
       const leftSec = Math.ceil((patienceMs - waitedMs) / 1000);
-      return `the node has not joined yet: none of its ${seeds.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
+      return `${transientStates.joining}: none of its ${seeds.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
     }
     if (beganEmpty) this.#first = true;
     else this.#settled = true;
@@ -130,9 +137,9 @@ export class Readiness {
     }
     if (missing > 0) {
       const held = total - missing;
-      return `the node is catching up: it has ${held} of ${total} versions that it lacked when it joined; ${missing} are missing`;
+      return `${transientStates.catchingUp}: it has ${held} of ${total} versions that it lacked when it joined; ${missing} are missing`;
     }
     if (this.#first) return null;
-    return `the node has not joined yet: ${told} of ${wanted} peers have reported their versions`;
+    return `${transientStates.joining}: ${told} of ${wanted} peers have reported their versions`;
   }
 }

@@ -48,6 +48,7 @@ import {
   type WholeResult,
 } from "../service/node-service.ts";
 import type { NodeService as ReleasedService } from "./released-service.ts";
+import { transientStates } from "../../core/wait/readiness.ts";
 
 export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
@@ -183,7 +184,7 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   get unready(): string | null {
-    return this.#stopping ? "the node is being stopped" : this.#unready.why;
+    return this.#stopping ? transientStates.stopping : this.#unready.why;
   }
 
   get schemaDifferingPeers(): number {

@@ -3,10 +3,11 @@ import type { Logger } from "../observe/logger.ts";
 import { ofClients, StoreFailures, LastStoreFailure } from "../replication/store-failures.ts";
 import type { TransactResult } from "../service/node-service.ts";
 import { isFileTrouble } from "../store/file/error-class.ts";
+import { transientStates } from "../../core/wait/readiness.ts";
 
 export class Unready {
   /** Why the node has not joined its cluster; null once it has. */
-  joining: string | null = "the node has not joined yet";
+  joining: string | null = transientStates.joining;
   /** Set if the node missed a purge of tombstones by its peers. It then refuses writes until it is rebuilt. */
   behind: string | null = null;
   readonly #peerWrites = new LastStoreFailure();

@@ -74,7 +74,8 @@ function scriptFolderOf(pid: number): string {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, "latin1").split("\0");
     const [, part] =
-      /([\w-]+)(?:\/process)?\/[\w-]+\.[jt]s$/.exec(words.findLast((word) => word !== "") ?? "") ?? [];
+      /([\w-]+)(?:\/process)?\/[\w-]+\.[jt]s$/.exec(words.findLast((word) => word !== "") ?? "") ??
+      [];
     // Cache only a match: until it has run exec, a child has a different command line.
     if (part !== undefined) partOf.set(pid, part);
     return part ?? "other";

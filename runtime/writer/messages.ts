@@ -200,6 +200,8 @@ export type StoreAnswer =
       readonly schemaGrew: boolean;
       /** What that change added, changed and dropped. */
       readonly changed: readonly string[];
+      /** Whether that change did nothing but add. */
+      readonly onlyAdded: boolean;
       /** The rows that this change put aside or brought back: one line per table. */
       readonly aside: readonly string[];
       /** See `StoreInfo`. */

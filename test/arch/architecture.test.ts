@@ -14,6 +14,7 @@ import {
 } from "./rules.ts";
 import { codeFiles, root, sourceFile, writtenFiles } from "./source-tree.ts";
 import { tokensOf } from "./tokens.ts";
+import { wordingRule } from "./wording.ts";
 
 const files = codeFiles();
 const check = (rule: Rule, path: string, text: string): string[] => rule(sourceFile(path, text));
@@ -52,6 +53,24 @@ describe("imports", () => {
     ["core/swim/x.ts", '// import { a } from "../../sim/kernel.ts"\nconst s = "../../sim/a.ts";'],
   ])("in %s it passes %s", (path, text) => {
     expect(check(importRule, path, text)).toEqual([]);
+  });
+});
+
+describe("messages", () => {
+  test("no code depends on the wording of the project's own messages", () => {
+    expect(files.flatMap(wordingRule)).toEqual([]);
+  });
+
+  test.each([
+    ['error.message.includes("another process")', 1],
+    ['why?.startsWith("it turned")', 1],
+    ['reason !== "nobody listens"', 1],
+    ["/is open|certificate/.test((error as Error).message)", 1],
+    ["/^table (.+) is gone/.exec(why)", 1],
+    ['why.includes("EADDRINUSE")', 0],
+    ['sql.includes("not null")', 0],
+  ])("in %s it finds %d", (text, found) => {
+    expect(check(wordingRule, "runtime/x.ts", text)).toHaveLength(found);
   });
 });
 

@@ -7,10 +7,11 @@ import { CliError } from "../exit-codes.ts";
 import { finding } from "./doctor-checks.ts";
 import type { Finding } from "./doctor-command.ts";
 import { wayToNode } from "./find-node.ts";
+import { transientStates } from "../../../core/wait/readiness.ts";
 
 const waitMs = 3000;
-/** States that resolve without an operator. */
-const transient = /^the node (has not joined yet|is catching up|catches up|is being stopped)/;
+/** The last is the wording of release 0.2.0, which the running node may still be. */
+const transient = [...Object.values(transientStates), "the node catches up"];
 
 interface Health {
   readonly ready?: boolean;
@@ -27,7 +28,8 @@ export async function checkReady(config: NodeConfig): Promise<Finding[]> {
   const { ready, why = "", unasked = "try patina status" } = await askNode(config, "/readyz");
   if (ready === undefined) return [finding("ready", "warning", `cannot read /readyz: ${unasked}`)];
   if (ready) return [finding("ready", "ok", "the node accepts requests")];
-  return [finding("ready", transient.test(why) ? "warning" : "problem", why)];
+  const isTransient = transient.some((state) => why.startsWith(state));
+  return [finding("ready", isTransient ? "warning" : "problem", why)];
 }
 
 /** Checks the clock. A running node compares it with its peers' stamps. */

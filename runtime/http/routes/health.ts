@@ -3,6 +3,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ApiContext } from "../api-context.ts";
 import { badParameter, numberOf, queryOf } from "./request-options.ts";
 import { realText } from "../../service/value-text.ts";
+import { transientStates } from "../../../core/wait/readiness.ts";
 
 /**
  * A node is unhealthy if it exceeds a bound that the caller gives, or if it cannot store writes (its figures then look
@@ -52,7 +53,7 @@ export function livez(ctx: ApiContext, reply: FastifyReply): unknown {
 
 /** Ready means that the database is open and accepts writes, and the node is not stopping. */
 export function readyz(ctx: ApiContext, reply: FastifyReply): unknown {
-  const why = ctx.stopping ? "the node is being stopped" : ctx.service.node.unready;
+  const why = ctx.stopping ? transientStates.stopping : ctx.service.node.unready;
   if (why !== null) return reply.code(503).send({ ready: false, why });
   return reply.send({ ready: true });
 }

@@ -14,7 +14,7 @@ import { hasAside } from "./aside-tables.ts";
 import { defaultClause, givesNull } from "./expression-defaults.ts";
 import { withKeyNotNull } from "./key-not-null.ts";
 import { essenceOf } from "./loose-definitions.ts";
-import { type Redefined, tableDiff } from "./schema-diff.ts";
+import { type Obstacle, type Redefined, tableDiff } from "./schema-diff.ts";
 import { attempt, refuseObject } from "./schema-refusal.ts";
 import { formatBirths, parseBirths, type StoredObject } from "./stored-objects.ts";
 
@@ -42,7 +42,7 @@ export class TableAlterer {
     if (before === undefined)
       throw new Error(`could not parse the stored definition of table ${stored.name}`);
     const diff = tableDiff(before, object);
-    if (diff.type === "refused") refuseObject(object, whyIn(object, diff.why));
+    if (diff.type === "refused") refuseObject(object, whyIn(object, diff));
     const { added, dropped } = diff.checks;
     const isRewritten = diff.redefined.length + added.length + dropped.length > 0;
     if (isRewritten) this.#refuseInvalidSql(object);
@@ -96,7 +96,7 @@ export class TableAlterer {
    */
   #definitionInPlace(
     object: SchemaObject,
-    { column, was, sql, why }: Redefined,
+    { column, was, sql, obstacle }: Redefined,
     schema: TableSchema | null,
   ): string {
     const plan = this.#engine.plans.get(object.name);
@@ -106,10 +106,11 @@ export class TableAlterer {
     const isKey = plan?.schema.keyColumns.includes(before) ?? true;
     const isFixed = schema === null || isKey;
     const keeps = { type: isFixed || schema.strict, notNull: isFixed };
-    if (essenceOf(was, keeps) !== essenceOf(sql, keeps)) refuseObject(object, whyIn(object, why));
+    if (essenceOf(was, keeps) !== essenceOf(sql, keeps))
+      refuseObject(object, whyIn(object, obstacle));
     const sameDefault = defaultIn(was) === defaultIn(sql) || (givesNull(was) && givesNull(sql));
     if (schema === null || plan === undefined) {
-      if (!sameDefault) refuseObject(object, whyIn(object, why));
+      if (!sameDefault) refuseObject(object, whyIn(object, obstacle));
     } else {
       const [value, next] = [valueIn(plan.schema), valueIn(schema)];
       // Rows with no value in the column show the default, which must be the same on all nodes.
@@ -118,10 +119,10 @@ export class TableAlterer {
         const mend = loosened
           ? `write DEFAULT ${literal(this.#engine.db, value)} where NOT NULL was`
           : "restore the DEFAULT and give the value in the INSERT, or add a column with another name";
-        refuseObject(object, why.replace(/in place; .*$/s, `in place; ${mend}`));
+        refuseObject(object, `${obstacle.problem}; ${mend}`);
       }
       const isOld = (plan.births.get(idOfColumn(plan.schema, column))?.since ?? 0) === 0;
-      if (!sameDefault && !givesNull(was) && !isOld) refuseObject(object, why);
+      if (!sameDefault && !givesNull(was) && !isOld) refuseObject(object, whyIn(object, obstacle));
     }
     return schema === null ? sql : withKeyNotNull(sql, schema, column);
   }
@@ -160,10 +161,9 @@ export class TableAlterer {
 }
 
 /** A replicated table could be rewritten instead. */
-function whyIn({ local }: SchemaObject, why: string): string {
-  return local
-    ? why.replace(" in place;", " in place, and local tables are never rewritten;")
-    : why;
+function whyIn({ local }: SchemaObject, { problem, advice, needsRewrite }: Obstacle): string {
+  const never = local && needsRewrite ? ", and local tables are never rewritten" : "";
+  return `${problem}${never}; ${advice}`;
 }
 
 function idOfColumn({ columns }: TableSchema, name: string): string {

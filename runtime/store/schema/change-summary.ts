@@ -16,6 +16,8 @@ const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, st
   row: ["row", "rows"],
 };
 const maxNames = 8;
+/** Begins the line that lists additions. */
+export const addedLabel = "added";
 
 /** "added: 1 table (a), 2 columns (b.x, b.y)", and likewise for what was renamed, changed and dropped. */
 export function describeSchemaChange(
@@ -57,7 +59,7 @@ export function describeSchemaChange(
   }
   for (const [key, { kind, name }] of was) if (!is.has(key)) dropped.add(kind, name);
   return [
-    ...added.told("added"),
+    ...added.told(addedLabel),
     ...renamed.told("renamed"),
     ...changed.told("changed"),
     ...dropped.told("dropped"),

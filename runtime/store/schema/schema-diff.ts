@@ -15,7 +15,15 @@ export type TableDiff =
       readonly redefined: readonly Redefined[];
       readonly checks: Checks;
     }
-  | { readonly type: "refused"; readonly why: string };
+  | ({ readonly type: "refused" } & Obstacle);
+
+/** Why a table cannot be altered in place. */
+export interface Obstacle {
+  readonly problem: string;
+  readonly advice: string;
+  /** Whether rewriting the table would make the change. */
+  readonly needsRewrite: boolean;
+}
 
 /** The table's CHECK constraints to drop (as tokens joined by single spaces) and to add. */
 export interface Checks {
@@ -40,7 +48,7 @@ export interface Redefined {
   readonly was: string;
   readonly sql: string;
   /** The error to report if rows depend on the default. */
-  readonly why: string;
+  readonly obstacle: Obstacle;
 }
 
 interface Definition {
@@ -56,8 +64,8 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
   const before = definitionsOf(now);
   const after = definitionsOf(next);
   if (before.tail !== after.tail) {
-    const why = `table ${next.name} cannot become «${after.tail}» in place; it was «${before.tail}»`;
-    return { type: "refused", why };
+    const problem = `table ${next.name} cannot become «${after.tail}» in place`;
+    return { type: "refused", problem, advice: `it was «${before.tail}»`, needsRewrite: true };
   }
   const left = new Map(before.definitions.map((definition) => [keyOf(definition), definition]));
   const added: Definition[] = [];
@@ -75,21 +83,29 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
     const what = column === null ? `the constraint «${gone.text}»` : `column ${column}`;
     const at = added.findIndex((one) => one.column !== null && one.column === column);
     const twin = added[at];
-    const why =
-      twin === undefined
-        ? `${what} of ${next.name} is missing from the schema; put it back`
-        : `${what} of ${next.name} was «${gone.text}» and cannot become «${twin.text}» in place; ${isUnique(twin.text) && !isUnique(gone.text) ? uniqueOtherwise : otherwise}`;
-    if (column === null || twin === undefined || essenceOf(gone.sql) !== essenceOf(twin.sql)) {
-      return { type: "refused", why };
+    if (twin === undefined) {
+      const problem = `${what} of ${next.name} is missing from the schema`;
+      return { type: "refused", problem, advice: "put it back", needsRewrite: false };
+    }
+    const obstacle = {
+      problem: `${what} of ${next.name} was «${gone.text}» and cannot become «${twin.text}» in place`,
+      advice: isUnique(twin.text) && !isUnique(gone.text) ? uniqueOtherwise : otherwise,
+      needsRewrite: true,
+    };
+    if (column === null || essenceOf(gone.sql) !== essenceOf(twin.sql)) {
+      return { type: "refused", ...obstacle };
     }
     added.splice(at, 1);
-    redefined.push({ column, was: gone.sql, sql: twin.sql, why });
+    redefined.push({ column, was: gone.sql, sql: twin.sql, obstacle });
   }
   const checks = added.filter(({ column, sql }) => column === null && isCheck(sql));
   const constraint = added.find((one) => one.column === null && !checks.includes(one));
   if (constraint !== undefined) {
-    const why = `table ${next.name} exists without «${constraint.text}», which cannot be added in place; ${isUnique(constraint.text) ? uniqueOtherwise : "remove it, or create a new table and copy the rows"}`;
-    return { type: "refused", why };
+    const problem = `table ${next.name} exists without «${constraint.text}», which cannot be added in place`;
+    const advice = isUnique(constraint.text)
+      ? uniqueOtherwise
+      : "remove it, or create a new table and copy the rows";
+    return { type: "refused", problem, advice, needsRewrite: true };
   }
   return {
     type: "grows",

@@ -34,6 +34,7 @@ import type { SqliteStoreOptions } from "../../store/store-options.ts";
 import { ProgressWriter } from "../progress.ts";
 import { thresholds } from "../../process/thresholds.ts";
 import { classOfCode } from "../../store/file/error-class.ts";
+import { addedLabel } from "../../store/schema/change-summary.ts";
 
 /** The result of a group: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
@@ -261,6 +262,7 @@ export class StoreServer {
       dead: deadReferences(storedSchema(store.engine.db)).map(({ why: reason }) => reason),
       schemaGrew: store.schemaGrew,
       changed: store.changedByStart,
+      onlyAdded: store.changedByStart.every((line) => line.startsWith(addedLabel)),
       aside: store.asideByStart,
       schemaTrouble: node.schemaTrouble(),
       quarantined: node.quarantined(),

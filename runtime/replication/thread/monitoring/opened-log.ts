@@ -4,7 +4,18 @@
 import type { Opened } from "../../../writer/client/store-client.ts";
 
 export function logOpened(
-  { renewal, lacking, postponed, changed, unfit, dead, aside, schemaTrouble, upgraded }: Opened,
+  {
+    renewal,
+    lacking,
+    postponed,
+    changed,
+    onlyAdded,
+    unfit,
+    dead,
+    aside,
+    schemaTrouble,
+    upgraded,
+  }: Opened,
   warn: (message: string, fields: object) => void,
 ): void {
   if (upgraded?.why === null) {
@@ -32,7 +43,7 @@ export function logOpened(
       hint: "the cluster's schema comes from the peers; if it does not, run patina schema apply FILE…",
     });
   }
-  if (changed.some((line) => !line.startsWith("added"))) {
+  if (!onlyAdded) {
     warn("the schema files have changed the database's schema", { changes: changed });
   }
   if (aside.length > 0) {
