@@ -33,7 +33,7 @@ addr = "127.0.0.1:0"
 addr = "127.0.0.1:0"
 `;
 
-test("settings, files, what does not fit together, certificates and schema are all told", async () => {
+test("errors in settings, files, their consistency, certificates and schema are all reported", async () => {
   const toml = `nmae = "edge"
 [db]
 path = 5
@@ -62,10 +62,10 @@ CREATE TABLE c (k TEXT PRIMARY KEY);
   expect(stderr.trim().split("\n")).toEqual([
     expect.stringMatching(/^patina: node\.toml:1: unknown setting nmae; did you mean name\?$/),
     expect.stringMatching(/^patina: node\.toml:3: db\.path must be a file path, not 5$/),
-    expect.stringMatching(/^patina: node\.toml:4: db\.synchronous is one of /),
-    expect.stringMatching(/^patina: node\.toml:7: gossip\.addr is "host:port"/),
-    expect.stringMatching(/^patina: node\.toml:16: log\.level is one of /),
-    expect.stringMatching(/^patina: node\.toml:9: gossip\.tls\.ca_file is given but .* not/),
+    expect.stringMatching(/^patina: node\.toml:4: db\.synchronous must be one of /),
+    expect.stringMatching(/^patina: node\.toml:7: gossip\.addr must be "host:port"/),
+    expect.stringMatching(/^patina: node\.toml:16: log\.level must be one of /),
+    expect.stringMatching(/^patina: node\.toml:9: gossip\.tls\.ca_file also requires/),
     expect.stringMatching(/^patina: the API would be open to everybody who reaches 0\.0\.0\.0:0/),
     expect.stringMatching(/^patina: api\.tls: .*no such file$/),
     expect.stringMatching(/^patina: schema\.sql:4: INSERT: /),
@@ -85,7 +85,7 @@ CREATE TABLE c (k TEXT PRIMARY KEY);
   ]);
 });
 
-test("all that the database forbids is told, each in the words of a start", async () => {
+test("every change that the database forbids is reported, with the message that a start would give", async () => {
   const toml = good.replace("new.db", "state.db");
   const schema = `CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v INTEGER);
 CREATE TABLE fresh (k TEXT NOT NULL PRIMARY KEY);
@@ -100,7 +100,7 @@ CREATE TABLE fresh (k TEXT NOT NULL PRIMARY KEY);
   ]);
 });
 
-test("a schema file that is not whole hides no other mistake before it", async () => {
+test("a truncated schema file does not hide errors before it", async () => {
   const schema = `CREATE TABLE a (x INT);
 CREATE TABLE b (k TEXT NOT NULL PRIMARY KEY, v TEXT DEFAULT 'open);
 `;
@@ -114,7 +114,7 @@ CREATE TABLE b (k TEXT NOT NULL PRIMARY KEY, v TEXT DEFAULT 'open);
   ]);
 });
 
-test("what is wrong with a table is not told once more of what is over it", async () => {
+test("an error in a table is not repeated for the objects that depend on it", async () => {
   const schema = `CREATE TABLE products (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT);
 CREATE INDEX by_name ON products (name);
 CREATE VIRTUAL TABLE products_fts USING fts5(name, content='products', content_rowid='id');
@@ -128,13 +128,13 @@ CREATE TRIGGER told AFTER INSERT ON products BEGIN UPDATE products SET name = ''
   ]);
 });
 
-test("two tokens of one name are told: neither could be revoked", async () => {
+test("two tokens with one name are reported: neither could be revoked", async () => {
   const token = `[[api.tokens]]\nname = "web"\nhash = "sha256:${"0".repeat(64)}"\nread = ["*"]\n`;
   const { status, stderr } = await run("config check", good + token + token, "");
-  expect([status, stderr]).toEqual([3, expect.stringContaining("two are called web")]);
+  expect([status, stderr]).toEqual([3, expect.stringContaining("duplicate name web")]);
 });
 
-test("a table that can take no row is told of, and the node may start", async () => {
+test("a table that cannot accept any row causes a warning, and the node may start", async () => {
   const schema = `CREATE TABLE a (id INTEGER PRIMARY KEY);
 CREATE TABLE b (id INTEGER PRIMARY KEY, c INT REFERENCES c);
 `;

@@ -40,7 +40,7 @@ addr = "127.0.0.1:0"
 
 const check = ["config", "check"];
 
-test("what can become of the database is right, and the database is left as it was", async () => {
+test("a valid migration is accepted, and the database is left unchanged", async () => {
   const before = readFileSync(folder.path("state.db"));
   const grown = kept.replace("v TEXT", "v TEXT, more INTEGER") + other;
   for (const schema of [kept + other, grown]) {
@@ -68,12 +68,12 @@ test.each([
   expect(started.stderr).toContain(checked.stderr.trim().replace(/^patina: /, ""));
 });
 
-test("a file that is no database is told", async () => {
+test("a file that is not a database is reported", async () => {
   const { status, stderr } = await run(check, kept, "scrap.db");
   expect([status, stderr]).toEqual([1, expect.stringContaining("is not a SQLite database")]);
 });
 
-test("a trigger that an older program let a column break is mended by the files", async () => {
+test("a trigger broken by a column change in an older release is repaired by the files", async () => {
   const path = folder.path("broken.db");
   const fires = (body: string): string => `CREATE TRIGGER g AFTER INSERT ON kv BEGIN ${body}; END;`;
   const schema = [kept, other, fires("INSERT INTO other VALUES (new.k)")];

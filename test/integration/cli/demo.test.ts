@@ -13,7 +13,7 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => folder.remove());
 
-test("the demo tells what was cut, how far the sides drifted, and that all agree again", () => {
+test("the demo reports what was cut, how far the sides drifted, and that all agree again", () => {
   const { status, stdout, stderr } = demo;
   expect(status).toBe(0);
   expect(stderr).toContain("the network is cut: n0 n1 | n2 n3 n4");
@@ -67,7 +67,7 @@ test("the demo's scenario file and seed give the very same run again", async () 
   expect(JSON.parse(readFileSync(scenario, "utf8"))).toMatchObject({ name: "split-heal" });
 });
 
-test("a folder that cannot be made is told before the run", async () => {
+test("a folder that cannot be created is reported before the run", async () => {
   const file = folder.path("file");
   writeFileSync(file, "");
   const { status, stdout, stderr } = await patina(["demo", "--dir", file]);

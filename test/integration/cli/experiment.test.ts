@@ -49,7 +49,7 @@ test("one thread, three threads and two shards give the same results", async () 
   expect(twice.stderr).toContain("shard 1 is already in");
 });
 
-test("results are written to --out, and pages are made anew from them", async () => {
+test("results are written to --out, and pages are regenerated from them", async () => {
   const out = folder.path("out");
   const { status, stdout } = await patina([...quick, "--out", out, "--quiet"]);
   expect(status).toBe(0);
@@ -68,7 +68,7 @@ test("results are written to --out, and pages are made anew from them", async ()
   expect(readFileSync(join(own, "README.md"), "utf8")).toBe(page);
 });
 
-test("results of another experiment that cannot be read cost a remark, not the run", async () => {
+test("unreadable results of another experiment cause a warning, and do not fail the run", async () => {
   const out = folder.path("torn");
   mkdirSync(join(out, "07-conflict-rules"), { recursive: true });
   writeFileSync(join(out, "07-conflict-rules", "results.json"), "{");
@@ -79,7 +79,7 @@ test("results of another experiment that cannot be read cost a remark, not the r
   expect(existsSync(join(out, "README.md"))).toBe(false);
 });
 
-test("mistakes are told in one line, with exit code 2", async () => {
+test("errors are reported in one line, with exit code 2", async () => {
   const file = folder.path("no-shard.json");
   writeFileSync(file, "{}");
   for (const [args, says] of [

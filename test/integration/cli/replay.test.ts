@@ -77,7 +77,7 @@ describe("patina replay", () => {
     await once(child, "close");
   });
 
-  test("refuses what is not there, what is not a trace, and paths and ports that cannot be had", async () => {
+  test("refuses a missing file, a file that is not a trace, and unavailable paths and ports", async () => {
     const text = folder.path("notes.txt");
     writeFileSync(text, "not a trace\n");
     const empty = folder.path("empty.ndjson");
@@ -102,7 +102,7 @@ describe("patina replay", () => {
       ],
       [["replay", good, "--live", "127.0.0.1:1"], /--live cannot be combined/],
       [["replay", "--live", "ftp://x"], /--live ftp:\/\/x: invalid address/],
-      [["replay", good, "--port", "99999"], /--port is a whole number/],
+      [["replay", good, "--port", "99999"], /--port must be an integer/],
     ];
     for (const [args, message] of cases) {
       const { status, stderr, stdout } = await patina(args);

@@ -85,13 +85,13 @@ test("without --seed one is drawn and printed, and repeats the run", async () =>
   expect({ ...again, wallMs: 0 }).toEqual({ ...result, wallMs: 0 });
 });
 
-test("--quiet silences the talk, not the data", async () => {
+test("--quiet silences messages, not data", async () => {
   const { stdout, stderr } = await patina(["sim", small, "--seed", "1", "--quiet"]);
   expect(stderr).toBe("");
   expect(stdout).toContain("small, seed 1, 4 nodes: all agree");
 });
 
-test("what is printed for people carries no colour away from a terminal", async () => {
+test("output has no colour unless it goes to a terminal", async () => {
   const { stdout, stderr } = await patina(["sim", small, "--seed", "1"]);
   expect(stdout + stderr).not.toContain("\u001b");
 });
@@ -226,7 +226,7 @@ test("a run that fails ends with exit 1, and names the line that repeats it", as
   expect(readTrace(file).lines.some(({ k }) => k === "violation")).toBe(true);
 });
 
-test("a scenario may stand in the command, as the line that repeats a run written in code has it", async () => {
+test("a scenario may be given inline, as in the command that repeats a run written in code", async () => {
   const json = { nodes: 3, durationMs: 2000, expect: { convergeWithinMs: 1 } };
   const workload = [{ kind: "random", ratePerSec: 20, keys: 5 }];
   const cut = [{ kind: "partition", atMs: 500, groups: [[0], [1, 2]] }];
@@ -261,7 +261,7 @@ test("--shrink writes a smaller scenario that fails by itself", async () => {
   expect(printedJson(again)).toMatchObject({ seed: "2", ok: false });
 });
 
-test("--shrink writes nothing when the run holds", async () => {
+test("--shrink writes nothing when the run passes", async () => {
   const finished = await patina([
     "sim",
     small,

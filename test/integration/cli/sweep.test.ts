@@ -67,7 +67,7 @@ test("shards merge to the whole, failures included, whatever order they are name
   expect(twice.stderr).toContain("shard 3 is already in ");
 });
 
-test("what is no shard is refused by merge", async () => {
+test("merge refuses a file that is not a shard", async () => {
   const file = folder.path("whole.json");
   writeFileSync(
     file,
@@ -116,7 +116,7 @@ test("a failed run of a sweep is repeated by the line that it prints", async () 
   expect(repeated["traceHash"]).toBe(run?.traceHash);
 });
 
-test("a sweep for people tells the faults by kind and how long agreement took", async () => {
+test("a sweep's summary shows the faults by kind and how long agreement took", async () => {
   const { status, stdout } = await patina(["sim", small, "--runs", "3", "--seed", "p"]);
   expect(status).toBe(0);
   expect(stdout).toContain("✓ small: 3 runs, none failed");

@@ -57,7 +57,7 @@ test("an authority, two nodes and a new certificate for one of them", async () =
   expect(refusalOf(after, [parseCertificate(text("certs/ca.pem"))], Date.now())).toBeNull();
 });
 
-test("a node that has copies by systemd is said to go on with the old certificate", async ({
+test("for a node with systemd's copies, the command says that it still uses the old certificate", async ({
   skip,
 }) => {
   const copies = `/run/credentials/patina-test-${process.pid}`;
@@ -108,7 +108,7 @@ test("OpenSSL finds nothing wrong with them", async () => {
   expect(checked.stdout).toMatch(/: OK/);
 });
 
-test("nothing is overwritten unasked", async () => {
+test("nothing is overwritten without --force", async () => {
   const dir = folder.path("kept");
   const init = ["tls", "init", "--dir", dir, "--cluster", "prod"];
   await patina(init);
@@ -132,7 +132,7 @@ test.each([
   [["node", "--dir", "good", "--name", "a", "--address", ","], "at least one address"],
   [["node", "--dir", "broken", "--name", "a", "--address", "::1"], "is not a PEM certificate"],
   [["rotate", "--dir", "good", "--name", "nobody"], "patina tls node"],
-])("what cannot be done is said in one line, and exits with 2: %j", async (words, why) => {
+])("an impossible request is reported in one line, with exit code 2: %j", async (words, why) => {
   const there = words.map((word, i) => (words[i - 1] === "--dir" ? folder.path(word) : word));
   // In this process: starting another for each takes longer than all the rest.
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);

@@ -30,7 +30,7 @@ test.each([
   [["sim", "--seeed", "1"], "(Did you mean --seed?)"],
   [["sim", "split-hael"], "did you mean split-heal?"],
   [["sim", "split-heal", "--store", "memroy"], "did you mean memory?"],
-])("a word that is not known names the nearest that is: %j", async (words, hint) => {
+])("an unknown name gets the closest known one as a suggestion: %j", async (words, hint) => {
   const { status, stdout, stderr } = await patina(words);
   expect(stderr).toContain(hint);
   expect([status, stdout]).toEqual([2, ""]);
@@ -55,7 +55,7 @@ test.each([
 });
 
 test.each(["--trace", "--dump", "--shrink"])(
-  "%s to a path that cannot be written is told before the run",
+  "%s to a path that cannot be written is reported before the run",
   async (option) => {
     mkdirSync(folder.path("taken"), { recursive: true });
     for (const path of [folder.path("missing/file"), folder.path("taken")]) {
@@ -103,7 +103,7 @@ test.each([
   },
 );
 
-test("a file that is no JSON is not a scenario: exit 3", async () => {
+test("a file that is not JSON is not a scenario: exit 3", async () => {
   const file = folder.path("broken.json");
   writeFileSync(file, "{");
   const { status, stderr } = await patina(["sim", file]);
@@ -153,12 +153,12 @@ test.each([
   "sim --list",
   "completion bash",
   "config show",
-])("whoever reads no further (| head) hears of no error: %s", async (words) => {
+])("a closed pipe (| head) causes no error: %s", async (words) => {
   expect(await unread("stdout", words.split(" "))).toEqual([0, ""]);
 });
 
 test.each(["simm", "exec", "sim nowhere.json"])(
-  "a complaint that nobody reads changes no exit code: %s",
+  "a closed standard error does not change the exit code: %s",
   async (words) => {
     expect(await unread("stderr", words.split(" "))).toEqual([2, ""]);
   },

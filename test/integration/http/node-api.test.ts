@@ -368,7 +368,7 @@ describe("health", () => {
     const config = { api: { addrs: [served.address], tls: null } } as unknown as NodeConfig;
     expect(await checkSchemas(config)).toEqual([]);
     served.node.schemaDifferingPeers = 2;
-    const what = expect.stringMatching(/^2 peers have other tables or UNIQUE indexes/);
+    const what = expect.stringMatching(/^2 peers have different tables or UNIQUE indexes/);
     expect(await checkSchemas(config)).toEqual([{ check: "schema", verdict: "warning", what }]);
   });
 

@@ -57,7 +57,7 @@ test("the page fills each gap, and tells of gaps and values that do not meet", (
     "# T\n12\n- ✓ All add up to 12.\n```\nnpx patina experiment run 00-doubling",
   );
   expect(() => pageOf(doubling, "{{totl}}{{claims}}{{run}}", results)).toThrow("{{totl}}");
-  expect(() => pageOf(doubling, "{{claims}}{{run}}", results)).toThrow("no gap asks for total");
+  expect(() => pageOf(doubling, "{{claims}}{{run}}", results)).toThrow("no placeholder for total");
   const wrong = resultsOf(doubling, plan, done.slice(1), "v1");
   expect(pageOf(doubling, "{{total}}{{claims}}{{run}}", wrong)).toContain(
     "✗ **not confirmed:** All add",

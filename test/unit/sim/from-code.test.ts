@@ -53,7 +53,7 @@ describe("SQL", () => {
   test("result and trace say why each transaction failed", () => {
     const reasons = [
       ["DELETE FROM seats", "no such table: seats"],
-      ["DELET FROM seat", "DELET is no statement"],
+      ["DELET FROM seat", "DELET is not allowed"],
       ["INSERT INTO seat VALUES (1, '')", "CHECK constraint failed"],
       [["INSERT INTO seat VALUES (?, ?)", [1]], "Too few parameter"],
       ["SELECT 1; SELECT 2", "more than one statement"],

@@ -50,7 +50,7 @@ test.each<[JsonObject, string]>([
   [{ network: { latencyMs: { matrix: [[0]] } } }, "goes in network.latencyMatrix"],
   [
     { nodes: [{ region: "tokio" }], network: { latencyMatrix: { regions: ["tokyo"], ms: [[1]] } } },
-    'no region of the latency matrix; did you mean "tokyo"?',
+    'not a region of the latency matrix; did you mean "tokyo"?',
   ],
 ])("SI13: %j is refused", (file, message) => {
   expect(() => define(file)).toThrow(message);

@@ -27,7 +27,7 @@ function ops(...list: unknown[]): object {
 }
 
 test.each([
-  [{ ...small, latency: 1 }, "latency: unknown key; the keys known here are name, summary, nodes"],
+  [{ ...small, latency: 1 }, "latency: unknown key; valid keys are name, summary, nodes"],
   [{ ...small, durationMS: 1 }, 'durationMS: unknown key; did you mean "durationMs"?'],
   [{ nodes: 3 }, "durationMs: is required"],
   [{ durationMs: 5 }, "nodes: is required"],
@@ -151,7 +151,9 @@ test("SI13: a file that is no JSON is told as such", () => {
   const parsed = parseScenarioText("{", "broken.json");
   expect(parsed.ok ? "" : parsed.error).toMatch(/^broken\.json: not JSON: [^\n]+$/);
   const copied = parseScenarioText('{"name": "a\u00a0b", \u201cnodes\u201d: 3}', "copied.json");
-  expect(copied.ok ? "" : copied.error).toContain("it has a typographic quote (U+201C) outside");
+  expect(copied.ok ? "" : copied.error).toContain(
+    "it contains a typographic quote (U+201C) outside",
+  );
 });
 
 test("SI13: what is left out takes its default", () => {
@@ -247,7 +249,7 @@ test.each([
       { kind: "hostile", atMs: 5, toMs: 10, node: 1 },
       { kind: "hostile", atMs: 6, toMs: 20, node: 1 },
     ],
-    "node 1 is hostile already",
+    "node 1 is already hostile",
   ],
   [
     [

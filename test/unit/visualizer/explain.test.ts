@@ -65,7 +65,7 @@ describe("explanations", () => {
       commit(2, 1, 1, { ms: 5, cells: [["v", "y"]] }),
     );
     expect(ask(trace, 0).sentences[1]).toContain(
-      "the larger actor id decides: bbbbbbbb… over aaaaaaaa…",
+      "the larger actor id wins: bbbbbbbb… over aaaaaaaa…",
     );
   });
 

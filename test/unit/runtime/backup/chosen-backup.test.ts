@@ -42,7 +42,7 @@ describe.each([
   test.each([
     ["damaged", () => "scrap"],
     ["of a later release", (text: string) => text.replace("backup 1", "backup 2")],
-  ])("does not pass over a newest backup that is %s", async (_, change) => {
+  ])("does not skip a newest backup that is %s", async (_, change) => {
     written("a");
     const [older, newest] = [await backUp("a"), await backUp("a")];
     const file = at(`kept/backups/${newest}`);
@@ -188,7 +188,7 @@ describe.each([
   });
 });
 
-test("samples of authors tell a new beginning only where they can", () => {
+test("samples of authors detect an empty restart only when they are conclusive", () => {
   const head = (id: string, authors?: string[]) => ({
     ...about,
     node: { ...about.node, id },

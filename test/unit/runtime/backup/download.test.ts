@@ -29,7 +29,7 @@ function breakOff(response: ServerResponse, file: Buffer): void {
   response.write(file.subarray(0, part));
 }
 
-test("a download that is cut off goes on where it was, and a refusal shows no secret", async () => {
+test("an interrupted download resumes, and a refusal shows no secret", async () => {
   const asked: (string | undefined)[] = [];
   const server = createServer(({ url, headers }, response) => {
     if (url?.startsWith("/none") === true) {
@@ -58,21 +58,25 @@ test("a download that is cut off goes on where it was, and a refusal shows no se
   );
 });
 
-test("a file that was replaced meanwhile is not put together of both, whatever the server says of them", async () => {
-  const older = Buffer.alloc(content.length, 7);
-  let answers = 0;
-  const server = createServer(({ headers }, response) => {
-    const from = Number(/\d+/.exec(headers.range ?? "")?.[0] ?? 0);
-    const file = answers++ === 0 ? older : content;
-    // It hands out parts, and has no name for what they are of.
-    response.writeHead(from === 0 ? 200 : 206, { "content-length": content.length - from });
-    if (answers > 1) response.end(file.subarray(from));
-    else breakOff(response, file);
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  stop = () => server.close();
-  const file = join(folder, "copy.db");
-  const { port } = server.address() as AddressInfo;
-  await download(`http://127.0.0.1:${port}/copy.db`, file, (bytes) => came(bytes));
-  expect(readFileSync(file).equals(content)).toBe(true);
-});
+test(
+  "a file replaced during the download is not assembled from both versions, whatever the " +
+    "server's headers say",
+  async () => {
+    const older = Buffer.alloc(content.length, 7);
+    let answers = 0;
+    const server = createServer(({ headers }, response) => {
+      const from = Number(/\d+/.exec(headers.range ?? "")?.[0] ?? 0);
+      const file = answers++ === 0 ? older : content;
+      // It hands out parts, and has no name for what they are of.
+      response.writeHead(from === 0 ? 200 : 206, { "content-length": content.length - from });
+      if (answers > 1) response.end(file.subarray(from));
+      else breakOff(response, file);
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    stop = () => server.close();
+    const file = join(folder, "copy.db");
+    const { port } = server.address() as AddressInfo;
+    await download(`http://127.0.0.1:${port}/copy.db`, file, (bytes) => came(bytes));
+    expect(readFileSync(file).equals(content)).toBe(true);
+  },
+);

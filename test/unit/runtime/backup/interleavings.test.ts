@@ -129,7 +129,7 @@ async function restored(target: Target, name: string, bytes: number): Promise<nu
   }
 }
 
-test("every backup that is listed is whole, whoever collects, stands still or is cut off meanwhile", async () => {
+test("every listed backup is complete, despite concurrent collection, stalls and interruptions", async () => {
   let cases = 0;
   const draws = fc.infiniteStream(fc.nat(2 ** 30));
   await fc.assert(

@@ -61,7 +61,7 @@ describe("an interrupted backup", () => {
     expect(globSync(at("{far/*,state*}"))).toEqual([at("far/other.partial")]);
   });
 
-  test("that fails takes its packs back at once", async () => {
+  test("that fails removes its packs at once", async () => {
     files.open("a", { synchronous: "off" });
     mkdirSync(at("kept"));
     const target = new FolderTarget(at("kept"));

@@ -106,21 +106,25 @@ describe("a reseed with regional tables", () => {
     expect([store.collection.region?.era, globSync(at("b-region*"))]).toEqual([reseededEra, []]);
   });
 
-  test("RG07: a backup waits on while the cluster has no regional tables, and the command takes it in then", async () => {
-    backUpLater();
-    await join("later.backup");
-    expect(printed).toContain("stop the node and run this again");
-    files.open("c", { path: at("c"), schema: schema.slice(0, 1) }).close();
-    backupDatabase(at("c"), at("snapshot"));
-    writeReseedId(at("snapshot"), id);
-    expect(installSnapshot(at("b"), at("snapshot"), null).regionLeft).toBeNull();
-    open("b").close();
-    await join("later.backup");
-    expect(printed).toContain("restored only the regional rows");
-    const store = open("b");
-    expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
-    expect(globSync(at("b-region*"))).toEqual([]);
-  });
+  test(
+    "RG07: a backup keeps waiting while the cluster has no regional tables, and the command " +
+      "merges it later",
+    async () => {
+      backUpLater();
+      await join("later.backup");
+      expect(printed).toContain("stop the node and run this again");
+      files.open("c", { path: at("c"), schema: schema.slice(0, 1) }).close();
+      backupDatabase(at("c"), at("snapshot"));
+      writeReseedId(at("snapshot"), id);
+      expect(installSnapshot(at("b"), at("snapshot"), null).regionLeft).toBeNull();
+      open("b").close();
+      await join("later.backup");
+      expect(printed).toContain("restored only the regional rows");
+      const store = open("b");
+      expect([rows(store, "r").flat(), store.check()]).toEqual([[1, "b", 5, "stays"], []]);
+      expect(globSync(at("b-region*"))).toEqual([]);
+    },
+  );
 
   test("RG07: says which rows it leaves behind, and the command that it names brings them later", async () => {
     await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
@@ -137,7 +141,7 @@ describe("a reseed with regional tables", () => {
     expect([rows(store, "t"), store.check()]).toEqual([[[4, "new"]], []]);
   });
 
-  test("RG07: --join passes over the backups made since the reseed", async () => {
+  test("RG07: --join skips the backups made since the reseed", async () => {
     await backupCommand(at("all/"), { ...flagsOf("b", "b"), json: true }, terminal);
     await join(null);
     open("b").close();

@@ -57,7 +57,7 @@ async function failureOf(act: Promise<unknown>): Promise<string> {
 }
 
 describe("an S3 store", () => {
-  test("is asked again when it cannot answer, and then not blamed", async () => {
+  test("is retried after a transient error, without reporting a failure", async () => {
     const { target, asked } = await storeWith(
       refuse(503, "SlowDown"),
       (request) => request.socket.destroy(),
@@ -107,13 +107,13 @@ describe("an S3 store", () => {
       "the store cannot be reached",
       3,
     ],
-  ] as const)("tells what is wrong with it %#", async (handler, message, times) => {
+  ] as const)("reports its errors %#", async (handler, message, times) => {
     const { target, asked } = await storeWith(handler as Handler);
     expect(await failureOf(target.read("packs", name, 0, 7))).toContain(message);
     expect(asked).toHaveLength(times);
   });
 
-  test("that stalls is given up in every kind of request, however much was expected", async () => {
+  test("that stalls times out in every kind of request, whatever the expected size", async () => {
     const {
       impatient: target,
       asked,
@@ -176,14 +176,14 @@ describe("an S3 store", () => {
   });
 
   test.each(["<html>Welcome</html>", "", "<ListBucketResult><Contents><Key>backups/"])(
-    "that answers %j is none",
+    "that answers %j is not an S3 store",
     async (text) => {
       const { target } = await storeWith((_, response) => response.end(text));
       expect(await failureOf(target.list("backups"))).toContain("the endpoint is not an S3 store");
     },
   );
 
-  test("lists page by page, and passes over what is not its own", async () => {
+  test("lists page by page, and skips unrelated objects", async () => {
     const entry = (key: string, bytes: number): string =>
       `<Contents><Key>a b/packs/${key}</Key><Size>${bytes}</Size></Contents>`;
     const page = (entries: string, next: string): string =>

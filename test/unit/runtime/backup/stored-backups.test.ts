@@ -117,7 +117,7 @@ describe("backups in a folder", () => {
     expect(await lastOf(target, { ...node, id: "2" })).toBeNull();
   });
 
-  test("a restore that was cut off goes on where it was", async () => {
+  test("an interrupted restore resumes", async () => {
     fill(files.open("a", quick), 0, 2000);
     const target = place();
     const { name, bytes } = await make(target);
@@ -146,7 +146,7 @@ describe("backups in a folder", () => {
     expect(readFileSync(file).equals(whole)).toBe(true);
   });
 
-  test("what is damaged is told by its name, and nothing is put in place", async () => {
+  test("a damaged file is reported by name, and no database is installed", async () => {
     const store = files.open("a", quick);
     fill(store, 0, 500);
     const target = place();
@@ -204,14 +204,14 @@ describe("backups in a folder", () => {
     expect(await by(other.name, null)).toBe(other.name);
   });
 
-  test("a place that is not there is named, with what to do", async () => {
+  test("a missing folder is named, with what to do", async () => {
     files.open("a", quick);
     await expect(make(new FolderTarget(files.path("none")))).rejects.toThrow(
       /none: the folder does not exist; create it, or mount its disk/,
     );
   });
 
-  test("pages are those of one moment, also when the log is begun anew while they are read", () => {
+  test("pages come from one snapshot, even if the write-ahead log is reset while they are read", () => {
     const store = files.open("a", quick);
     fill(store, 0, 300);
     const { db } = store.engine;

@@ -35,7 +35,7 @@ test.each([...pages, "CHANGELOG.md", "core/SPEC.md"])(
   },
 );
 
-test("every page of the manual that the program sends its users to is there", () => {
+test("every manual page that the program refers to exists", () => {
   const files = globSync("{core,sim,runtime,visualizer}/**/*.ts", { cwd: root });
   expect(files.length).toBeGreaterThan(400);
   const named = files.flatMap((file) => [
@@ -77,6 +77,6 @@ test("the manual names scenarios and scripts that exist", () => {
   expect(named.filter((name) => scripts[name] === undefined)).toEqual([]);
 });
 
-test("docs/command-line.md tells what the program has", async () => {
+test("docs/command-line.md matches the program's help", async () => {
   await expect(commandLinePage()).toMatchFileSnapshot(join(root, "docs/command-line.md"));
 });

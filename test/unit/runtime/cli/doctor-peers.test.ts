@@ -38,7 +38,7 @@ async function deaf(port: number): Promise<number> {
 const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
 
 describe("a node that runs", () => {
-  test("answers over UDP and over TCP, and takes nobody for a stranger", async () => {
+  test("answers over UDP and over TCP, and does not count the probe as rejected", async () => {
     const node = await nodes.node();
     expect(await said(node.address, "auto")).toEqual([
       "ok it: reachable over UDP, in both directions",
@@ -56,7 +56,7 @@ describe("a node that runs", () => {
     expect(node.rejected).toEqual([]);
   });
 
-  test("that UDP does not reach: the port is to be opened for it", async () => {
+  test("that UDP does not reach gets advice to open the port", async () => {
     const node = await nodes.node({ kind: "tcp" });
     expect(await said(node.address, "auto")).toEqual([
       "warning it: reachable over TCP but not UDP (connection refused): open the port for UDP; TCP is used until then",
@@ -71,7 +71,7 @@ describe("a node that runs", () => {
   });
 });
 
-test("where nobody is, that is told, and what answers neither way", async () => {
+test("a refused connection is reported, and so is a peer that answers on neither protocol", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => {
     server.listen(0, "127.0.0.1", resolve);

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { checkSources } from "../../../../runtime/cli/node/doctor-checks.ts";
 import { loadConfig } from "../../../../runtime/config/load-config.ts";
 
-test("a folder without a configuration is no node that is well", () => {
+test("a folder without a configuration is not reported as a healthy node", () => {
   const cwd = mkdtempSync(join(tmpdir(), "doctor-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   const found = (...set: string[]) => {

@@ -59,7 +59,7 @@ test("a query is asked once, and followed while renderings ask it", async () => 
   expect(asked.map(({ signal }) => signal.aborted)).toEqual([true, true]);
 });
 
-test("one that is refused is told to who asked, and is no change; one that ends later is", async () => {
+test("a refused query fails its caller and is not a change; a query that ends later is one", async () => {
   const { asked, client } = fakeClient();
   const changed = vi.fn();
   const answers = new LiveAnswers(changed);

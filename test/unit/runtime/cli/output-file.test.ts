@@ -52,7 +52,7 @@ test("a path is tried without leaving a file or touching one that is there", () 
   expect(readFileSync(old, "utf8")).toBe("kept");
 });
 
-test("a path that cannot be written is wrong use, told with option, path and reason", () => {
+test("a path that cannot be written is a usage error that names option, path and reason", () => {
   const folder = join(dir, "folder");
   mkdirSync(folder);
   expect(() => assertWritable("--trace", folder)).toThrow(

@@ -46,7 +46,7 @@ function outFile(name: string): string {
   return join(folder, name);
 }
 
-test("a node that dies, stops and returns is one node of one trace, which ends whole when told to", async () => {
+test("a node that dies, stops and returns is one node of one trace, which ends cleanly when stopped", async () => {
   const east = await node((response) => response.write(text(head("east", "west"), state)));
   const west = await node((response, connection) => {
     const begin = text(head("west", "east"), state);

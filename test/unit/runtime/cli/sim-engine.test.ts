@@ -13,7 +13,7 @@ test("clusters of up to 50 nodes get the larger young generation, unknown ones t
   }
 });
 
-test("garbage of the young generation is let go of when there is more than allowed", () => {
+test("the young generation is collected when it exceeds the limit", () => {
   collectYoungGeneration(0);
   const clean = youngBytes();
   let made = 0;

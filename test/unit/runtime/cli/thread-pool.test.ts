@@ -65,6 +65,6 @@ test("a task that throws ends the work with the error's name and story", async (
   });
 });
 
-test("a thread that ends before its work is done is told, not waited for", async () => {
+test("a thread that ends before its work is done is reported, not waited for", async () => {
   await expect(squares(8, 2, { quit: 3 }).done).rejects.toThrow("ended early, exit code 3");
 });

@@ -18,13 +18,13 @@ test("a slot shows the moment at which the nodes were furthest apart", () => {
   expect(strip.map((slot) => slot?.atMs)).toEqual([0, 15, 25]);
 });
 
-test("a slot without a look shows what was seen last", () => {
+test("a slot without a sample repeats the previous one", () => {
   expect(slots([moment(0, [0]), moment(40, [2])], 50, 5).map((slot) => slot?.atMs)).toEqual([
     0, 0, 0, 0, 40,
   ]);
 });
 
-test("a look counts what each node lacks, the rows that differ, and the states", () => {
+test("a sample counts what each node lacks, the rows that differ, and the states", () => {
   const parsed = parseScenario(
     {
       nodes: 3,

@@ -22,7 +22,7 @@ addr = "127.0.0.1:8787"
 `;
 
 describe("a token's block", () => {
-  test("goes with the comment right above it", () => {
+  test("is removed with the comment directly above it", () => {
     expect(withoutToken(file, "deployer")).toBe(
       file.replace(/# for the deploy job[^]*?read = \["\*"\]\n\n/, ""),
     );
@@ -32,22 +32,22 @@ describe("a token's block", () => {
     expect(withoutToken(file, "reader")).toBe(file.replace(/\[\[ api[^]*?last of them\n\n/, ""));
   });
 
-  test("goes from the end of the file, which still ends with a line", () => {
+  test("is removed from the end of the file, which still ends with a newline", () => {
     const last = '[api]\naddr = "a:1"\n\n[[api.tokens]]\nname = "x"\nhash = "h"';
     expect(withoutToken(last, "x")).toBe('[api]\naddr = "a:1"\n');
   });
 
-  test("goes with every other of the same name", () => {
+  test("is removed with every other of the same name", () => {
     const twice = `${file}\n[[api.tokens]]\nname = "deployer"\nhash = "sha256:02"\n`;
     expect(withoutToken(twice, "deployer")).toBe(withoutToken(file, "deployer"));
   });
 
-  test("is not touched where it is no block of lines", () => {
+  test("is left alone if it is not a block of lines", () => {
     expect(withoutToken('[api]\ntokens = [{ name = "x", hash = "h" }]\n', "x")).toBeNull();
     expect(withoutToken(file, "nobody")).toBeNull();
   });
 
-  test("is not taken where that would take more than the token", () => {
+  test("is not removed if that would remove more than the token", () => {
     const nested = '[[api.tokens]]\nname = "x"\nhash = """\n[[api.tokens]]\nname = "y"\n"""\n';
     expect(withoutToken(nested, "y")).toBeNull();
   });

@@ -11,7 +11,7 @@ test("the client knows the codes that the API has, and no others", () => {
   expect(had.every((code) => known[code] >= 200)).toBe(true);
 });
 
-test("the statement to blame stands in the result, also where the error is told beside it", () => {
+test("the failed statement is found in the result, even if the error is reported beside it", () => {
   const error = { error: "the statement changed no row", code: "nothing_changed" };
   const result = { ...error, statement: 2 };
   for (const body of [{ results: [result] }, { results: [result], ...error }]) {

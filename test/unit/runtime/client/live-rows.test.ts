@@ -56,7 +56,7 @@ const step = fc.oneof(
 );
 
 describe("rows of a live query", () => {
-  test("are those of the node whenever a program looks, and the changes lead from look to look", () => {
+  test("match the node's whenever a program reads them, and the changes lead from one read to the next", () => {
     fc.assert(
       fc.property(someRows, fc.array(step, { maxLength: 30 }), (first, steps) => {
         const live = rows();
@@ -84,7 +84,7 @@ describe("rows of a live query", () => {
     );
   });
 
-  test("a program that does not look is told the difference, not every step", () => {
+  test("a program that falls behind gets a diff, not every change", () => {
     const live = rows();
     const node = new Teller();
     node.begin(live, [
@@ -115,7 +115,7 @@ describe("rows of a live query", () => {
     expect(live.take()).toBeNull();
   });
 
-  test("another node tells the same rows: nothing has changed, and they are the same objects", () => {
+  test("another node sends the same rows: nothing has changed, and they are the same objects", () => {
     const live = rows();
     new Teller().begin(live, [
       ["a", 0],
@@ -137,7 +137,7 @@ describe("rows of a live query", () => {
     expect(changes.map(({ type }) => type).toSorted()).toEqual(["insert", "update"]);
   });
 
-  test("with other columns all rows are others", () => {
+  test("with different columns every row is new", () => {
     const live = rows();
     new Teller().begin(live, [["a", 0]]);
     live.take();
@@ -154,7 +154,7 @@ describe("rows of a live query", () => {
     });
   });
 
-  test("a node that tells no places has its new rows at the end", () => {
+  test("if a node sends no positions, new rows go at the end", () => {
     const live = rows();
     new Teller().begin(live, []);
     live.change({ type: "insert", row: 7, cells: "[2]", place: null });

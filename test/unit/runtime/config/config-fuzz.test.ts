@@ -92,7 +92,7 @@ describe("a configuration file", () => {
     );
   });
 
-  test("with bits turned, or cut short", () => {
+  test("with flipped bits, or truncated", () => {
     const bytes = Buffer.from(example);
     const turned = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(7)), { maxLength: 6 });
     fc.assert(

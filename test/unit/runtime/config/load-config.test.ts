@@ -60,7 +60,7 @@ describe("sources", () => {
     expect(config.db.path).toBe(join(folder, "state.db"));
   });
 
-  test("the command line goes before the environment, the environment before the file", () => {
+  test("the command line overrides the environment, and the environment overrides the file", () => {
     const text = '[log]\nlevel = "warn"\nformat = "text"\n[gossip]\nregion = "iad"\n';
     const env = { PATINA__LOG__LEVEL: "error", PATINA__GOSSIP__CLUSTER_ID: "7", HOME: "/" };
     const { config, settings: all } = load({ text, env, set: ["log.level=debug"] });
@@ -100,7 +100,7 @@ describe("sources", () => {
     expect(config.gossip.bootstrap).toEqual(["10.0.0.1:1", "seed.example.org:2"]);
   });
 
-  test("a token's hash may stand in a file of its own", () => {
+  test("a token's hash may be kept in a separate file", () => {
     const hash = `sha256:${"ab".repeat(32)}`;
     writeFileSync(join(folder, "hash"), `${hash}\n`);
     const text = '[[api.tokens]]\nname = "a"\nhash_file = "hash"\nread = ["*"]\n';
@@ -176,7 +176,7 @@ describe("layers", () => {
     expect(db.path).toBe(join(folder, "layers/here.db"));
   });
 
-  test("a file that inherits nothing is the last that is asked; so is what the command line says", () => {
+  test("inherit = false in a file or on the command line skips the remaining files", () => {
     put("named.toml", 'inherit = false\n[gossip]\nregion = "named"\n');
     expect(origins(layered())).toEqual({
       inherit: "named.toml:1",
@@ -193,13 +193,13 @@ describe("layers", () => {
     expect(() => layered({ file: "nowhere.toml" })).toThrow(/nowhere.toml: cannot be read/);
   });
 
-  test("a mistake in any layer is told with its place, overridden or not", () => {
+  test("an error in any layer is reported with its location, even if it is overridden", () => {
     put("etc/config.toml", '[gossip]\nadr = "x"\n');
     expect(() => layered()).toThrow(/etc\/config.toml:2: .*did you mean gossip.addr/);
   });
 });
 
-describe("mistakes are one line with place, key and mend", () => {
+describe("errors are one line with location, key and fix", () => {
   const loopback = "without certificates a node can only use loopback";
   test.each([
     [

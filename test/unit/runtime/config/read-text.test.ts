@@ -27,7 +27,7 @@ describe("a text file", () => {
     expect(() => textOf(latin)).toThrow("is not UTF-8 (byte 0xdf in line 2): save it as UTF-8");
   });
 
-  test("is refused where it is cut within a letter", () => {
+  test("is refused if it is truncated within a character", () => {
     expect(() => textOf(Buffer.from("ß").subarray(0, 1))).toThrow("is not UTF-8");
     expect(() => textOf(Buffer.from([0xff, 0xfe, 0x41]))).toThrow("is not valid UTF-16LE");
   });

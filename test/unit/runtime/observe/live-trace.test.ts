@@ -111,7 +111,7 @@ describe("a live trace", () => {
     expect(lines).toHaveLength(3);
   });
 
-  test("tells when somebody comes to listen, and when nobody does any more", () => {
+  test("reports when the first listener attaches, and when the last one leaves", () => {
     const live = trace();
     live.record(state);
     const one = listen(live);

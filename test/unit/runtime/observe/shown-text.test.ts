@@ -29,7 +29,7 @@ function written(format: RowFormat, columns: readonly string[], row: readonly Va
 }
 
 describe("text for a terminal", () => {
-  test("has no character that does anything but show", () => {
+  test("has no control characters", () => {
     fc.assert(
       fc.property(odd, (text) => {
         expect(shownLine(text)).not.toMatch(moves);
