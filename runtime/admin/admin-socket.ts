@@ -33,7 +33,7 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
   server.maxConnections = maxConnections;
   if (Buffer.byteLength(path) > longestPath) {
     throw new ConfigError(
-      `admin.path: ${path} is longer than the ${longestPath} bytes that a socket's path may have`,
+      `admin.path: ${path} is too long for a Unix socket (the limit is ${longestPath} bytes)`,
     );
   }
   try {
@@ -70,7 +70,7 @@ async function removeLeftover(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return;
   if (!found.isSocket()) {
-    throw new ConfigError(`admin.path: ${path} is there and no socket; name another path`);
+    throw new ConfigError(`admin.path: ${path} exists and is not a socket; choose another path`);
   }
   const isServed = await new Promise<boolean>((resolve) => {
     const visitor = connect(path, () => resolve(true));
@@ -78,7 +78,7 @@ async function removeLeftover(path: string): Promise<void> {
     visitor.on("connect", () => visitor.destroy());
   });
   if (isServed) {
-    throw new ConfigError(`admin.path: another process listens on ${path}; name another path`);
+    throw new ConfigError(`admin.path: another process listens on ${path}; choose another path`);
   }
   rmSync(path);
 }
@@ -117,7 +117,7 @@ function shown(reply: Reply): object {
 
 function messageOf(error: unknown): string {
   if (error instanceof CommandError) return error.message;
-  if (!(error instanceof ServiceError)) return "internal error; the node's log may say more";
+  if (!(error instanceof ServiceError)) return "internal error; see the node's log for details";
   return error.hint === null ? error.message : `${error.message}; ${error.hint}`;
 }
 

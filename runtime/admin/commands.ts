@@ -35,11 +35,11 @@ const answers: Readonly<Record<string, Answer>> = {
 /** Corrosion commands that do not apply here, each with the reason or the alternative. */
 const notHere: Readonly<Record<string, string>> = {
   ReloadDicts: "Patina has no dictionaries to load",
-  "Cluster Rejoin": "a node of Patina joins again by itself",
-  "Cluster SetId": "set gossip.cluster_id in the configuration and start the node again",
-  "Sync ReconcileGaps": "the gaps are reckoned from what is held, so there is nothing to reconcile",
+  "Cluster Rejoin": "Patina nodes rejoin automatically",
+  "Cluster SetId": "set gossip.cluster_id in the configuration and restart the node",
+  "Sync ReconcileGaps": "gaps are computed from the stored versions, so they need no reconciling",
   "Sync CheckBookieConsistency": "use patina doctor",
-  "Sync ProcessBufferedChanges": "a version is applied when its last part is here",
+  "Sync ProcessBufferedChanges": "a version is applied as soon as its last part arrives",
   "Log Set": "set log.level in the configuration and reload",
   "Log Reset": "set log.level in the configuration and reload",
   "Plumtree Stats": "the counters are at /metrics of the HTTP API",
@@ -50,9 +50,10 @@ export async function answer(service: ClientService, text: string): Promise<read
   const { name, given } = commandIn(text);
   const known = ownValue(answers, name);
   if (known !== undefined) return await known(service, given);
-  if (Object.hasOwn(notHere, name)) throw new CommandError(`no ${name} here: ${notHere[name]}`);
+  if (Object.hasOwn(notHere, name))
+    throw new CommandError(`${name} is not supported: ${notHere[name]}`);
   const all = Object.keys(answers).join(", ");
-  throw new CommandError(`there is no command ${JSON.stringify(name)}; there are: ${all}`);
+  throw new CommandError(`unknown command ${JSON.stringify(name)}; the commands are: ${all}`);
 }
 
 function commandIn(text: string): { readonly name: string; readonly given: unknown } {
@@ -60,7 +61,7 @@ function commandIn(text: string): { readonly name: string; readonly given: unkno
   try {
     given = JSON.parse(text);
   } catch {
-    throw new CommandError('a command is JSON, such as "Ping" or {"Cluster":"Members"}');
+    throw new CommandError('a command must be JSON, such as "Ping" or {"Cluster":"Members"}');
   }
   const names: string[] = [];
   for (;;) {
@@ -189,7 +190,9 @@ const versionOfActor = v.object({
 async function actorVersion(service: ClientService, given: unknown): Promise<readonly Reply[]> {
   const asked = v.safeParse(versionOfActor, given);
   if (!asked.success) {
-    throw new CommandError("Actor Version takes actor_id, a UUID, and version, a number from 1");
+    throw new CommandError(
+      "Actor Version requires actor_id (a UUID) and version (a positive integer)",
+    );
   }
   const { version } = asked.output;
   const actor = uuidOf(asked.output.actor_id.replaceAll("-", "").toLowerCase());
@@ -214,7 +217,7 @@ const which = v.object({ id: v.nullish(v.string()), hash: v.nullish(v.string()) 
 async function subscriptionInfo(service: ClientService, given: unknown): Promise<readonly Reply[]> {
   const asked = v.safeParse(which, given);
   if (!asked.success || (asked.output.id ?? asked.output.hash ?? null) === null) {
-    throw new CommandError("Subs Info takes the id or the hash of a subscription");
+    throw new CommandError("Subs Info requires the id or the hash of a subscription");
   }
   const found = (await service.node.live.list()).find(({ id, hash }) =>
     (asked.output.hash ?? null) === null ? id === asked.output.id : hash === asked.output.hash,

@@ -1,7 +1,7 @@
 /** Framing on the admin socket: a 4-byte big-endian length, then that many bytes of JSON. */
 const lengthBytes = 4;
-/** No command is longer. */
-const longest = 1024 * 1024;
+/** The size limit of a command, in bytes. */
+const maxFrameBytes = 1024 * 1024;
 
 export class FrameError extends Error {
   override name = "FrameError";
@@ -21,9 +21,9 @@ export async function* framesIn(pieces: AsyncIterable<Buffer>): AsyncGenerator<s
     waiting = Buffer.concat([waiting, piece]);
     while (waiting.length >= lengthBytes) {
       const length = waiting.readUInt32BE();
-      if (length > longest) {
+      if (length > maxFrameBytes) {
         throw new FrameError(
-          `a command of ${length} bytes is too long; each begins with its length in 4 bytes`,
+          `a command of ${length} bytes is too long (the limit is ${maxFrameBytes}); a command must begin with its length as 4 bytes, big-endian`,
         );
       }
       const end = lengthBytes + length;

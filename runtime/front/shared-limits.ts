@@ -15,7 +15,7 @@ export interface Counts {
   readonly bodies: number;
   readonly bodyBytes: number;
   readonly connections: number;
-  /** Whether the node has too little memory for a crowd of new streams. */
+  /** Whether the node has too little memory for many new streams. */
   readonly isFull: boolean;
 }
 
@@ -99,24 +99,24 @@ export class SharedLimits {
     };
   }
 
-  /** @param tell called with this process's usage whenever it changes; null stops the reports. */
-  share(tell: ((own: Counts) => void) | null): void {
-    this.#report = tell;
+  /** @param report called with this process's usage whenever it changes; null stops the reports. */
+  share(report: ((own: Counts) => void) | null): void {
+    this.#report = report;
     this.#reported = noCounts;
-    const changed = tell === null ? (): void => {} : (): void => this.#changed();
+    const changed = report === null ? (): void => {} : (): void => this.#changed();
     const { running, streams, bodies } = this.#parts;
     running.changed = changed;
     streams.changed = changed;
     bodies.changed = changed;
-    if (tell !== null) this.tellNow();
+    if (report !== null) this.reportNow();
   }
 
-  /** Sets what the node has no memory for. It applies to all of the node's processes. */
+  /** Sets what is refused for lack of memory. It applies to all of the node's processes. */
   short(shortage: Shortage): void {
     this.#isFull = shortage !== "none";
     this.#parts.streams.isLowered = this.#isFull;
     this.#parts.bodies.isShort = shortage === "requests";
-    this.tellNow();
+    this.reportNow();
   }
 
   /** Records the usage of the other processes. */
@@ -127,7 +127,7 @@ export class SharedLimits {
     this.#parts.bodies.elsewhere = { bodies, bytes: bodyBytes };
   }
 
-  tellNow(): void {
+  reportNow(): void {
     this.#isReportScheduled = false;
     if (this.#reportTimer !== null) clearTimeout(this.#reportTimer);
     this.#reportTimer = null;
@@ -142,9 +142,9 @@ export class SharedLimits {
     const { running, streams, bodies } = this.#parts;
     if (running.isNear || streams.isNear || bodies.isNear) {
       this.#isReportScheduled = true;
-      setImmediate(() => this.tellNow());
+      setImmediate(() => this.reportNow());
     } else if (this.#reportTimer === null) {
-      this.#reportTimer = setTimeout(() => this.tellNow(), laterMs);
+      this.#reportTimer = setTimeout(() => this.reportNow(), laterMs);
       this.#reportTimer.unref();
     }
   }

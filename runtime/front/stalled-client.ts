@@ -1,6 +1,6 @@
 /**
- * Notices a client that has stopped reading a stream. Only Node's own timeout sees how far a write has got, but it
- * checks that when it expires, and so fires up to twice as late. It is therefore set to a short step, and consecutive
+ * Notices a client that has stopped reading a stream. Only Node's socket timeout sees the progress of a write, but it
+ * checks only when it expires, and so fires up to twice as late. It is therefore set to a short step, and consecutive
  * expiries are added up.
  */
 

@@ -23,7 +23,7 @@ export interface ApiContext {
   readonly statements: StatementReader;
   readonly lingering: Lingering;
   /** The live streams that are open, to end them when the node stops. */
-  readonly live: Set<Ending>;
+  readonly live: Set<OpenStream>;
   /** Spreads writes to many live streams over several turns of the event loop. */
   readonly writes: TaskQueue;
   readonly metrics: NodeMetrics;
@@ -35,11 +35,11 @@ export interface ApiContext {
   readonly admission: StreamAdmission;
   /** A client that reads nothing for this long is disconnected. */
   readonly stalledMs: number;
-  /** The node is being stopped. */
+  /** Whether the node is shutting down. */
   stopping: boolean;
 }
 
-export interface Ending {
+export interface OpenStream {
   /** Bytes that the client has not read yet. */
   readonly queuedBytes: number;
   /** Ends the stream, with the reason if the client can handle one. Does nothing if it has already ended. */

@@ -63,5 +63,5 @@ export function asServiceError(error: unknown): ServiceError {
   if (error instanceof ServiceError) return error;
   if (error instanceof JsonSyntaxError) return new ServiceError("bad_json", error.message);
   if (error instanceof JsonShapeError) return new ServiceError("bad_shape", error.message);
-  return new ServiceError("internal", "an unexpected error; the node's log tells more");
+  return new ServiceError("internal", "internal error; see the node's log for details");
 }

@@ -33,10 +33,10 @@ export function callerOf({
   headers,
   principal,
 }: Pick<ApiRequest, "headers" | "principal">): Caller {
-  return new Asker(principal, headers.authorization);
+  return new BearerCaller(principal, headers.authorization);
 }
 
-class Asker implements Caller {
+class BearerCaller implements Caller {
   readonly principal: Principal | null;
   readonly #authorization: string | undefined;
 

@@ -1,4 +1,4 @@
-/** Validates clients' orders about canary tables, and chooses the nodes that go first. */
+/** Validates canary commands, and chooses the nodes that apply writes first. */
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import {
   type CanaryOrder,
@@ -8,7 +8,7 @@ import {
 } from "./node-service.ts";
 
 export interface CanaryRequest extends Omit<CanaryOrder, "first"> {
-  /** Names of the nodes that go first; null: one of each region. */
+  /** Names of the nodes that apply writes first; null for one per region. */
   readonly first: readonly string[] | null;
 }
 
@@ -20,13 +20,13 @@ export function canaryOrderOf(
   const known = new Set(node.schema().tables.map(foldCase));
   const unknown = tables.find((table) => !known.has(foldCase(table)));
   if (unknown !== undefined) {
-    const hint = "patina schema show prints the tables; local ones stay on their node anyway";
-    throw new ServiceError("not_found", `there is no replicated table ${unknown}`, { hint });
+    const hint = "patina schema show lists the tables; local tables are not replicated";
+    throw new ServiceError("not_found", `no such replicated table: ${unknown}`, { hint });
   }
   if (order !== "start" && first !== null)
-    throw new ServiceError("bad_parameter", `first belongs to the order start, not to ${order}`);
+    throw new ServiceError("bad_parameter", `"first" is valid only with start, not with ${order}`);
   if (order !== "start" && after !== null)
-    throw new ServiceError("bad_parameter", `after belongs to the order start, not to ${order}`);
+    throw new ServiceError("bad_parameter", `"after" is valid only with start, not with ${order}`);
   return {
     order,
     tables,
@@ -41,13 +41,17 @@ function chooseCanaryNodes(node: NodeService, asked: readonly string[] | null): 
   const names = new Set(members.map(({ name }) => name));
   const stranger = asked?.find((name) => !names.has(name));
   if (stranger !== undefined) {
-    const hint = "patina members lists them";
-    throw new ServiceError("bad_parameter", `no member is called ${stranger}`, { hint });
+    const hint = "patina members lists the members";
+    throw new ServiceError("bad_parameter", `no such member: ${stranger}`, { hint });
   }
   const first = new Set(asked ?? onePerRegion(members, node.actorId));
   if (members.every(({ name }) => first.has(name))) {
-    const hint = "name fewer nodes that go first";
-    throw new ServiceError("refused", "no node is left to hold anything back", { hint });
+    const hint = "name fewer canary nodes";
+    throw new ServiceError(
+      "refused",
+      "every member would be a canary, so no node would hold writes back",
+      { hint },
+    );
   }
   return [...first].toSorted();
 }

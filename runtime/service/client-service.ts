@@ -55,7 +55,7 @@ export interface ClientServiceOptions {
   readonly node: NodeService;
   /** Its tokens and limits apply to every front end. */
   readonly config: Pick<ApiConfig, "tokens" | "maxConcurrent" | "maxStreams">;
-  /** What holds while there are no tokens: true admits every client, false none. See `FrontEnds.mayBeOpen`. */
+  /** While there are no tokens, true admits every client and false admits none. See `FrontEnds.mayBeOpen`. */
   readonly mayBeOpen: boolean;
   /** Called when a statement is refused for lack of permission. */
   readonly denied: () => void;
@@ -177,7 +177,7 @@ export class ClientService {
       if (observer !== null && result.version !== null) {
         void this.node.waitPeers(result.version, "all", spreadMs, result.author).then(
           ({ applied, wanted }) => observer.spread(applied, wanted),
-          () => observer.failed("the node stopped before it had spread"),
+          () => observer.failed("the node stopped before every member had applied the write"),
         );
       }
       return { ...result, peers: wait === null ? null : await this.#wait(result, wait) };
@@ -248,7 +248,7 @@ export class ClientService {
       for (const table of inspection.writes) writes.add(table);
       if (inspection.reads[0] === "sqlite_schema") refusePragma(statement);
       if (inspection.reads.some(isForQueries)) {
-        throw new ServiceError("refused", "a transaction cannot read how far replication is", {
+        throw new ServiceError("refused", "replication state cannot be read in a transaction", {
           hint: "ask /v1/queries",
         });
       }

@@ -6,7 +6,7 @@ import { ServiceError } from "./node-service.ts";
 
 /** `isNear` is true from an eighth of the limit upward. */
 const nearPart = 8;
-/** The limit while memory is short. So few take too little to matter. */
+/** The limit while memory is short. This many use too little memory to matter. */
 const loweredMax = 100;
 
 export class ConcurrencyLimit {
@@ -38,15 +38,19 @@ export class ConcurrencyLimit {
     return (this.#inside + this.elsewhere) * nearPart >= this.#max;
   }
 
-  /** Each must be followed by one `leave`. @throws ServiceError */
+  /** Each call must be followed by one `leave`. @throws ServiceError */
   enter(): void {
     if (this.isFull) {
-      throw new ServiceError("overloaded", `${this.#max} ${this.#what} are under way already`, {
-        hint: "try again in a moment",
-      });
+      throw new ServiceError(
+        "overloaded",
+        `too many ${this.#what} in progress (the limit is ${this.#max})`,
+        {
+          hint: "try again in a moment",
+        },
+      );
     }
     if (this.isLowered && this.#inside + this.elsewhere >= loweredMax) {
-      const why = `the node is close to its memory limit (limits.memory), and takes no more ${this.#what}`;
+      const why = `the node is close to its memory limit (limits.memory) and accepts no more ${this.#what}`;
       throw new ServiceError("overloaded", why, {
         hint: "try again later, or raise limits.memory",
       });

@@ -1,6 +1,6 @@
 /** Text as a field of a CSV file. */
 
-/** Follows RFC 4180. An empty string is "", which tells it from a missing value. */
+/** Follows RFC 4180. An empty string is "", which distinguishes it from a missing value. */
 export function csvText(text: string): string {
   return text === "" || /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

@@ -10,7 +10,7 @@ export class GuardedSink implements LiveSink {
   readonly #sink: LiveSink;
   readonly #permissions: Permissions;
   readonly #caller: Caller;
-  /** The tables that were checked. A right that is taken away later is the business of `HeldRights`. */
+  /** The tables that were checked. `HeldRights` handles permissions that are revoked later. */
   #checked: readonly string[] = [];
   #subscription: LiveSubscription | null = null;
   #isEnded = false;

@@ -89,7 +89,7 @@ export async function whileHeld<T>(
   }
 }
 
-/** A schema does not change this many times in a row. */
+/** Far more than the schema changes that can occur during one request. */
 const maxTries = 10;
 
 /**

@@ -6,7 +6,7 @@ import type { ServiceError } from "./node-service.ts";
 /** @param lost is aborted if the permission is lost before the stream has begun. */
 type Begin = (lost: AbortSignal) => Promise<LiveSubscription>;
 
-/** What to do about a lost permission now. */
+/** The current handler for a lost permission. */
 interface Watch {
   lost: (why: ServiceError) => void;
 }

@@ -24,11 +24,11 @@ export function withoutHiddenValues(
   if (readsAll && !mayFeedVirtualTables(schema)) return error;
   const { code, message, sqlite } = error;
   const what = sqlite === "SQLITE_ERROR" ? "an expression failed" : "a trigger refused the write";
-  const told = fixedStart.exec(message)?.[0] ?? what;
-  if (told === message) return error;
-  return new ServiceError(code, told, {
+  const reported = fixedStart.exec(message)?.[0] ?? what;
+  if (reported === message) return error;
+  return new ServiceError(code, reported, {
     sqlite,
-    hint: 'the rest of the message may quote a value that this token may not read; a token with read = ["*"] gets it',
+    hint: 'details are hidden because they may quote a value that this token may not read; a token with read = ["*"] sees them',
   });
 }
 

@@ -23,7 +23,7 @@ export interface LiveServiceParts {
   readonly held: HeldRights;
 }
 
-/** The process that all subscriptions share keeps a statement, and handles it in one piece. */
+/** The live query process keeps each statement, and parsing one blocks all other subscriptions. */
 const maxStatementLength = 1_000_000;
 
 export class LiveService {
@@ -53,7 +53,7 @@ export class LiveService {
           prompt,
           reads: readsOf(inspection),
           schemaVersion,
-          // An inspection is always of the schema that is known when it ends.
+          // An inspection always reflects the schema that is current when it finishes.
           schemaDigest: schemaDigest(node.schema().statements),
           ordered: start.ordered,
         };
@@ -120,7 +120,7 @@ export class LiveService {
     return await this.#parts.node.live.list();
   }
 
-  /** Made apart from the request, so that the stream keeps nothing else of it in memory. */
+  /** A separate method, so that the closure keeps nothing else of the request in memory. */
   #readCheck(caller: Caller, statement: Statement): () => Permitted | Promise<Permitted> {
     return () => this.#parts.permissions.read(caller, statement, "stream");
   }
@@ -135,9 +135,9 @@ function readsOf(inspection: Permitted["inspection"]): readonly string[] | null 
 function tooLong(): ServiceError {
   return new ServiceError(
     "refused",
-    "a live query and its parameters may have a million characters together",
+    "live query is too long: the limit is 1000000 characters, including parameters",
     {
-      hint: "write long values into a table, and join it",
+      hint: "store long values in a table and join it",
     },
   );
 }

@@ -9,7 +9,7 @@ export interface LiveRequest {
   /** The tables that it reads according to SQLite, in lower case, with views resolved. Null if unknown. */
   readonly reads: readonly string[] | null;
   readonly schemaVersion: SchemaInfo["version"];
-  /** The `schemaDigest` of the schema that `reads` was found under. Under another one it is found anew. */
+  /** The `schemaDigest` of the schema from which `reads` was derived. If the schema differs, it is derived again. */
   readonly schemaDigest?: string;
   /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
   readonly prompt: boolean;
@@ -21,15 +21,15 @@ export interface LiveRequest {
 }
 
 export interface LiveStart {
-  /** Only changes after this one; null: the rows come first. */
+  /** Send only changes after this change number; null to send the rows first. */
   readonly from: number | null;
-  /** No rows, only what changes from now on. */
+  /** Skip the rows, and send only changes from now on. */
   readonly skipRows: boolean;
   readonly ordered: boolean;
   /** Whether to report which writes the rows include (`applied` events). */
   readonly versions: boolean;
   /**
-   * The tables that the client may read; "*" is all. It joins no subscription that has ever shown another.
+   * The tables that the client may read; "*" is all. It cannot join a subscription that has ever read another table.
    * Absent: it may read everything.
    */
   readonly mayRead?: ReadonlySet<string>;
@@ -45,7 +45,7 @@ export interface LiveRow {
 export interface LiveChange extends LiveRow {
   /** For a delete, `cells` holds the row's last values. */
   readonly type: "insert" | "update" | "delete";
-  /** Goes up by one from change to change. */
+  /** Increases by one with each change. */
   readonly change: number;
   /**
    * Null unless the subscription is `ordered`. Otherwise the row's position, from 0, after the changes up to this one;
@@ -61,10 +61,10 @@ export type LiveEvent =
   | { readonly type: "ready"; readonly seconds: number; readonly change: number }
   /** All listeners get the same object, so its encoded form can be cached with it. */
   | { readonly type: "changes"; readonly changes: readonly LiveChange[] }
-  /** The events so far include the writes of these actors up to these versions. Ends the changes of every run. */
+  /** The events so far include the writes of these actors up to these versions. Follows the changes of each run. */
   | { readonly type: "applied"; readonly versions: Readonly<Record<string, number>> };
 
-/** The tables that the next events may have rows of; "*" if some are unknown. */
+/** The tables from which the following events may contain rows; "*" if some are unknown. */
 export interface ShownTables {
   readonly type: "shown";
   readonly tables: readonly string[];
@@ -76,9 +76,9 @@ export interface ShownTables {
  */
 export interface LiveSink {
   take(event: LiveEvent): void | Promise<void>;
-  /** Called before the first event, and before any from a further table, even while `take` is busy. */
+  /** Called before the first event, and before the first from an additional table, even while `take` is busy. */
   announce?(shown: ShownTables): void;
-  /** Nothing more comes. */
+  /** No more events follow. */
   end(why: ServiceError): void;
 }
 
@@ -98,7 +98,7 @@ export interface RowUpdate {
   readonly type: "insert" | "update" | "delete";
   /** The primary key as a JSON list. */
   readonly key: string;
-  /** Goes up by one from update to update of the table. */
+  /** Increases by one with each update of the table. */
   readonly change: number;
 }
 
@@ -125,14 +125,14 @@ export interface LiveInfo {
   readonly cost: number;
   /** How changes are found: by querying only the written rows, or by rerunning the whole query. */
   readonly asks: "keys" | "all";
-  /** Where its last run was: in the process that all share, or in a reader. `queued`: it waits for a reader. */
+  /** Where its last run was: in the live query process, or in a reader. `queued`: it waits for a reader. */
   readonly runs: "shared" | "reader" | "queued";
 }
 
 export interface LiveQueries {
   /**
    * The sink gets its first event in a later turn of the event loop.
-   * @param signal says that the client has left. If the first run still waits for a reader, it is given up.
+   * @param signal aborts when the client disconnects, which cancels a first run that still waits for a reader.
    * @throws ServiceError: `refused` for a query that cannot be live, `bad_parameter` for an unknown `from`.
    */
   subscribe(

@@ -19,12 +19,12 @@ export interface Statement {
 }
 
 export type ServiceErrorCode =
-  /** SQL that cannot be prepared or run, a constraint: the caller's fault. `sqlite`: SQLite's own code. */
+  /** The statement is invalid or violates a constraint. `sqlite` holds SQLite's error code. */
   | "sql"
   | "timeout"
   | "not_readonly"
   | "no_statements"
-  /** No token, or one that is not known any more. */
+  /** The token is missing, unknown or revoked. */
   | "unauthorized"
   /** The token lacks the right. */
   | "forbidden"
@@ -32,7 +32,7 @@ export type ServiceErrorCode =
   | "version_timeout"
   /** For example, the path for a backup is not usable. */
   | "bad_parameter"
-  /** A statement of a transaction that has to change something changed nothing. */
+  /** A statement changed no rows in a transaction with `mustChange`. */
   | "nothing_changed"
   | "refused"
   /** Tables or views changed after the permission check. Nothing was run. */
@@ -68,7 +68,7 @@ export class ServiceError extends Error {
   readonly code: ServiceErrorCode;
   /** Such as SQLITE_CONSTRAINT_UNIQUE. */
   readonly sqlite: string | null;
-  /** What to do about it. */
+  /** What the client can do about the error. */
   readonly hint: string | null;
 
   constructor(
@@ -157,7 +157,7 @@ export type TransactResult =
     }
   | {
       readonly type: "failed";
-      /** Which statement, from 0. */
+      /** The index of the failed statement, from 0. */
       readonly statement: number;
       readonly error: ServiceError;
       readonly seconds: number;
@@ -181,7 +181,7 @@ export interface QueryResult {
   readonly workedMs?: () => number;
 }
 
-/** A query's rows, all of them. */
+/** All rows of a query. */
 export interface WholeResult {
   readonly columns: readonly string[];
   readonly rows: readonly (readonly Value[])[];
@@ -193,7 +193,7 @@ export interface MemberInfo {
   readonly addr: string;
   readonly state: "alive" | "suspect" | "down" | "left";
   readonly incarnation: number;
-  /** When it began to run, in ms since 1970 by its own clock, or a little later. */
+  /** When the member started, in ms since 1970 by its own clock, or a little later. */
   readonly epoch: number;
   readonly region: string;
   /** Null where not measured. */
@@ -219,7 +219,7 @@ export interface NodeStatus {
   readonly region: string;
   readonly addr: string;
   readonly uptimeSeconds: number;
-  /** Why it is not ready; null: it is. */
+  /** Why the node is not ready; null if it is. */
   readonly unready: string | null;
   /** Why writes cannot be stored, such as a full disk; null if they can. */
   readonly storeFailing: string | null;
@@ -250,7 +250,7 @@ export interface NodeStatus {
     /** Entries of `patina_left_out`. */
     readonly leftOut?: number;
     readonly quarantined: number;
-    /** What the schema lacks for these versions. */
+    /** The tables and columns that the quarantined versions need. */
     readonly quarantinedFor: readonly string[];
     readonly stateHash: string;
     readonly rows: number;
@@ -281,7 +281,7 @@ export interface SchemaPlan {
   readonly steps: readonly string[];
   /** The rows and values that would be dropped, replaced, filled in or set aside, one line each. */
   readonly loses: readonly string[];
-  /** The same in figures, in the same order. */
+  /** The same as counts, in the same order. */
   readonly effects?: readonly RowEffect[];
   /** Warnings that need no permission. */
   readonly notes?: readonly string[];
@@ -317,12 +317,12 @@ export interface SchemaUndoOptions {
   readonly incomplete?: boolean;
 }
 
-/** An operator's order about canary tables. */
+/** An operator's command for a canary rollout. */
 export interface CanaryOrder {
   /** `release`: all nodes apply the writes so far. `stop`: they apply all future writes too. */
   readonly order: "start" | "release" | "stop";
   readonly tables: readonly string[];
-  /** For `start`: the names of the nodes that go first. */
+  /** For `start`: the names of the nodes that apply writes first. */
   readonly first: readonly string[];
   /** The other nodes apply each write after this many seconds; null: only when it is released. */
   readonly after?: number | null;
@@ -401,6 +401,6 @@ export interface NodeService {
   /** @returns one line per change made @throws ServiceError */
   operate(command: OperatorCommand): Promise<readonly string[]>;
   backup(path: string): Promise<void>;
-  /** Re-reads schema, tokens, certificates and log level. @returns what changed, a line each. */
+  /** Re-reads schema, tokens, certificates and log level. @returns one line per change. */
   reload(): Promise<readonly string[]>;
 }

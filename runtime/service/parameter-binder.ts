@@ -125,14 +125,14 @@ function findVariables(sql: string): Variables {
     if (text.startsWith(":") && sql.charAt(at - 1) === ":") throw postgresCastError(text.slice(1));
     const n = numberOf(text, numbers, highest + 1);
     if (n < 1 || n > maxVariables) {
-      throw rangeError(`a parameter's number is from 1 to ${maxVariables}`);
+      throw rangeError(`parameter number must be between 1 and ${maxVariables}`);
     }
     highest = Math.max(highest, n);
     if (!written.has(n)) written.set(n, text);
     if (text !== "?") numbers.set(text, n);
     places.push({ at, text, n });
   });
-  if (!whole) throw new ServiceError("sql", "something quoted in the statement is never closed");
+  if (!whole) throw new ServiceError("sql", "unterminated quoted string or identifier");
   const common = { highest, named: namesOf(written), order: null };
   if (places.every(({ text }) => text === "?")) {
     return { ...common, sql, slots: slotsOf(written, originalSlot), plain: true, renamed: false };
@@ -205,15 +205,15 @@ function rangeError(message: string): ServiceError {
 }
 
 function postgresCastError(type: string): ServiceError {
-  return new ServiceError("sql", `::${type} is a cast of PostgreSQL, which SQLite does not know`, {
+  return new ServiceError("sql", `SQLite does not support PostgreSQL's cast syntax ::${type}`, {
     sqlite: "SQLITE_ERROR",
     hint: `write CAST(… AS ${type.toUpperCase()})`,
   });
 }
 
 function missingPrefixError(name: string): ServiceError {
-  return new ServiceError("sql", `${JSON.stringify(name)} is no name of a parameter`, {
+  return new ServiceError("sql", `invalid parameter name ${JSON.stringify(name)}`, {
     sqlite: "SQLITE_RANGE",
-    hint: `write the sign that it has in the statement, such as ":${name}"`,
+    hint: `include the prefix that the statement uses, such as ":${name}"`,
   });
 }

@@ -84,7 +84,7 @@ export class Permissions {
         });
       }
       if (inspection.type === "statement" && inspection.savepoint) {
-        throw new ServiceError("refused", "a query has no savepoints", {
+        throw new ServiceError("refused", "savepoints are not allowed in a query", {
           hint: "they belong into /v1/transactions",
         });
       }
@@ -146,8 +146,8 @@ export function whyNoAccess(principal: Principal, access: Access): ServiceError 
   if (principal.admin || access === "token" || access === "open") return null;
   if (access === "reader" && principal.read.has("*")) return null;
   const needed = access === "admin" ? "admin = true" : 'read = ["*"]';
-  return new ServiceError("forbidden", `the token ${principal.name ?? ""} may not do that`, {
-    hint: `it is for tokens with ${needed}`,
+  return new ServiceError("forbidden", `permission denied for token "${principal.name ?? ""}"`, {
+    hint: `this request needs a token with ${needed}`,
   });
 }
 

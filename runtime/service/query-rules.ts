@@ -29,7 +29,7 @@ export function sizeOf(value: Value): number {
   return value instanceof Uint8Array ? value.length + 8 : 8;
 }
 
-/** The same as JSON, where a blob is a list of numbers. */
+/** The approximate size of a value as JSON, where a blob is a list of numbers. */
 export function textSizeOf(value: Value): number {
   return sizeOf(value) * (value instanceof Uint8Array ? 4 : 1);
 }

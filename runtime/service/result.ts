@@ -1,4 +1,4 @@
-/** Serializable forms of statements and transaction results, as exchanged with the store process. */
+/** Serializable forms of statements and transaction results, as exchanged with the writer process. */
 import {
   type Parameters,
   ServiceError,
@@ -49,7 +49,7 @@ export function failedResult(
   return { type: "failed", statement, error: { sqlite: null, hint: null, ...error }, seconds };
 }
 
-/** A statement on its way to the store process. */
+/** A statement on its way to the writer process. */
 export type PlainStatement = readonly [sql: string, parameters: Parameters];
 
 export function withoutSigns(list: readonly PlainStatement[]): Statement[] {

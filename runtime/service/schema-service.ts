@@ -26,11 +26,13 @@ export async function reportOf(
   return {
     ...plan,
     nodes: [
-      ...away.map(({ name, addr }) => `${name} (${addr}) is down, and follows when it is back`),
-      ...schemaDifferences.map((line) => `another schema on ${line}`),
+      ...away.map(
+        ({ name, addr }) => `${name} (${addr}) is down; it applies the change when it returns`,
+      ),
+      ...schemaDifferences.map((line) => `schema differs on ${line}`),
       ...(elsewhere?.silent ?? []).map(
         (name) =>
-          `${name} does not say what its live queries read; if it runs an older release it cannot follow this change: upgrade it first`,
+          `${name} did not report its live queries; if it runs an older release, it cannot apply this change: upgrade it first`,
       ),
     ],
     subscriptions: [

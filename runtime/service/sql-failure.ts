@@ -5,14 +5,18 @@ import type { PlainError } from "./result.ts";
 
 const busyHint = "try again in a moment";
 const searchHint =
-  "a virtual table does not fit the rows that it is about: make it anew by INSERT INTO it(it) VALUES ('rebuild'), or leave it out of the schema files, reload, and put it back";
+  "a virtual table is out of sync with its content table: run INSERT INTO name(name) VALUES ('rebuild'), or remove it from the schema files, reload, and add it again";
 
 const nothingChanged = "NOTHING_CHANGED";
 
 /** For a transaction in which each statement has to change a row. */
 export function changedNothing(): OpError {
-  const hint = "no row matched: read what is there now, and decide again";
-  return new OpError(nothingChanged, "the statement changed no row; nothing was kept", hint);
+  const hint = "no row matched; read the current rows before trying again";
+  return new OpError(
+    nothingChanged,
+    "the statement changed no rows; the transaction was rolled back",
+    hint,
+  );
 }
 
 /** @param error as SQLite or the store threw it, with SQLite's name for it in `code`. */
@@ -32,15 +36,15 @@ export function sqlFailure(error: {
   if (sqlite === "SQLITE_CORRUPT_VTAB") return plain("sql", searchHint);
   switch (classOfCode(sqlite)) {
     case "full":
-      return plain("disk_full", "make room on the disk");
+      return plain("disk_full", "free some disk space");
     case "locked":
       return plain("overloaded", busyHint);
     case "memory":
-      return plain("store_failed", "ask for less at once, or give the node more memory");
+      return plain("store_failed", "process fewer rows at once, or give the node more memory");
     case "unwritable":
     case "disk":
     case "damaged":
-      return plain("store_failed", "the node's log says more");
+      return plain("store_failed", "see the node's log for details");
     default:
       return plain("sql", null);
   }

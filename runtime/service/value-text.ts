@@ -18,7 +18,7 @@ export function valueText(value: Value): string {
 
 const [comma, zero] = [0x2c, 0x30];
 
-/** `join` takes ten times as long, in which nobody else is served. */
+/** `join` takes ten times as long, and blocks the event loop meanwhile. */
 function blobText(blob: Uint8Array): string {
   const text = Buffer.allocUnsafe(4 * blob.length);
   let at = 0;

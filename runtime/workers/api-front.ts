@@ -53,9 +53,9 @@ export class ApiFront implements FrontEnd {
   private constructor(options: ApiFrontOptions, api: ApiServer, most: number) {
     this.#api = api;
     const { service, metrics, log, config, path, logged, collected, maxReaders } = options;
-    const { patience = {} } = options;
+    const { timeouts = {} } = options;
     const { mayBeOpen } = service;
-    const worker = { path, config, mayBeOpen, log: logged, spans: collected, patience };
+    const worker = { path, config, mayBeOpen, log: logged, spans: collected, timeouts };
     const isFixed = config.workers !== "auto";
     const parts = { node: service.node, api, metrics, log, worker, most, isFixed, maxReaders };
     this.workers = most === 0 ? null : new ApiWorkers(parts);

@@ -47,7 +47,7 @@ const use = new ThreadUse();
 let looks = Promise.resolve();
 
 async function open(options: WorkerOptions): Promise<void> {
-  const { path, config, mayBeOpen, tls, log: logged, spans: wanted, patience } = options;
+  const { path, config, mayBeOpen, tls, log: logged, spans: wanted, timeouts } = options;
   const log = startLog(logged);
   const node = new RemoteNode(path, send);
   const metrics = new WorkerMetrics(node);
@@ -64,7 +64,7 @@ async function open(options: WorkerOptions): Promise<void> {
     log: log.log,
     metrics,
     spans,
-    patience,
+    timeouts,
     handed: { tls },
   });
   parts = { log, node, service, metrics, spans, api };

@@ -38,7 +38,7 @@ export interface WorkerOptions {
   readonly log: NodeConfig["log"] & { readonly name: string };
   /** Null if tracing is off. */
   readonly spans: SpanOptions | null;
-  readonly patience: Partial<ClientTimeouts>;
+  readonly timeouts: Partial<ClientTimeouts>;
 }
 
 /** Node state that is available without waiting. */

@@ -13,15 +13,15 @@ const longAnswer = 16 * 1024;
 /** At the request limit, a body that has been idle for this long is dropped to admit a new one. */
 const stalledMs = 1_000;
 /** How many times per `bodyByteMs` the timer checks for stalled bodies. */
-const looks = 10;
-/** From an eighth of a limit on, usage counts as near the limit. */
+const checksPerTimeout = 10;
+/** Usage counts as near a limit once it reaches an eighth of it. */
 const nearPart = 8;
 
 export interface BodyReaderOptions {
   readonly config: Pick<ApiConfig, "maxConcurrent" | "bodyLimitBytes" | "heldBytes">;
   /** Requests whose bodies have fully arrived. */
   readonly running: ConcurrencyLimit;
-  readonly patience: ClientTimeouts;
+  readonly timeouts: ClientTimeouts;
 }
 
 /** Called once; never if the client disconnects before the end of the body. */
@@ -53,8 +53,8 @@ export class BodyReader {
   /** Called when a body starts, ends or is released. */
   changed: () => void = () => {};
 
-  constructor({ config, running, patience }: BodyReaderOptions) {
-    this.#timeouts = patience;
+  constructor({ config, running, timeouts }: BodyReaderOptions) {
+    this.#timeouts = timeouts;
     this.#limit = config.bodyLimitBytes;
     this.#maxBytes = config.heldBytes;
     this.#maxRequests = config.maxConcurrent;
@@ -168,7 +168,7 @@ export class BodyReader {
       if (this.#arriving.size > 0 || this.#stallTimer === null) return;
       clearInterval(this.#stallTimer);
       this.#stallTimer = null;
-    }, bodyByteMs / looks);
+    }, bodyByteMs / checksPerTimeout);
     this.#stallTimer.unref();
   }
 
@@ -181,7 +181,7 @@ export class BodyReader {
     const max = this.#maxRequests;
     const underWay = this.#running.inside + this.#running.elsewhere + bodies;
     if (this.#arriving.size + underWay < max || this.#dropStalled()) return null;
-    return new ServiceError("overloaded", `${max} requests are under way already`, {
+    return new ServiceError("overloaded", `too many requests in progress (the limit is ${max})`, {
       hint: "try again in a moment",
     });
   }
@@ -202,25 +202,25 @@ export class BodyReader {
     const why =
       held === Infinity
         ? "the node is close to its memory limit (limits.memory)"
-        : `requests under way hold ${megabytes} MiB already`;
+        : `requests in progress use all ${megabytes} MiB reserved for them`;
     return new ServiceError("overloaded", why, {
-      hint: "try again in a moment, send and ask for less at once, or raise limits.memory",
+      hint: "try again in a moment, use smaller requests and results, or raise limits.memory",
     });
   }
 
   #tooLong(): ServiceError {
     return new ServiceError(
       "body_too_large",
-      `the body is over the limit of ${this.#limit} bytes`,
+      `request body exceeds the limit of ${this.#limit} bytes`,
       {
-        hint: "send less at once, or raise api.body_limit_bytes, and limits.memory where that is small",
+        hint: "send smaller requests, or raise api.body_limit_bytes (on a small node, limits.memory too)",
       },
     );
   }
 }
 
 function tooSlow(): ServiceError {
-  return new ServiceError("request_timeout", "the request was not whole in time", {
-    hint: "send its body without pauses",
+  return new ServiceError("request_timeout", "timed out waiting for the request body", {
+    hint: "send the body without long pauses",
   });
 }

@@ -18,7 +18,7 @@ export class JsonShapeError extends Error {
 /** Deeper nesting is refused, as in other JSON parsers. */
 const maxDepth = 128;
 
-/** The most characters that a 64-bit integer has. */
+/** The maximum length of a 64-bit integer as text. */
 const longestInt64 = 20;
 
 const numberForm = /-?(?:0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?/y;
@@ -53,7 +53,7 @@ export class JsonText {
 
   /** Throws unless only whitespace remains. */
   end(): void {
-    if (this.peek() !== "") throw this.#unexpected("the end");
+    if (this.peek() !== "") throw this.#unexpected("the end of the input");
   }
 
   /** Call after an item of a list or object: true if another follows, false if `close` was consumed. */
@@ -67,7 +67,7 @@ export class JsonText {
     this.expect('"');
     const from = this.#at;
     const to = endOfString(this.#text, from);
-    if (to < 0) throw new JsonSyntaxError(`a string is not closed (position ${from - 1})`);
+    if (to < 0) throw new JsonSyntaxError(`unterminated string (position ${from - 1})`);
     this.#at = to + 1;
     const raw = this.#text.slice(from, to);
     // oxlint-disable-next-line no-control-regex -- these are what JSON forbids in a string
@@ -81,11 +81,11 @@ export class JsonText {
       text = JSON.parse(this.#text.slice(from, to)) as string;
     } catch {
       throw new JsonSyntaxError(
-        `a string holds an unknown escape or a control character (position ${from})`,
+        `a string contains an invalid escape or a control character (position ${from})`,
       );
     }
     if (!text.isWellFormed()) {
-      throw new JsonSyntaxError(`a string holds half of a surrogate pair (position ${from})`);
+      throw new JsonSyntaxError(`a string contains an unpaired surrogate (position ${from})`);
     }
     return text;
   }
@@ -141,7 +141,7 @@ export class JsonText {
       case "{": {
         const close = this.#text[this.#at++] === "[" ? "]" : "}";
         if (open.length >= maxDepth) {
-          throw new JsonSyntaxError(`more than ${maxDepth} brackets within each other`);
+          throw new JsonSyntaxError(`JSON is nested more than ${maxDepth} levels deep`);
         }
         if (this.takes(close)) return false;
         open.push(close);
@@ -212,8 +212,8 @@ export class JsonText {
 
   #unexpected(wanted: string): JsonSyntaxError {
     const found = this.peek();
-    const at = found === "" ? "the text ends" : `${JSON.stringify(found)} stands`;
-    return new JsonSyntaxError(`${at} where ${wanted} was expected (position ${this.#at})`);
+    const at = found === "" ? "the end of the input" : JSON.stringify(found);
+    return new JsonSyntaxError(`expected ${wanted} but found ${at} (position ${this.#at})`);
   }
 }
 

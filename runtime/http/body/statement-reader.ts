@@ -69,9 +69,9 @@ export class StatementReader {
     worker.on("error", () => {
       if (this.#worker === worker) this.#worker = null;
       // A body of small values takes many times its own size in memory once parsed.
-      const hint = "send less at once";
+      const hint = "send smaller requests";
       this.#calls.failAll(
-        new ServiceError("body_too_large", "the body takes too much memory", { hint }),
+        new ServiceError("body_too_large", "out of memory while parsing the request body", { hint }),
       );
     });
     return worker;

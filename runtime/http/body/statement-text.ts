@@ -28,7 +28,7 @@ export async function parseStatements(text: string): Promise<Statement[]> {
   const json = new JsonText(text);
   const slice = new TimeSlice();
   try {
-    if (json.peek() !== "[") throw new JsonShapeError("the body is a list of statements");
+    if (json.peek() !== "[") throw new JsonShapeError("the body must be a list of statements");
     json.expect("[");
     const statements: Statement[] = [];
     if (!json.takes("]")) {
@@ -95,7 +95,7 @@ function verbose(json: JsonText): Statement {
     const key = json.string();
     json.expect(":");
     if (key === "query") {
-      if (json.peek() !== '"') throw new JsonShapeError('"query" is a string');
+      if (json.peek() !== '"') throw new JsonShapeError('"query" must be a string');
       sql = json.string();
     } else if (key === "params") positional = json.takesWord("null") ? null : list(json);
     else if (key === "named_params") byName = json.takesWord("null") ? null : named(json);
@@ -106,7 +106,7 @@ function verbose(json: JsonText): Statement {
 }
 
 function list(json: JsonText): Value[] {
-  if (json.peek() !== "[") throw new JsonShapeError("parameters are a list or an object");
+  if (json.peek() !== "[") throw new JsonShapeError("parameters must be a list or an object");
   json.expect("[");
   const values: Value[] = [];
   if (json.takes("]")) return values;
@@ -118,7 +118,7 @@ function list(json: JsonText): Value[] {
 }
 
 function named(json: JsonText): Record<string, Value> {
-  if (json.peek() !== "{") throw new JsonShapeError("named parameters are an object");
+  if (json.peek() !== "{") throw new JsonShapeError("named parameters must be an object");
   json.expect("{");
   const entries: [string, Value][] = [];
   if (!json.takes("}")) {
@@ -154,8 +154,12 @@ function parameter(json: JsonText): Value {
 }
 
 function tooMany(): ServiceError {
-  return new ServiceError("sql", `a statement has at most ${maxVariables} parameters`, {
-    sqlite: "SQLITE_RANGE",
-    hint: "send the rows in several statements of one transaction",
-  });
+  return new ServiceError(
+    "sql",
+    `too many parameters in a statement (the limit is ${maxVariables})`,
+    {
+      sqlite: "SQLITE_RANGE",
+      hint: "send the rows in several statements of one transaction",
+    },
+  );
 }

@@ -15,7 +15,7 @@ const maxStatements = 1_000;
 const maxBytes = 1024 * 1024;
 
 const port = parentPort;
-assert(port !== null, "this file is a worker's");
+assert(port !== null, "this file must run in a worker thread");
 
 const parsed = new Map<number, readonly Statement[]>();
 let lastId = 0;

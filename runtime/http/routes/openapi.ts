@@ -20,7 +20,7 @@ export async function describeApi(routes: readonly RouteOptions[]): Promise<obje
       openapi: "3.1.0",
       info: {
         title: "Patina",
-        description: "The HTTP API of a node. docs/http.md tells it in full.",
+        description: "The HTTP API of a node. See docs/http.md for the full reference.",
         version: packageJson.version,
         license: { name: "Apache-2.0" },
       },
@@ -51,7 +51,7 @@ const parameter = {
 const list = { type: "array", items: parameter };
 const byName = {
   type: "object",
-  description: "Names carry their sign: :name, @name or $name.",
+  description: "Names include their prefix: :name, @name or $name.",
   additionalProperties: parameter,
 };
 const statement = {
@@ -90,7 +90,7 @@ function lines(description: string): object {
   return { description, content: { "application/x-ndjson": { schema: { type: "string" } } } };
 }
 
-const failed = { "4xx": json("The caller's fault", error), "5xx": json("The node's fault", error) };
+const failed = { "4xx": json("Client error", error), "5xx": json("Server error", error) };
 const seconds = { type: "number", minimum: 0 };
 const real = { type: "number" };
 const integer = { type: "integer" };
@@ -119,7 +119,7 @@ const executed = {
               columns: {
                 type: "array",
                 items: text,
-                description: "Of a statement that gives rows",
+                description: "Present if the statement returns rows",
               },
               rows: { type: "array", items: { type: "array" } },
               time: real,
@@ -150,20 +150,26 @@ const member = {
 };
 
 const following = {
-  from: { ...integer, description: "Only changes after this one; 0: the rows first" },
-  skip_rows: { type: "boolean", description: "No rows, only what changes from now on" },
-  positions: { type: "boolean", description: "Rows in their order, and the place of each change" },
-  versions: { type: "boolean", description: "What writes are in the rows" },
-  heartbeat: { ...seconds, description: 'After so much silence {"alive":change}' },
-  errors: { type: "string", enum: ["full"], description: "Errors with code and hint" },
+  from: {
+    ...integer,
+    description: "Send only changes after this change id; 0 sends the rows first",
+  },
+  skip_rows: { type: "boolean", description: "Skip the rows and send only changes from now on" },
+  positions: {
+    type: "boolean",
+    description: "Keep the query's row order and report each change's position",
+  },
+  versions: { type: "boolean", description: "Report which writes the rows include" },
+  heartbeat: { ...seconds, description: 'Send {"alive":change} after this many idle seconds' },
+  errors: { type: "string", enum: ["full"], description: "Include code and hint in errors" },
 };
 const sharedHeartbeat = {
   ...seconds,
   default: 15,
-  description: 'After so much silence {"stream":0}',
+  description: 'Send {"stream":0} after this many idle seconds',
 };
 const byBrowser = {
-  access_token: { ...text, description: "For who cannot send headers" },
+  access_token: { ...text, description: "The token, for clients that cannot send headers" },
 };
 const followed =
   '{"columns":[…]}, {"row":[id,[…]]}…, {"eoq":{"time":s,"change_id":n}}, then {"change":["insert"|"update"|"delete",id,[…],n]}…';
@@ -177,8 +183,8 @@ const subscription = {
     listeners: integer,
     rows: integer,
     change_id: integer,
-    lag: { ...real, description: "Seconds that a change has waited to be looked at" },
-    cost: { ...real, description: "Of a core, in the last minute" },
+    lag: { ...real, description: "Seconds that the oldest unprocessed change has waited" },
+    cost: { ...real, description: "Fraction of a core used in the last minute" },
     asks: { type: "string", enum: ["keys", "all"] },
     runs: { type: "string", enum: ["shared", "reader", "queued"] },
   },
@@ -191,12 +197,12 @@ const schemaFiles = {
     files: {
       type: "array",
       items: { type: "object", properties: { name: text, text } },
-      description: "Schema files: all that there is to be",
+      description: "The complete set of schema files",
     },
-    plan: { ...text, description: "Only if the schema is the one that this plan was made for" },
+    plan: { ...text, description: "Apply only if the schema and the files still match this plan" },
     allow_destructive: {
       type: "boolean",
-      description: "Tables and columns may be dropped or made anew",
+      description: "Allow the steps that the plan lists in loses and rewrites",
     },
   },
 };
@@ -206,8 +212,8 @@ export const schemas = {
     summary: "Runs statements in one transaction",
     ...querystring({
       timeout: { ...seconds, default: 300, description: "Seconds; 0 is no limit" },
-      wait: { type: "string", description: "How many peers must have applied it, all, or decided" },
-      must_change: { type: "boolean", description: "Rolled back where a statement changes no row" },
+      wait: { type: "string", description: "Peers to wait for: a number, all, or decided" },
+      must_change: { type: "boolean", description: "Roll back if a statement changes no rows" },
       wait_timeout: { ...seconds, default: 5 },
     }),
     headers: {
@@ -217,13 +223,13 @@ export const schemas = {
     body: { type: "array", items: statement, minItems: 1 },
     response: {
       200: json("Committed", executed),
-      202: json("Committed; time ran out before all peers that were waited for had it", executed),
+      202: json("Committed, but the wait for peers timed out", executed),
       "4xx": json("Rolled back", executed),
       "5xx": json("Rolled back", executed),
     },
   }),
   queries: described({
-    summary: "Runs one statement that reads; the rows as NDJSON",
+    summary: "Runs one read-only statement and returns its rows as NDJSON",
     ...querystring({ timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" } }),
     headers: {
       type: "object",
@@ -236,16 +242,16 @@ export const schemas = {
     },
   }),
   subscriptions: described({
-    summary: "Follows a query: its rows, then every change of them, as NDJSON",
+    summary: "Subscribes to a query: streams its rows, then each change, as NDJSON",
     ...querystring(following),
     body: statement,
     response: { 200: lines(followed), ...failed },
   }),
   subscriptionList: described({
-    summary: "Follows a query, as POST does; without one, lists what is followed (admin)",
+    summary: "Subscribes to a query, as POST does; without query, lists the subscriptions (admin)",
     ...querystring({
       query: { ...text, description: "SQL" },
-      params: { ...text, description: "Its parameters: a list or an object in JSON" },
+      params: { ...text, description: "The query's parameters: a list or an object in JSON" },
       ...following,
       ...byBrowser,
     }),
@@ -255,16 +261,16 @@ export const schemas = {
     },
   }),
   subscription: described({
-    summary: "Follows a query that was subscribed to before, by the id in corro-query-id",
+    summary: "Resumes a subscription by the id from corro-query-id",
     ...querystring({ ...following, ...byBrowser }),
     response: { 200: lines(followed), ...failed },
   }),
   updates: described({
-    summary: "Tells which rows of a table are written",
+    summary: "Streams the keys of a table's changed rows",
     ...querystring({
-      from: { ...integer, description: "Only what came after this one" },
-      inserts: { type: "boolean", description: "Tells insert from update" },
-      ids: { type: "boolean", description: "With the number of each, to go on from" },
+      from: { ...integer, description: "Send only updates after this update number" },
+      inserts: { type: "boolean", description: "Distinguish inserts from updates" },
+      ids: { type: "boolean", description: "Include each update's number, for resuming with from" },
       heartbeat: following.heartbeat,
       errors: following.errors,
       ...byBrowser,
@@ -277,7 +283,7 @@ export const schemas = {
     response: { 101: { description: "Switching to WebSocket" }, ...failed },
   }),
   streams: described({
-    summary: "Follows many live queries and table updates in one response",
+    summary: "Streams many live queries and table updates in one response",
     ...querystring({ heartbeat: sharedHeartbeat }),
     body: {
       type: "array",
@@ -290,10 +296,10 @@ export const schemas = {
     response: { 200: lines('{"stream":n,…}, then lines of that stream'), ...failed },
   }),
   parameters: described({
-    summary: "Which parameters of a statement go into TEXT columns or are compared with them",
+    summary: "Lists the parameters of a statement that are stored in or compared with TEXT columns",
     body: statement,
     response: {
-      200: json("Their numbers, from 1", {
+      200: json("Parameter numbers, from 1", {
         type: "object",
         properties: { text: { type: "array", items: integer } },
       }),
@@ -307,7 +313,7 @@ export const schemas = {
       properties: { tables: { type: "array", items: text } },
     },
     response: {
-      200: json("Rows of all valid tables together", {
+      200: json("The total number of rows in the valid tables", {
         type: "object",
         properties: {
           total_row_count: integer,
@@ -318,19 +324,19 @@ export const schemas = {
     },
   }),
   health: described({
-    summary: "Whether the node is within bounds that the caller names",
+    summary: "Checks the node's health against the given thresholds",
     ...querystring({
       gaps: integer,
       p99_lag: real,
       max_queue: integer,
       queue_size: {
         ...integer,
-        description: "p99_lag is no fault while no more changes than this wait",
+        description: "Ignore p99_lag unless more than this many changes are queued",
       },
       failure_status: { ...integer, default: 503 },
     }),
     response: {
-      200: json("Well", {
+      200: json("Healthy", {
         type: "object",
         properties: {
           response: {
@@ -343,28 +349,39 @@ export const schemas = {
     },
   }),
   status: described({
-    summary: "What the node knows of itself",
+    summary: "The node's status",
     response: { 200: json("Status", { type: "object" }), ...failed },
   }),
   members: described({
-    summary: "The members that the node knows",
+    summary: "Lists the cluster's members",
     ...querystring({
-      watch: { type: "boolean", description: "NDJSON, and then each change" },
-      heartbeat: { ...seconds, description: 'With watch: {"alive":0} this often' },
+      watch: { type: "boolean", description: "Stream the members, then each change, as NDJSON" },
+      heartbeat: {
+        ...seconds,
+        description: 'With watch, send {"alive":0} at this interval in seconds',
+      },
     }),
     response: { 200: json("Members", { type: "array", items: member }), ...failed },
   }),
   trace: described({
     summary: "The live trace (docs/trace.md)",
-    ...querystring({ planes: { type: "string", description: "Messages of swim, gossip, sync" } }),
-    response: { 200: lines("A header, then an event a line"), ...failed },
+    ...querystring({
+      planes: {
+        type: "string",
+        description: "Protocols whose messages are included: swim, gossip, sync",
+      },
+    }),
+    response: { 200: lines("A header, then one event per line"), ...failed },
   }),
-  livez: described({ summary: "The process answers", ...openToAll }),
-  readyz: described({ summary: "200 when the node takes requests, else 503", ...openToAll }),
+  livez: described({ summary: "Liveness check: 200 while the process responds", ...openToAll }),
+  readyz: described({
+    summary: "Readiness check: 200 if the node accepts requests, otherwise 503",
+    ...openToAll,
+  }),
   metrics: described({ summary: "Metrics for Prometheus (docs/metrics.md)" }),
-  openapi: described({ summary: "This" }),
+  openapi: described({ summary: "This OpenAPI document" }),
   schema: described({
-    summary: "The schema that the node has, as statements of a schema file",
+    summary: "The node's schema, as the statements of a schema file",
     response: {
       200: json("Statements", {
         type: "object",
@@ -374,10 +391,10 @@ export const schemas = {
     },
   }),
   schemaPlan: described({
-    summary: "What it would do to give the whole cluster this schema",
+    summary: "Plans a change of the cluster's schema without applying it",
     body: schemaFiles,
     response: {
-      200: json("The plan, by which it can be carried out", {
+      200: json("The plan, with the id to pass to /v1/schema/apply", {
         type: "object",
         properties: {
           plan: text,
@@ -408,7 +425,7 @@ export const schemas = {
     },
   }),
   schemaUndo: described({
-    summary: "Takes back the last change of the cluster's schema",
+    summary: "Undoes the last change of the cluster's schema",
     body: {
       type: "object",
       properties: {
@@ -426,9 +443,9 @@ export const schemas = {
     },
   }),
   schemaAdopt: described({
-    summary: "Takes over rows that wait for a node that changed a key and is gone",
+    summary: "Adopts rows that are waiting for a lost node that changed their table's primary key",
     response: {
-      200: json("What was taken over", {
+      200: json("The adopted rows", {
         type: "object",
         properties: { changes: { type: "array", items: text } },
       }),
@@ -436,7 +453,7 @@ export const schemas = {
     },
   }),
   schemaApply: described({
-    summary: "Gives the whole cluster this schema",
+    summary: "Applies a schema to the cluster",
     body: schemaFiles,
     response: {
       200: json("What changed", {
@@ -447,19 +464,27 @@ export const schemas = {
     },
   }),
   canary: described({
-    summary: "Has some nodes apply what is written to tables first, and all others hold it back",
+    summary:
+      "Controls a canary rollout: some nodes apply writes to the tables first, while the others hold them back",
     body: {
       type: "object",
       required: ["order", "tables"],
       properties: {
         order: { type: "string", enum: ["start", "release", "stop"] },
         tables: { type: "array", items: text, minItems: 1 },
-        first: { type: "array", items: text, description: "Names of nodes; one of each region" },
-        after: { type: "number", description: "Seconds until the others apply a write, too" },
+        first: {
+          type: "array",
+          items: text,
+          description: "Names of the canary nodes; by default one per region",
+        },
+        after: {
+          type: "number",
+          description: "Seconds after which the other nodes apply each write",
+        },
       },
     },
     response: {
-      200: json("What it did", {
+      200: json("The actions taken", {
         type: "object",
         properties: { changes: { type: "array", items: text } },
       }),

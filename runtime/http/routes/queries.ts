@@ -16,7 +16,7 @@ import { realText, rowLine } from "../../service/value-text.ts";
 type Row = WholeResult["rows"][0];
 
 /** A client that reads nothing for this long is disconnected, because its query occupies a database reader. */
-const patienceMs = 30_000;
+const stalledMs = 30_000;
 /** Text gathered before it is handed to the connection. */
 const pieceLength = 65_536;
 /** The memory counted for a streamed response: rows that were read ahead, and their text. */
@@ -78,7 +78,7 @@ function lineOf({ config }: ApiContext, number: number, row: Row): string {
   for (let i = 0; i < row.length; i++) bytes += sizeOf(row[i] as Row[0]);
   if (bytes <= longestRow(config)) return rowLine(number, row);
   const megabytes = Math.ceil(bytes / 1024 / 1024);
-  const why = `row ${number} has ${megabytes} MiB, more than the node's memory has room for`;
+  const why = `row ${number} is too large for the node's memory limit (${megabytes} MiB)`;
   throw new ServiceError("refused", why, {
     hint: "read long values in parts, with substr(), or raise limits.memory",
   });
@@ -105,7 +105,7 @@ async function send(
   let text = `{"columns":${JSON.stringify(columns)}}\n`;
   const refuse = (): void => {
     lines.end(errorLine(exchange, right.signal.reason));
-    lines.destroyAfter(patienceMs);
+    lines.destroyAfter(stalledMs);
   };
   try {
     let next = await whileHeld(right, source.next());
@@ -119,7 +119,7 @@ async function send(
         if (text.length < pieceLength) continue;
         const inStep = lines.write(text);
         text = "";
-        if (!inStep) await patience(lines);
+        if (!inStep) await waitForClient(lines);
         if (lines.closed) return;
       }
       const coming = source.next();
@@ -133,15 +133,15 @@ async function send(
         clearImmediate(timer);
       }
       if (lines.closed) return;
-      await patience(lines);
+      await waitForClient(lines);
     }
     lines.end(`${text}${eoqLine(began)}`);
   } catch (error) {
     if (!begun) throw error;
-    const told = asServiceError(error);
-    if (told.code === "internal") ctx.log.error({ err: error }, "a query failed unexpectedly");
-    lines.end(`${text}${errorLine(exchange, told)}`);
-    if (told.code === "slow_consumer") lines.destroyAfter(patienceMs);
+    const reported = asServiceError(error);
+    if (reported.code === "internal") ctx.log.error({ err: error }, "a query failed unexpectedly");
+    lines.end(`${text}${errorLine(exchange, reported)}`);
+    if (reported.code === "slow_consumer") lines.destroyAfter(stalledMs);
   } finally {
     right.signal.removeEventListener("abort", refuse);
     ctx.metrics.rowsSent(rows);
@@ -152,14 +152,14 @@ async function send(
 /** Corrosion's clients expect an object with one key, so code and hint are opt-in. */
 function errorLine(request: ApiRequest, error: unknown): string {
   const { error: message, ...more } = errorBody(asServiceError(error));
-  const told = wantsFullErrors(request.headers, "")
+  const reported = wantsFullErrors(request.headers, "")
     ? { error: message, ...more }
     : { error: message };
-  return `${JSON.stringify(told)}\n`;
+  return `${JSON.stringify(reported)}\n`;
 }
 
 /** @throws ServiceError when the client does not catch up. */
-async function patience(lines: LineStream): Promise<void> {
-  if (await lines.drained(patienceMs)) return;
-  throw new ServiceError("slow_consumer", `the client took nothing for ${patienceMs / 1000} s`);
+async function waitForClient(lines: LineStream): Promise<void> {
+  if (await lines.drained(stalledMs)) return;
+  throw new ServiceError("slow_consumer", `the client read nothing for ${stalledMs / 1000} s`);
 }

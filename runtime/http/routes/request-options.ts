@@ -20,14 +20,14 @@ export function bodyText(request: ApiRequest): string {
 export function bodyOf(request: ApiRequest): Buffer {
   const { body } = request;
   if (!Buffer.isBuffer(body)) {
-    throw new ServiceError("unsupported_media_type", "a JSON body is missing", {
+    throw new ServiceError("unsupported_media_type", "the request needs a JSON body", {
       hint: "send it with content-type: application/json",
     });
   }
   const encoding = request.headers["content-encoding"] ?? "identity";
   if (encoding.toLowerCase() !== "identity") {
-    throw new ServiceError("unsupported_media_type", `a body in ${encoding} is not understood`, {
-      hint: "send it as it is, without content-encoding",
+    throw new ServiceError("unsupported_media_type", `unsupported content-encoding: ${encoding}`, {
+      hint: "send the body uncompressed, without content-encoding",
     });
   }
   return body;
@@ -35,7 +35,7 @@ export function bodyOf(request: ApiRequest): Buffer {
 
 /** @throws ServiceError */
 export function utf8Text(body: Buffer): string {
-  if (!isUtf8(body)) throw new ServiceError("bad_json", "the body is not UTF-8");
+  if (!isUtf8(body)) throw new ServiceError("bad_json", "the body is not valid UTF-8");
   return body.toString("utf8");
 }
 
@@ -66,7 +66,7 @@ export function heartbeatOf({ heartbeat: given = "" }: QueryString): number | nu
   return seconds * 1000;
 }
 
-/** The longest that a timer can wait for. */
+/** The longest delay that a timer supports. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
 /** @throws ServiceError */
@@ -86,7 +86,7 @@ export function mistyped(query: QueryString, known: readonly string[]): ServiceE
     if (known.includes(name)) continue;
     const meant = nearest(name, known);
     if (meant === null) continue;
-    return new ServiceError("bad_parameter", `there is no parameter ${name}`, {
+    return new ServiceError("bad_parameter", `unknown parameter: ${name}`, {
       hint: `did you mean ${meant}?`,
     });
   }
@@ -129,7 +129,7 @@ export function minVersionOf(request: ApiRequest): MinVersion | null {
   if (!isHexId(actorId) || !/^\d{1,15}$/.test(version)) {
     throw badParameter(
       "the header x-patina-min-version",
-      "ACTOR:VERSION, as in actor_id and version of an answer to /v1/transactions",
+      "ACTOR:VERSION, the actor_id and version from a response of /v1/transactions",
     );
   }
   // Versions start at 1, so 0 means there is nothing to wait for.

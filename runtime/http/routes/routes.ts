@@ -152,7 +152,10 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   const backup: Handler = async (request) => {
     const { path } = jsonBody(request, backupBody);
     if (!isAbsolute(path)) {
-      throw new ServiceError("bad_parameter", `path is absolute, on the node's machine: ${path}`);
+      throw new ServiceError(
+        "bad_parameter",
+        `path must be an absolute path on the node's machine: ${path}`,
+      );
     }
     await ctx.service.backup(callerOf(request), path);
     return { path };

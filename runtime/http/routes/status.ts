@@ -1,4 +1,4 @@
-/** `GET /v1/status` and `GET /v1/members`: what the node knows of itself and of the others. */
+/** `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
 import type { MemberInfo, NodeStatus } from "../../service/node-service.ts";
 
 /** The response body, with snake_case names like the rest of the API. */

@@ -40,9 +40,9 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
   try {
     const answer = await ctx.service.transact(callerOf(exchange), request);
     if (answer.type === "failed") {
-      const told = asServiceError(answer.error);
-      const statement = blamesStatement.has(told.code) ? answer.statement : null;
-      fail(ctx, exchange, told, answer.seconds, statement);
+      const reported = asServiceError(answer.error);
+      const statement = blamesStatement.has(reported.code) ? answer.statement : null;
+      fail(ctx, exchange, reported, answer.seconds, statement);
       return;
     }
     const { peers } = answer;
@@ -52,10 +52,10 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
     ctx.bodies.holdAnswer(exchange.response, text.length);
     answerJson(exchange.response, status, text);
   } catch (error) {
-    const told = asServiceError(error);
-    if (told.code === "internal")
+    const reported = asServiceError(error);
+    if (reported.code === "internal")
       ctx.log.error({ err: error }, "a transaction failed unexpectedly");
-    fail(ctx, exchange, told, 0, null);
+    fail(ctx, exchange, reported, 0, null);
   }
 }
 

@@ -35,7 +35,10 @@ export function admit(
   const { endpointName } = ctx.config;
   const asked = headers["x-corrosion-requested-endpoint-name"];
   if (asked !== undefined && endpointName !== null && asked !== endpointName) {
-    return new ServiceError("misdirected", `this is ${endpointName}, not ${String(asked)}`);
+    return new ServiceError(
+      "misdirected",
+      `this endpoint is ${endpointName}, not ${String(asked)}`,
+    );
   }
   // Only the node that got a transaction knows its idempotency key, and a load balancer may send a retry to another.
   const actor = headers["x-patina-actor"];
@@ -45,9 +48,9 @@ export function admit(
   if (ctx.service.tokens.open && !ctx.config.open && !isOwnName(headers.host, endpointName)) {
     return new ServiceError(
       "misdirected",
-      `without tokens the API answers to its address, not to ${headers.host ?? ""}`,
+      `host "${headers.host ?? ""}" is not allowed: without tokens, the API accepts only IP addresses and localhost`,
       {
-        hint: "use 127.0.0.1 or localhost, name the host as api.endpoint_name, or give the API tokens",
+        hint: "use 127.0.0.1 or localhost, set api.endpoint_name to this host, or configure tokens",
       },
     );
   }
@@ -61,8 +64,8 @@ export function admit(
   if (principal === null) {
     return new ServiceError(
       "unauthorized",
-      headers.authorization === undefined ? "a token is needed" : "the token is not known here",
-      { hint: "send it as authorization: Bearer TOKEN; patina token create makes one" },
+      headers.authorization === undefined ? "a token is required" : "invalid token",
+      { hint: "send it as authorization: Bearer TOKEN; create one with patina token create" },
     );
   }
   const why = whyNoAccess(principal, access);

@@ -64,7 +64,7 @@ export function whyForeign(
     "forbidden",
     `pages of ${origin ?? "other origins"} may not use this API`,
     {
-      hint: "name their origin in api.cors_origins",
+      hint: "add the origin to api.cors_origins",
     },
   );
 }

@@ -10,10 +10,10 @@ import { constants, type Http2ServerRequest } from "node:http2";
 /** Stop discarding after this long: a client that still sends is not interested in the response. */
 const longestMs = 60_000;
 /** Also stop after this many times the body size limit. */
-const mostBodies = 16;
+const maxBodies = 16;
 
 /** Whether the request announced a body that has not fully arrived. */
-export function isUnderWay(request: IncomingMessage): boolean {
+export function isBodyPending(request: IncomingMessage): boolean {
   if (request.complete) return false;
   const { "content-length": length, "transfer-encoding": encoding } = request.headers;
   return request.httpVersionMajor >= 2 || encoding !== undefined || Number(length ?? 0) > 0;
@@ -51,7 +51,7 @@ export function answerEarly(
     if (isWhole) response.end(text);
     else response.write(text);
     if (request.complete) return;
-    discardBody(request, bodyLimitBytes * mostBodies, lingerMs, (ended) => {
+    discardBody(request, bodyLimitBytes * maxBodies, lingerMs, (ended) => {
       if (request.httpVersionMajor < 2) response.end();
       else if (!ended) {
         (request as unknown as Http2ServerRequest).stream.close(constants.NGHTTP2_NO_ERROR);
@@ -63,7 +63,7 @@ export function answerEarly(
 /** @param over called once. `ended` is true if the whole request arrived or the client disconnected. */
 function discardBody(
   request: IncomingMessage,
-  mostBytes: number,
+  maxBytes: number,
   pauseMs: number,
   over: (ended: boolean) => void,
 ): void {
@@ -80,7 +80,7 @@ function discardBody(
   const count = (piece: Buffer): void => {
     bytes += piece.length;
     pause.refresh();
-    if (bytes > mostBytes) stop(false);
+    if (bytes > maxBytes) stop(false);
   };
   const pause = setTimeout(() => stop(false), pauseMs);
   const longest = setTimeout(() => stop(false), longestMs);

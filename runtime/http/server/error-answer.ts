@@ -36,7 +36,7 @@ export function wantsEvents({ accept = "" }: IncomingHttpHeaders): boolean {
 
 /**
  * An EventSource closes for good at any status but 200, and shows the page no reason. So it gets an error as an event
- * if that will pass, or if it has been connected before. A lasting error clears its id: the next attempt is refused.
+ * if the error is temporary or it is reconnecting. A permanent error clears its id, so its next attempt is refused.
  * @returns null if the error is to be answered with its status.
  */
 export function errorEvent(
@@ -44,13 +44,13 @@ export function errorEvent(
   { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
 ): string | null {
   if (!wantsEvents(headers) || !streamRoutes.test(url)) return null;
-  const willPass = statusOf(error) === 503 || error.code === "store_failed";
-  if (!willPass && headers["last-event-id"] === undefined) return null;
-  return `${willPass ? "" : "id: \n"}data: ${streamErrorJson(error, true)}\n\n`;
+  const isTemporary = statusOf(error) === 503 || error.code === "store_failed";
+  if (!isTemporary && headers["last-event-id"] === undefined) return null;
+  return `${isTemporary ? "" : "id: \n"}data: ${streamErrorJson(error, true)}\n\n`;
 }
 
 /** Converts an error thrown by a route or by Fastify into the error for the client. */
-export function asTold(ctx: ApiContext, error: unknown): ServiceError {
+export function clientError(ctx: ApiContext, error: unknown): ServiceError {
   const { code, statusCode, message } = error as {
     code?: string;
     statusCode?: number;
@@ -60,8 +60,8 @@ export function asTold(ctx: ApiContext, error: unknown): ServiceError {
     case "FST_ERR_CTP_BODY_TOO_LARGE":
       return new ServiceError(
         "body_too_large",
-        `the body is over the limit of ${ctx.config.bodyLimitBytes} bytes`,
-        { hint: "send less at once, or raise api.body_limit_bytes" },
+        `request body exceeds the limit of ${ctx.config.bodyLimitBytes} bytes`,
+        { hint: "send smaller requests, or raise api.body_limit_bytes" },
       );
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
     case "FST_ERR_CTP_EMPTY_TYPE":
@@ -72,9 +72,9 @@ export function asTold(ctx: ApiContext, error: unknown): ServiceError {
   if (typeof statusCode === "number" && statusCode >= 400 && statusCode < 500) {
     return new ServiceError("bad_parameter", message ?? "the request is malformed");
   }
-  const told = asServiceError(error);
-  if (told.code === "internal") ctx.log.error({ err: error }, "a request failed unexpectedly");
-  return told;
+  const reported = asServiceError(error);
+  if (reported.code === "internal") ctx.log.error({ err: error }, "a request failed unexpectedly");
+  return reported;
 }
 
 /** @param httpVersion HTTP/2 has no header that closes a connection. */
@@ -92,9 +92,9 @@ export function refuseBroken(error: { readonly code?: string }, socket: Socket):
     socket.destroy();
     return;
   }
-  const told = protocolError(error.code);
-  const body = `${JSON.stringify(errorBody(told))}\n`;
-  const head = `HTTP/1.1 ${statusOf(told)} ${STATUS_CODES[statusOf(told)]}\r\ncontent-type: application/json; charset=utf-8`;
+  const reported = protocolError(error.code);
+  const body = `${JSON.stringify(errorBody(reported))}\n`;
+  const head = `HTTP/1.1 ${statusOf(reported)} ${STATUS_CODES[statusOf(reported)]}\r\ncontent-type: application/json; charset=utf-8`;
   socket.end(
     `${head}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`,
     () => socket.destroy(),
@@ -103,12 +103,12 @@ export function refuseBroken(error: { readonly code?: string }, socket: Socket):
 
 function protocolError(code: string | undefined): ServiceError {
   if (code === "HPE_HEADER_OVERFLOW") {
-    return new ServiceError("headers_too_large", "the headers are longer than 16 KiB");
+    return new ServiceError("headers_too_large", "request headers exceed the limit of 16 KiB");
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    return new ServiceError("request_timeout", "the request was not whole in time");
+    return new ServiceError("request_timeout", "timed out waiting for the request");
   }
-  return new ServiceError("bad_http", "this is no HTTP request", {
-    hint: "the API speaks HTTP/1.1 and HTTP/2; https:// only where [api.tls] is configured",
+  return new ServiceError("bad_http", "invalid HTTP request", {
+    hint: "the API speaks HTTP/1.1 and HTTP/2; use https:// only if [api.tls] is configured",
   });
 }

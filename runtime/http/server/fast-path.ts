@@ -8,8 +8,8 @@ import { ServiceError } from "../../service/node-service.ts";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { admit } from "./admission.ts";
 import type { ApiContext } from "../api-context.ts";
-import { answerEarly, isUnderWay } from "./early-answer.ts";
-import { asTold, errorHeaders, errorText } from "./error-answer.ts";
+import { answerEarly, isBodyPending } from "./early-answer.ts";
+import { clientError, errorHeaders, errorText } from "./error-answer.ts";
 import { answerJson, type Exchange, jsonType } from "../exchange.ts";
 
 export type ExchangeHandler = (ctx: ApiContext, exchange: Exchange) => Promise<void>;
@@ -93,18 +93,18 @@ function isShortJson({ headers }: IncomingMessage, longest: number): boolean {
 
 function answerFailure(ctx: ApiContext, exchange: ShortExchange, error: unknown): void {
   const { response } = exchange;
-  const told = asTold(ctx, error);
+  const reported = clientError(ctx, error);
   if (exchange.takenOver) {
     response.destroy();
     return;
   }
   const request = response.req;
-  const headers = errorHeaders(told, request.httpVersionMajor);
-  const text = errorText(told, request);
-  if (!isUnderWay(request)) answerJson(response, statusOf(told), text, headers);
+  const headers = errorHeaders(reported, request.httpVersionMajor);
+  const text = errorText(reported, request);
+  if (!isBodyPending(request)) answerJson(response, statusOf(reported), text, headers);
   else {
     const answer = {
-      status: statusOf(told),
+      status: statusOf(reported),
       headers: { "content-type": jsonType, ...headers },
       text,
     };

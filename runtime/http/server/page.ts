@@ -17,7 +17,7 @@ export async function addPage(app: FastifyInstance): Promise<void> {
     ui ??= openUi();
     try {
       const { status, headers, body } = (await ui).answer(path, request.headers["if-none-match"]);
-      if (status === 404) throw new ServiceError("not_found", `there is no /ui/${path} here`);
+      if (status === 404) throw new ServiceError("not_found", `no such file: /ui/${path}`);
       return reply.code(status).headers(headers).send(body);
     } catch (error) {
       if (!(error instanceof BundleError)) throw error;

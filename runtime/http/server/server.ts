@@ -16,8 +16,8 @@ import { apiListener } from "./listeners.ts";
 import { ProtocolSniffer } from "./protocol-sniffer.ts";
 import { unbuffered } from "../streams/line-stream.ts";
 import { withCors } from "./cors.ts";
-import { answerEarly, isUnderWay } from "./early-answer.ts";
-import { asTold, errorEvent, errorHeaders, errorText, refuseBroken } from "./error-answer.ts";
+import { answerEarly, isBodyPending } from "./early-answer.ts";
+import { clientError, errorEvent, errorHeaders, errorText, refuseBroken } from "./error-answer.ts";
 import { callerOf, jsonType } from "../exchange.ts";
 import { type ClientTimeouts, defaultTimeouts } from "../../front/client-timeouts.ts";
 import { noCompilers } from "../routes/openapi.ts";
@@ -38,7 +38,7 @@ export interface ApiOptions {
   readonly log: Logger;
   readonly metrics: NodeMetrics;
   readonly spans?: Spans;
-  readonly patience?: Partial<ClientTimeouts>;
+  readonly timeouts?: Partial<ClientTimeouts>;
   /** Passes connections to other processes; returns false for one that this process must serve. */
   readonly handOver?: TcpOptions["handOver"];
   /** If set, the server does not listen. Another process supplies the certificate and the connections (`take`). */
@@ -60,7 +60,7 @@ export interface ApiServer extends FrontEnd {
 /** @throws ListenError */
 export async function startApi(options: ApiOptions): Promise<ApiServer> {
   const { config, service } = options;
-  const patience = { ...defaultTimeouts, ...options.patience };
+  const timeouts = { ...defaultTimeouts, ...options.timeouts };
   let made: ProtocolSniffer | null = null;
   const tcp = new TcpListener({
     maxConnections: connectionLimit(config.maxStreams),
@@ -72,9 +72,9 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
   const ctx: ApiContext = {
     service,
     config,
-    lingering: { bodyLimitBytes: config.bodyLimitBytes, lingerMs: patience.lingerMs },
+    lingering: { bodyLimitBytes: config.bodyLimitBytes, lingerMs: timeouts.lingerMs },
     statements: new StatementReader(),
-    bodies: new BodyReader({ config, running: service.running, patience }),
+    bodies: new BodyReader({ config, running: service.running, timeouts }),
     live: new Set(),
     writes: new TaskQueue(),
     metrics: options.metrics,
@@ -82,7 +82,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     log: options.log,
     keep: (socket) => tcp.keep(socket),
     admission: new StreamAdmission(config.maxStreams),
-    stalledMs: patience.stalledMs,
+    stalledMs: timeouts.stalledMs,
     stopping: false,
   };
   const { handed } = options;
@@ -97,7 +97,7 @@ export async function startApi(options: ApiOptions): Promise<ApiServer> {
     clientErrorHandler: (error, socket) => refuseBroken(error, socket),
     serverFactory: (handler) => {
       const answer = withCors(config.corsOrigins, fastPath(ctx, shortRoutes, handler));
-      made = new ProtocolSniffer(answer, tls, patience, ctx.admission);
+      made = new ProtocolSniffer(answer, tls, timeouts, ctx.admission);
       return made.http1;
     },
   });
@@ -160,26 +160,27 @@ async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void>
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(/^application\/([a-z0-9.-]+\+)?json\b/i, (request, payload, done) => {
     const { response } = request;
-    if (response === null) done(new ServiceError("internal", "a body before its request"));
+    if (response === null)
+      done(new ServiceError("internal", "a request body arrived before the request was admitted"));
     else ctx.bodies.read(payload, response, done);
   });
   app.decorateRequest("principal", null);
   app.decorateRequest("response", null);
   watch(app, ctx);
-  app.setErrorHandler((error, _request, reply) => sendError(ctx, reply, asTold(ctx, error)));
+  app.setErrorHandler((error, _request, reply) => sendError(ctx, reply, clientError(ctx, error)));
   app.setNotFoundHandler((request, reply) => {
     const methods = methodsOf(app, request.url);
     if (methods.length === 0) {
       return sendError(
         ctx,
         reply,
-        new ServiceError("not_found", `there is no ${request.url.replace(/[?#].*$/s, "")} here`, {
-          hint: "/v1/openapi.json lists what there is",
+        new ServiceError("not_found", `no such route: ${request.url.replace(/[?#].*$/s, "")}`, {
+          hint: "/v1/openapi.json lists the routes",
         }),
       );
     }
     reply.header("allow", methods.join(", "));
-    const what = `${request.method} is no method of it; it has ${methods.join(", ")}`;
+    const what = `method ${request.method} is not allowed on this route; use ${methods.join(", ")}`;
     return sendError(ctx, reply, new ServiceError("method_not_allowed", what));
   });
   await addRoutes(app, ctx);
@@ -204,7 +205,7 @@ function watch(app: FastifyInstance, ctx: ApiContext): void {
       if (wrong === null) done();
       else sendError(ctx, reply, wrong);
     };
-    // Tokens may have changed while the body was on its way.
+    // Tokens may have changed while the body was arriving.
     route.preHandler = (request, _reply, done) => {
       ctx.service.permissions.access(callerOf(request), access);
       done();
@@ -253,7 +254,7 @@ function sendError(ctx: ApiContext, reply: FastifyReply, error: ServiceError): F
   if (event !== null)
     return reply.code(200).headers(unbuffered).type("text/event-stream").send(event);
   const text = errorText(error, raw);
-  if (!isUnderWay(raw)) return reply.code(statusOf(error)).type(jsonType).send(text);
+  if (!isBodyPending(raw)) return reply.code(statusOf(error)).type(jsonType).send(text);
   reply.hijack();
   const headers = { ...reply.getHeaders(), "content-type": jsonType };
   const answer = { status: statusOf(error), headers, text };

@@ -91,14 +91,14 @@ export class LineStream {
     this.#response.on("close", () => clearTimeout(timer));
   }
 
-  /** Resolves when the reader has caught up or disconnected. @returns false if `patienceMs` passed first. */
-  drained(patienceMs: number): Promise<boolean> {
+  /** Resolves when the reader has caught up or disconnected. @returns false if `timeoutMs` passed first. */
+  drained(timeoutMs: number): Promise<boolean> {
     if (this.#closed || !this.#behind) return Promise.resolve(true);
     return new Promise((resolve) => {
       const timer = setTimeout(() => {
         this.#wake = null;
         resolve(false);
-      }, patienceMs);
+      }, timeoutMs);
       this.#wake = () => {
         clearTimeout(timer);
         resolve(true);

@@ -79,9 +79,9 @@ export function updateLines(
   id: string,
 ): Line[] {
   return updates.map(({ type, key, change }) => {
-    const told = type === "insert" && !inserts ? "update" : type;
+    const reported = type === "insert" && !inserts ? "update" : type;
     const last = ids ? `,${change}` : "";
-    return { json: `{"notify":["${told}",${key}${last}]}`, id: `${id}:${change}` };
+    return { json: `{"notify":["${reported}",${key}${last}]}`, id: `${id}:${change}` };
   });
 }
 
@@ -121,7 +121,7 @@ function messageOf({ json }: Line): [head: Buffer, text: Buffer] {
   return [messageHead(text), text];
 }
 
-/** Begins a whole text message, unmasked, as servers send them (RFC 6455, section 5.2). */
+/** The header of an unfragmented text message, unmasked, as servers send them (RFC 6455, section 5.2). */
 function messageHead({ length }: Buffer): Buffer {
   if (length < 126) return Buffer.from([textMessage, length]);
   if (length < 65_536) return Buffer.from([textMessage, 126, length >> 8, length & 255]);
@@ -131,8 +131,8 @@ function messageHead({ length }: Buffer): Buffer {
 }
 
 /**
- * Frames text without copying it. Messages are kept short and may end amid a line: a page sees none before it is
- * complete, and could not tell a long row on a slow link from a dead connection.
+ * Frames text without copying it. Messages are kept short and may end in mid-line: a page sees a message only once it is
+ * complete, and could not distinguish a long row on a slow link from a dead connection.
  */
 export function framesOf(text: Buffer, { framing, chunked }: Form): (Buffer | string)[] {
   if (framing !== "messages") {
@@ -141,7 +141,7 @@ export function framesOf(text: Buffer, { framing, chunked }: Form): (Buffer | st
   const frames: Buffer[] = [];
   for (let at = 0, end = 0; at < text.length; at = end) {
     end = Math.min(text.length, at + chunkLength);
-    // A message must not end amid a character.
+    // A message must not end in the middle of a character.
     while (((text[end] ?? 0) & 0xc0) === 0x80) end--;
     const piece = text.subarray(at, end);
     frames.push(messageHead(piece), piece);

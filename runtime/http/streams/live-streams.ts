@@ -4,13 +4,13 @@ import { asServiceError } from "../api-error.ts";
 import type { HeldRight } from "../../service/held-rights.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Access } from "../../service/permissions.ts";
-import type { ApiContext, Ending } from "../api-context.ts";
+import type { ApiContext, OpenStream } from "../api-context.ts";
 import { callerOf } from "../exchange.ts";
 import { LineStream, withMarks } from "./line-stream.ts";
 import { badParameter, heartbeatOf, queryOf } from "../routes/request-options.ts";
 import { memberBody } from "../routes/status.ts";
 
-/** The most that is buffered for a slow client. Beyond it the stream ends with an error that says so. */
+/** The buffer limit for a slow client. Beyond it the stream ends with `slow_consumer`. */
 const maxQueuedBytes = 8 * 1024 * 1024;
 
 /** How long such a client has to read its last line. */
@@ -70,13 +70,13 @@ function planesOf(given: string | readonly string[] | undefined): ReadonlySet<st
   if (given === undefined) return null;
   const names = (typeof given === "string" ? given : given.join(",")).split(",").filter(Boolean);
   if (!names.every((name) => planes.has(name))) {
-    throw badParameter("planes", "some of swim, gossip and sync, with commas between them");
+    throw badParameter("planes", "a comma-separated list of swim, gossip and sync");
   }
   return new Set(names);
 }
 
 /** Gathers the lines of one turn of the event loop into one write. */
-class LiveStream implements Ending {
+class LiveStream implements OpenStream {
   readonly #ctx: ApiContext;
   readonly #lines: LineStream;
   #text = "";
@@ -129,7 +129,7 @@ class LiveStream implements Ending {
     this.#text += line;
     if (this.#lines.queuedBytes + this.#text.length > maxQueuedBytes) {
       this.#text = "";
-      const why = "the client reads too slowly; connect again to go on";
+      const why = "the client is reading too slowly; reconnect to continue";
       this.end(new ServiceError("slow_consumer", why));
       this.#lines.destroyAfter(lingerMs);
       return;

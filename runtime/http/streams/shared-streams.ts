@@ -1,6 +1,6 @@
 /**
  * `/v1/streams`: many live queries and table updates on one connection, because a browser allows a page only a few.
- * The output is NDJSON, in which `{"stream":N}` says whose lines follow. Each stream is a `Follower` like any other,
+ * The output is NDJSON, in which `{"stream":N}` says whose lines follow. Each stream is a `SubscriberStream` like any other,
  * with its own rights, limits and backpressure.
  */
 import { parse as parseQuery, unescape as decodeName } from "node:querystring";
@@ -10,19 +10,19 @@ import * as v from "valibot";
 import type { HeldRight } from "../../service/held-rights.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Caller } from "../../service/permissions.ts";
-import type { ApiContext, Ending } from "../api-context.ts";
+import type { ApiContext, OpenStream } from "../api-context.ts";
 import { errorBody, statusOf } from "../api-error.ts";
-import { asTold } from "../server/error-answer.ts";
+import { clientError } from "../server/error-answer.ts";
 import { callerOf } from "../exchange.ts";
-import { Follower } from "./subscriber-stream.ts";
+import { SubscriberStream } from "./subscriber-stream.ts";
 import { jsonBody, jsonOf } from "../body/json-body.ts";
 import { ndjson, unbuffered, withMarks } from "./line-stream.ts";
 import { bytesOf, type Form, framesOf, plain } from "./live-lines.ts";
-import { openAnswer, type Outlet } from "./stream-sinks.ts";
+import { openAnswer, type StreamSink } from "./stream-sinks.ts";
 import { badParameter, heartbeatOf, queryOf } from "../routes/request-options.ts";
 import { parseStatement } from "../body/statement-text.ts";
 import { type Begin, ofStatement, ofSubscription, ofTable, startOf } from "./subscriptions.ts";
-import { type MessageOutlet, openWebSocket, wantsWebSocket } from "./websockets.ts";
+import { type WebSocketSink, openWebSocket, wantsWebSocket } from "./websockets.ts";
 
 const streamNumber = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 const opening = v.object({
@@ -36,9 +36,9 @@ const command = v.union([opening, v.object({ close: streamNumber })]);
 type Opening = v.InferOutput<typeof opening>;
 
 const usualHeartbeatMs = 15_000;
-/** A WebSocket is not read while its unanswered requests take more than this. Each counts as at least `leastBytes`. */
-const mostPendingBytes = 1024 * 1024;
-const leastBytes = 1024;
+/** A WebSocket is not read while its unanswered requests take more than this. Each counts as at least `minPendingBytes`. */
+const maxPendingBytes = 1024 * 1024;
+const minPendingBytes = 1024;
 const asLines: Form = { framing: "lines", chunked: false };
 
 /** `GET /v1/streams` as a WebSocket, or `POST /v1/streams` with all requests in its body. */
@@ -46,7 +46,7 @@ export function shareStreams(ctx: ApiContext, request: FastifyRequest, reply: Fa
   const byWebSocket = request.method === "GET";
   if (byWebSocket && !wantsWebSocket(request.raw)) {
     throw new ServiceError("bad_parameter", "GET /v1/streams needs a WebSocket", {
-      hint: "let the proxy pass the Upgrade header on, or use POST",
+      hint: "configure the proxy to forward the Upgrade header, or use POST",
     });
   }
   const heartbeatMs = heartbeatOf(queryOf(request)) ?? usualHeartbeatMs;
@@ -63,7 +63,7 @@ export function shareStreams(ctx: ApiContext, request: FastifyRequest, reply: Fa
   ctx.metrics.answered("/v1/streams", 200, reply.elapsedTime / 1000);
   const socket = byWebSocket ? openWebSocket(response, stalledMs, closed) : null;
   if (byWebSocket && socket === null) return;
-  const outlet =
+  const sink =
     socket ??
     openAnswer(response, {
       headers: { "content-type": ndjson, ...unbuffered, ...withMarks },
@@ -72,35 +72,35 @@ export function shareStreams(ctx: ApiContext, request: FastifyRequest, reply: Fa
       closed,
       taken: ctx.keep,
     });
-  shared = new SharedStreams(ctx, { principal, token }, outlet, heartbeatMs);
+  shared = new SharedStreams(ctx, { principal, token }, sink, heartbeatMs);
   if (socket !== null) shared.listen(socket.opened);
   for (const one of asked) shared.open(one);
 }
 
-class SharedStreams implements Ending {
+class SharedStreams implements OpenStream {
   readonly #ctx: ApiContext;
   readonly #caller: Caller;
-  readonly #outlet: Outlet;
+  readonly #sink: StreamSink;
   readonly #held: HeldRight;
-  /** What stops each stream, from its request on. */
+  /** The function that stops each stream, registered when the stream is requested. */
   readonly #streams = new Map<number, () => void>();
   readonly #heartbeat: NodeJS.Timeout;
-  /** A connection counts against no limit of its own, so it must not stay without streams. */
+  /** Closes a connection without streams, because only streams count against a limit. */
   readonly #unused: NodeJS.Timeout;
-  #socket: MessageOutlet["opened"] | null = null;
+  #socket: WebSocketSink["opened"] | null = null;
   #pendingBytes = 0;
   #isOver = false;
 
-  constructor(ctx: ApiContext, caller: Caller, outlet: Outlet, heartbeatMs: number) {
+  constructor(ctx: ApiContext, caller: Caller, sink: StreamSink, heartbeatMs: number) {
     this.#ctx = ctx;
     this.#caller = caller;
-    this.#outlet = outlet;
+    this.#sink = sink;
     this.#heartbeat = setInterval(() => {
-      if (outlet.out.writableLength === 0) this.#send({ stream: 0 });
+      if (sink.out.writableLength === 0) this.#send({ stream: 0 });
     }, heartbeatMs);
     this.#unused = setTimeout(() => {
       if (this.#streams.size === 0)
-        this.end(new ServiceError("request_timeout", "no stream is open"));
+        this.end(new ServiceError("request_timeout", "idle connection closed: no stream is open"));
     }, ctx.stalledMs);
     ctx.live.add(this);
     this.#held = ctx.service.hold(caller, "token");
@@ -108,12 +108,12 @@ class SharedStreams implements Ending {
     signal.addEventListener("abort", () => this.end(signal.reason as ServiceError));
   }
 
-  /** Its followers count them. */
+  /** Always 0: each stream reports its own. */
   get queuedBytes(): number {
     return 0;
   }
 
-  listen(socket: MessageOutlet["opened"]): void {
+  listen(socket: WebSocketSink["opened"]): void {
     this.#socket = socket;
     socket.on("message", (message) => {
       try {
@@ -121,7 +121,7 @@ class SharedStreams implements Ending {
         if ("open" in asked) this.open(asked);
         else this.#streams.get(asked.close)?.();
       } catch (error) {
-        this.end(asTold(this.#ctx, error));
+        this.end(clientError(this.#ctx, error));
       }
     });
   }
@@ -129,10 +129,10 @@ class SharedStreams implements Ending {
   open(asked: Opening): void {
     if (this.#isOver) return;
     if (this.#streams.has(asked.open)) {
-      this.end(badParameter("open", "a number that no open stream has"));
+      this.end(badParameter("open", "a stream number that is not in use"));
       return;
     }
-    const bytes = Math.max(leastBytes, asked.path.length + asked.body.length);
+    const bytes = Math.max(minPendingBytes, asked.path.length + asked.body.length);
     this.#addPending(bytes);
     void this.#follow(asked, bytes).then((answer) => {
       if (answer === null) this.#addPending(-bytes);
@@ -142,7 +142,7 @@ class SharedStreams implements Ending {
 
   #addPending(bytes: number): void {
     this.#pendingBytes += bytes;
-    if (this.#pendingBytes > mostPendingBytes) this.#socket?.pause();
+    if (this.#pendingBytes > maxPendingBytes) this.#socket?.pause();
     else this.#socket?.resume();
   }
 
@@ -150,37 +150,37 @@ class SharedStreams implements Ending {
   async #follow({ open: stream, path, body }: Opening, bytes: number): Promise<object | null> {
     const ctx = this.#ctx;
     const left = new AbortController();
-    let follower: Follower | null = null;
+    let subscriber: SubscriberStream | null = null;
     let out: Writable | null = null;
     const stop = (): void => {
       if (this.#streams.get(stream) === stop) this.#streams.delete(stream);
       if (!this.#isOver) this.#unused.refresh();
       left.abort();
-      follower?.close();
+      subscriber?.close();
       out?.destroy();
     };
     this.#streams.set(stream, stop);
     try {
       if (ctx.stopping) throw new ServiceError("shutting_down", "the node is being stopped");
-      follower = new Follower(ctx, { fullErrors: true, heartbeatMs: null });
+      subscriber = new SubscriberStream(ctx, { fullErrors: true, heartbeatMs: null });
       const found = await this.#inTurn(bytes, () => {
         left.signal.throwIfAborted();
-        return beginOf(ctx, path, body)(this.#caller, follower as Follower, left.signal);
+        return beginOf(ctx, path, body)(this.#caller, subscriber as SubscriberStream, left.signal);
       });
-      if (follower.isOver) {
+      if (subscriber.isOver) {
         found.stop();
         return null;
       }
       this.#send({ stream, subscription: found.id });
-      const outlet = this.#outletOf(stream, stop);
-      ({ out } = outlet);
-      follower.open(outlet, found);
+      const sink = this.#sinkOf(stream, stop);
+      ({ out } = sink);
+      subscriber.open(sink, found);
       return null;
     } catch (error) {
       if (left.signal.aborted) return null;
       stop();
-      const told = asTold(ctx, error);
-      return { stream, status: statusOf(told), ...errorBody(told) };
+      const reported = clientError(ctx, error);
+      return { stream, status: statusOf(reported), ...errorBody(reported) };
     }
   }
 
@@ -194,8 +194,8 @@ class SharedStreams implements Ending {
     });
   }
 
-  /** A write is pending until the connection has taken it, which gives each follower its own backpressure. */
-  #outletOf(stream: number, stop: () => void): Outlet {
+  /** A write is pending until the connection has taken it, which gives each subscriber its own backpressure. */
+  #sinkOf(stream: number, stop: () => void): StreamSink {
     const out = new Writable({
       writev: (writes, done) => {
         const texts = writes.map(({ chunk }) => chunk as Buffer).filter(({ length }) => length > 0);
@@ -213,7 +213,7 @@ class SharedStreams implements Ending {
   }
 
   #send(head: object, texts: readonly Buffer[] = [], sent: () => void = () => {}): void {
-    const { out, form } = this.#outlet;
+    const { out, form } = this.#sink;
     // The client may have left before the stream could notice.
     if (!out.writable) this.close();
     if (this.#isOver) return process.nextTick(sent);
@@ -229,16 +229,13 @@ class SharedStreams implements Ending {
 
   end(why: ServiceError): void {
     if (this.#isOver) return;
-    const outlet = this.#outlet;
+    const sink = this.#sink;
     const json = JSON.stringify({ stream: 0, status: statusOf(why), ...errorBody(why) });
     this.close();
-    // A line of its own needs a newline in a message too.
-    const last = bytesOf(
-      [plain(outlet.form.framing === "lines" ? json : `${json}\n`)],
-      outlet.form,
-    );
-    if (why.code === "shutting_down") outlet.break(last);
-    else outlet.end(last);
+    // The client splits on newlines, so a WebSocket message needs one too.
+    const last = bytesOf([plain(sink.form.framing === "lines" ? json : `${json}\n`)], sink.form);
+    if (why.code === "shutting_down") sink.break(last);
+    else sink.end(last);
   }
 
   close(): void {
@@ -252,7 +249,7 @@ class SharedStreams implements Ending {
   }
 }
 
-/** @param path and `body` as in a request of its own. @throws ServiceError, JsonSyntaxError, JsonShapeError */
+/** @param path and `body` are those of the equivalent HTTP request. @throws ServiceError, JsonSyntaxError, JsonShapeError */
 function beginOf(ctx: ApiContext, path: string, body: string): Begin {
   const [, route, name, search = ""] =
     /^\/v1\/(subscriptions|updates)(?:\/([^/?]+))?(?:\?(.*))?$/s.exec(path) ?? [];

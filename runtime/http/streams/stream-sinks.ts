@@ -8,9 +8,9 @@ import type { Socket } from "node:net";
 import type { Writable } from "node:stream";
 import type { Form } from "./live-lines.ts";
 import { watchForStall } from "../../front/stalled-client.ts";
-import { takeSocket } from "./detached-socket.ts";
+import { detachSocket } from "./detached-socket.ts";
 
-export interface Outlet {
+export interface StreamSink {
   readonly form: Form;
   /** Accepts bytes encoded for `form`. */
   readonly out: Writable;
@@ -38,25 +38,25 @@ export interface AnswerOptions {
 export function openAnswer(
   response: ServerResponse,
   { headers, framing, stalledMs, closed, taken }: AnswerOptions,
-): Outlet {
+): StreamSink {
   if (response.req.httpVersionMajor >= 2) {
     response.writeHead(200, headers);
     response.flushHeaders();
     response.on("close", closed);
-    const outlet = new StreamOutlet(response as unknown as Http2ServerResponse, framing);
-    watchForStall(outlet.out, stalledMs, () => outlet.break(null));
-    return outlet;
+    const sink = new Http2Sink(response as unknown as Http2ServerResponse, framing);
+    watchForStall(sink.out, stalledMs, () => sink.break(null));
+    return sink;
   }
   // No keep-alive: another request on this connection would have to wait for the stream to end.
   response.writeHead(200, { ...headers, connection: "close" });
   response.flushHeaders();
   const { chunkedEncoding: chunked, socket } = response;
-  const free = takeSocket(response);
+  const free = detachSocket(response);
   if (free !== null) taken(free);
   (free ?? response).on("close", closed);
-  const outlet = new SocketOutlet(free ?? (socket as Socket), { framing, chunked });
-  watchForStall(outlet.out, stalledMs, () => outlet.break(null));
-  return outlet;
+  const sink = new Http1Sink(free ?? (socket as Socket), { framing, chunked });
+  watchForStall(sink.out, stalledMs, () => sink.break(null));
+  return sink;
 }
 
 const lastChunk = Buffer.from("0\r\n\r\n");
@@ -64,7 +64,7 @@ const lastChunk = Buffer.from("0\r\n\r\n");
 const lastLineMs = 2000;
 
 /** HTTP/1.1. Bypasses the response object, which would rebuild each chunk header for every client. */
-class SocketOutlet implements Outlet {
+class Http1Sink implements StreamSink {
   readonly form: Form;
   readonly out: Socket;
 
@@ -87,7 +87,7 @@ class SocketOutlet implements Outlet {
   }
 }
 
-class StreamOutlet implements Outlet {
+class Http2Sink implements StreamSink {
   readonly form: Form;
   readonly out: Http2ServerResponse["stream"];
 

@@ -3,34 +3,34 @@ import { asServiceError } from "../api-error.ts";
 import type { Writable } from "node:stream";
 import type { LiveSubscription } from "../../service/live.ts";
 import type { ServiceError } from "../../service/node-service.ts";
-import type { ApiContext, Ending } from "../api-context.ts";
+import type { ApiContext, OpenStream } from "../api-context.ts";
 import { streamErrorJson } from "../server/error-answer.ts";
 import { bytesOf, chunkOf, type Form, plain } from "./live-lines.ts";
-import type { Outlet } from "./stream-sinks.ts";
+import type { StreamSink } from "./stream-sinks.ts";
 
 /** Proxies close idle connections. Browsers do not pass these keep-alives on to the page. */
 const browserBeatMs = 15_000;
 /** A client with more than its share buffered is behind: further changes wait at their source. */
-const bufferedBytes = { most: 256 * 1024, least: 8192, ofAll: 16 * 1024 * 1024 };
+const bufferedBytes = { max: 256 * 1024, min: 8192, total: 16 * 1024 * 1024 };
 const comment = ":\n\n";
 const ping = Buffer.from([0x89, 0]);
 
-export interface FollowerOptions {
+export interface SubscriberOptions {
   /** Whether errors include code and hint, and the client gets the reason when a stream is aborted. */
   readonly fullErrors: boolean;
   /** A heartbeat is sent after this much silence; null for no heartbeats. */
   readonly heartbeatMs: number | null;
 }
 
-export class Follower implements Ending {
+export class SubscriberStream implements OpenStream {
   readonly #ctx: Pick<ApiContext, "service" | "live" | "writes">;
-  readonly #options: FollowerOptions;
-  #outlet: Outlet | null = null;
+  readonly #options: SubscriberOptions;
+  #sink: StreamSink | null = null;
   #followed: LiveSubscription | null = null;
   /** Output that waits for a later turn of the event loop. */
   #waiting: Buffer[] | null = null;
   #waitingBytes = 0;
-  /** Settled once that output is written or dropped. Null if nobody waits for that. */
+  /** Settled once that output is written or dropped. Null if nothing waits for it. */
   #written: PromiseWithResolvers<void> | null = null;
   #heartbeat: NodeJS.Timeout | null = null;
   #isOver = false;
@@ -40,7 +40,7 @@ export class Follower implements Ending {
   last = 0;
 
   /** @throws ServiceError if there are too many live streams. */
-  constructor(ctx: Pick<ApiContext, "service" | "live" | "writes">, options: FollowerOptions) {
+  constructor(ctx: Pick<ApiContext, "service" | "live" | "writes">, options: SubscriberOptions) {
     ctx.service.streams.enter();
     ctx.live.add(this);
     this.#ctx = ctx;
@@ -49,7 +49,7 @@ export class Follower implements Ending {
 
   /** Null before the stream opens and after it ends. */
   get form(): Form | null {
-    return this.#isOver || this.#outlet === null ? null : this.#outlet.form;
+    return this.#isOver || this.#sink === null ? null : this.#sink.form;
   }
 
   /** The id of the subscription. */
@@ -58,27 +58,27 @@ export class Follower implements Ending {
   }
 
   get queuedBytes(): number {
-    return this.#outlet?.out.writableLength ?? 0;
+    return this.#sink?.out.writableLength ?? 0;
   }
 
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Attaches the outlet. Writes before this call are dropped. */
-  open(outlet: Outlet, followed: LiveSubscription): void {
-    this.#outlet = outlet;
+  /** Attaches the sink. Writes before this call are dropped. */
+  open(sink: StreamSink, followed: LiveSubscription): void {
+    this.#sink = sink;
     this.#followed = followed;
     const { heartbeatMs } = this.#options;
-    const { framing, chunked } = outlet.form;
+    const { framing, chunked } = sink.form;
     if (heartbeatMs !== null || framing !== "lines") {
       const silent =
         framing === "messages" ? ping : Buffer.from(chunked ? chunkOf(comment) : comment);
       this.#heartbeat = setTimeout(() => {
         // No heartbeat is needed while output is pending.
-        if (outlet.out.writableNeedDrain) this.#heartbeat?.refresh();
+        if (sink.out.writableNeedDrain) this.#heartbeat?.refresh();
         else if (heartbeatMs === null) void this.write(silent);
-        else void this.write(bytesOf([plain(`{"alive":${this.last}}`)], outlet.form));
+        else void this.write(bytesOf([plain(`{"alive":${this.last}}`)], sink.form));
       }, heartbeatMs ?? browserBeatMs);
     }
     if (this.#earlyError !== null) this.end(this.#earlyError);
@@ -86,8 +86,8 @@ export class Follower implements Ending {
 
   /** @returns a promise if the client is behind; it resolves once the client catches up or disconnects. */
   write(bytes: Buffer): void | Promise<void> {
-    const { most, least, ofAll } = bufferedBytes;
-    const share = Math.min(most, Math.max(least, ofAll / this.#ctx.service.streams.inside));
+    const { max, min, total } = bufferedBytes;
+    const share = Math.min(max, Math.max(min, total / this.#ctx.service.streams.inside));
     return this.#write(bytes, share, this.id);
   }
 
@@ -96,14 +96,14 @@ export class Follower implements Ending {
     return this.#write(bytes, 0, `rows of ${this.id}`);
   }
 
-  /** @param most how many bytes may be buffered before the client counts as behind. @param group see `TaskQueue` */
-  #write(bytes: Buffer, most: number, group: string): void | Promise<void> {
-    const out = this.#outlet?.out;
+  /** @param maxBuffered how many bytes may be buffered before the client counts as behind. @param group see `TaskQueue` */
+  #write(bytes: Buffer, maxBuffered: number, group: string): void | Promise<void> {
+    const out = this.#sink?.out;
     if (out === undefined || this.#isOver) return;
     this.#heartbeat?.refresh();
     if (this.#waiting === null && this.#ctx.writes.take()) {
       out.write(bytes);
-      return out.writableLength > most ? flushed(out) : undefined;
+      return out.writableLength > maxBuffered ? flushed(out) : undefined;
     }
     if (this.#waiting !== null) this.#waiting.push(bytes);
     else {
@@ -111,21 +111,21 @@ export class Follower implements Ending {
       this.#ctx.writes.defer(() => this.#writeWaiting(), group);
     }
     this.#waitingBytes += bytes.length;
-    // Waiting for a turn is not the client's fault, and a crowd's changes are shared in memory.
-    const mostWaiting = most === 0 ? 0 : bufferedBytes.most;
-    if (this.#waitingBytes <= mostWaiting && out.writableLength <= most) return;
+    // Waiting for a turn is not the client's fault, and all subscribers share one copy of a change.
+    const maxWaiting = maxBuffered === 0 ? 0 : bufferedBytes.max;
+    if (this.#waitingBytes <= maxWaiting && out.writableLength <= maxBuffered) return;
     return (this.#written ??= Promise.withResolvers()).promise.then(() => flushed(out));
   }
 
   /** Corks the output until the next tick, so that the following writes are sent together. */
   gather(): void {
-    const out = this.#outlet?.out;
+    const out = this.#sink?.out;
     out?.cork();
     process.nextTick(() => out?.uncork());
   }
 
   #writeWaiting(): void {
-    const out = this.#outlet?.out;
+    const out = this.#sink?.out;
     // Send the backlog in one write, so that a longer backlog takes no more time.
     out?.cork();
     for (const bytes of this.#waiting ?? []) out?.write(bytes);
@@ -143,23 +143,23 @@ export class Follower implements Ending {
   /** Ends the stream with an error. @param keepsId whether an EventSource keeps its last event id in any case. */
   end(why: ServiceError, keepsId = false): void {
     if (this.#isOver) return;
-    const outlet = this.#outlet;
-    if (outlet === null) {
+    const sink = this.#sink;
+    if (sink === null) {
       this.#earlyError ??= why;
       return;
     }
-    const told = asServiceError(why);
-    const comesBack = told.code === "shutting_down" || told.code === "slow_consumer";
+    const reported = asServiceError(why);
+    const comesBack = reported.code === "shutting_down" || reported.code === "slow_consumer";
     const { fullErrors } = this.#options;
     // Drop pending output: the client may have lost the right to see it.
     this.#dropWaiting();
     // An EventSource reconnects even after a clean end. With its id cleared, it starts over or is refused.
     const id = comesBack || keepsId ? null : "";
-    const json = streamErrorJson(told, fullErrors);
-    const last = comesBack && !fullErrors ? null : bytesOf([{ json, id }], outlet.form);
+    const json = streamErrorJson(reported, fullErrors);
+    const last = comesBack && !fullErrors ? null : bytesOf([{ json, id }], sink.form);
     this.close();
-    if (comesBack) outlet.break(last);
-    else if (last !== null) outlet.end(last);
+    if (comesBack) sink.break(last);
+    else if (last !== null) sink.end(last);
   }
 
   /** Cleans up after the client has disconnected or the stream has ended. */

@@ -14,7 +14,7 @@ import type { Caller } from "../../service/permissions.ts";
 import type { ApiContext } from "../api-context.ts";
 import { streamErrorJson, wantsEvents, wantsFullErrors } from "../server/error-answer.ts";
 import { callerOf, exchangeOf } from "../exchange.ts";
-import { Follower } from "./subscriber-stream.ts";
+import { SubscriberStream } from "./subscriber-stream.ts";
 import { unbuffered, withMarks } from "./line-stream.ts";
 import {
   bytesOf,
@@ -26,7 +26,7 @@ import {
   updateLines,
 } from "./live-lines.ts";
 import { JsonShapeError, JsonSyntaxError } from "../body/json-text.ts";
-import { openAnswer, type Outlet } from "./stream-sinks.ts";
+import { openAnswer, type StreamSink } from "./stream-sinks.ts";
 import {
   badParameter,
   flagOf,
@@ -39,25 +39,32 @@ import { parseStatement } from "../body/statement-text.ts";
 import { openWebSocket, wantsWebSocket } from "./websockets.ts";
 
 interface Begun extends LiveSubscription {
-  /** The event id for an EventSource to begin with, where no line would give it one before the first change. */
+  /** An EventSource's initial event id, if no line would set one before the first change. */
   readonly eventId?: string;
   /** Why the stream does not continue where an EventSource left off. */
   readonly gap?: ServiceError;
 }
 
-/** Joins a follower to its source. @param left is aborted if the client leaves first. @throws ServiceError */
-export type Begin = (caller: Caller, follower: Follower, left: AbortSignal) => Promise<Begun>;
+/** Connects a stream to its source. @param left aborts if the client disconnects first. @throws ServiceError */
+export type Begin = (
+  caller: Caller,
+  subscriber: SubscriberStream,
+  left: AbortSignal,
+) => Promise<Begun>;
 
 export function ofStatement(ctx: ApiContext, statement: Statement, start: LiveStart): Begin {
-  return async (caller, follower, left) => {
-    const sink = new QuerySink(follower, start);
+  return async (caller, subscriber, left) => {
+    const sink = new QuerySink(subscriber, start);
     return begun(await ctx.service.live.subscribe(caller, statement, start, sink, left), start);
   };
 }
 
 export function ofSubscription(ctx: ApiContext, id: string, start: LiveStart): Begin {
-  return async (caller, follower) =>
-    begun(await ctx.service.live.resume(caller, id, start, new QuerySink(follower, start)), start);
+  return async (caller, subscriber) =>
+    begun(
+      await ctx.service.live.resume(caller, id, start, new QuerySink(subscriber, start)),
+      start,
+    );
 }
 
 export function ofTable(
@@ -67,8 +74,13 @@ export function ofTable(
   from = startOf(query).from,
 ): Begin {
   const asked = { inserts: flagOf(query, "inserts"), ids: flagOf(query, "ids") };
-  return async (caller, follower) => {
-    const found = await ctx.service.live.watch(caller, table, from, new TableSink(follower, asked));
+  return async (caller, subscriber) => {
+    const found = await ctx.service.live.watch(
+      caller,
+      table,
+      from,
+      new TableSink(subscriber, asked),
+    );
     return begun({ ...found, hash: "" }, { from, skipRows: true });
   };
 }
@@ -78,8 +90,8 @@ function begun(found: LiveSubscription, start: Pick<LiveStart, "from" | "skipRow
   return isFromNow ? { ...found, eventId: `${found.id}:${found.change}` } : found;
 }
 
-/** Starts over if the place where an EventSource left off is gone: a refusal would close it for good. */
-function orAnew(resumed: Begin, anew: Begin, bringsRows: boolean): Begin {
+/** Starts over if an EventSource's position is no longer available: a refusal would close it permanently. */
+function orRestart(resumed: Begin, restart: Begin, bringsRows: boolean): Begin {
   return async (...how) => {
     try {
       return await resumed(...how);
@@ -87,7 +99,7 @@ function orAnew(resumed: Begin, anew: Begin, bringsRows: boolean): Begin {
       const { code } = error as ServiceError;
       if (code !== "not_found" && code !== "bad_parameter") throw error;
     }
-    const found = await anew(...how);
+    const found = await restart(...how);
     return bringsRows ? { ...found, eventId: "" } : { ...found, gap: missed() };
   };
 }
@@ -121,7 +133,7 @@ export async function subscribeByUrl(
   const begin =
     last === null
       ? ofStatement(ctx, statement, start)
-      : orAnew(
+      : orRestart(
           ofSubscription(ctx, last.id, { ...start, from: last.change }),
           ofStatement(ctx, statement, { ...start, from: null }),
           !start.skipRows,
@@ -154,10 +166,10 @@ export async function updates(
   if (last === null) return await follow(ctx, request, reply, ofTable(ctx, table, query));
   const resumed: Begin = async (...how) => {
     const found = await ofTable(ctx, table, query, last.change)(...how);
-    // The number may happen to fit the updates of another node.
+    // The number may come from another node and be valid here only by chance.
     return found.id === last.id ? found : { ...found, gap: missed() };
   };
-  await follow(ctx, request, reply, orAnew(resumed, ofTable(ctx, table, query, null), false));
+  await follow(ctx, request, reply, orRestart(resumed, ofTable(ctx, table, query, null), false));
 }
 
 /** `GET /v1/subscriptions` */
@@ -171,7 +183,7 @@ export async function listSubscriptions(
     const { code, message } = error as ServiceError;
     if (code !== "forbidden") throw error;
     throw new ServiceError(code, message, {
-      hint: "the list of live queries is for tokens with admin = true; to follow one, GET takes query=SQL",
+      hint: "listing live queries needs a token with admin = true; to subscribe with GET, add query=SQL",
     });
   }
 }
@@ -196,7 +208,7 @@ function infoBody(info: LiveInfo): object {
 export function startOf(query: QueryString): LiveStart {
   const { from = "0" } = query;
   if (typeof from !== "string" || !/^\d{1,16}$/.test(from)) {
-    throw badParameter("from", "the number of a change");
+    throw badParameter("from", "a change number");
   }
   return {
     from: Number(from) || null,
@@ -215,13 +227,13 @@ function lastEventOf(
 }
 
 function statementOf({ query, params = "[]" }: QueryString): Statement {
-  if (typeof query !== "string") throw badParameter("query", "given once");
-  if (typeof params !== "string") throw badParameter("params", "one list or object in JSON");
+  if (typeof query !== "string") throw badParameter("query", "given exactly once");
+  if (typeof params !== "string") throw badParameter("params", "a single JSON list or object");
   try {
     return parseStatement(`[${JSON.stringify(query)},${params}]`);
   } catch (error) {
     if (!(error instanceof JsonSyntaxError || error instanceof JsonShapeError)) throw error;
-    throw badParameter("params", "one list or object in JSON");
+    throw badParameter("params", "a single JSON list or object");
   }
 }
 
@@ -237,19 +249,19 @@ async function follow(
   request.raw.resume();
   const byWebSocket = wantsWebSocket(request.raw);
   const byEvents = wantsEvents(headers);
-  const follower = new Follower(ctx, {
+  const subscriber = new SubscriberStream(ctx, {
     fullErrors: byEvents || byWebSocket || wantsFullErrors(headers, url),
     heartbeatMs: heartbeatOf(queryOf(request)),
   });
   const response = reply.raw;
-  const leave = (): void => follower.close();
+  const leave = (): void => subscriber.close();
   response.on("close", leave);
   let found: Begun;
   try {
     const { principal, token } = callerOf(request);
-    found = await whileConnected(response, (left) => begin({ principal, token }, follower, left));
+    found = await whileConnected(response, (left) => begin({ principal, token }, subscriber, left));
   } catch (error) {
-    follower.close();
+    subscriber.close();
     throw error;
   }
   reply.hijack();
@@ -257,11 +269,11 @@ async function follow(
   // Release the body and all else held for the request, which now counts as answered.
   response.emit("close");
   response.removeAllListeners("finish");
-  let outlet: Outlet | null = null;
-  if (!follower.isOver) {
-    if (byWebSocket) outlet = openWebSocket(response, ctx.stalledMs, leave);
+  let sink: StreamSink | null = null;
+  if (!subscriber.isOver) {
+    if (byWebSocket) sink = openWebSocket(response, ctx.stalledMs, leave);
     else {
-      outlet = openAnswer(response, {
+      sink = openAnswer(response, {
         headers: headersOf(found, byEvents),
         framing: byEvents ? "events" : "lines",
         stalledMs: ctx.stalledMs,
@@ -272,20 +284,20 @@ async function follow(
     ctx.metrics.answered(request.routeOptions.url ?? "", 200, reply.elapsedTime / 1000);
   }
   // The client disconnected meanwhile, or its WebSocket handshake was invalid.
-  if (outlet === null) {
-    follower.close();
+  if (sink === null) {
+    subscriber.close();
     found.stop();
     return;
   }
   // These clients cannot read headers, so the id to resume with goes in the stream.
-  if (byEvents || byWebSocket) outlet.out.write(bytesOf(firstLines(found), outlet.form));
-  follower.open(outlet, found);
+  if (byEvents || byWebSocket) sink.out.write(bytesOf(firstLines(found), sink.form));
+  subscriber.open(sink, found);
 }
 
 function firstLines({ id, eventId, gap }: Begun): Line[] {
   const json = JSON.stringify({ subscription: id });
   if (gap === undefined) return [{ json, id: eventId ?? null }];
-  // The id comes last, so that a client that is cut off before it hears of the gap again.
+  // The id comes last, so that a client that is disconnected before it reads the gap gets it again.
   return [plain(json), { json: streamErrorJson(gap, true), id: eventId ?? null }];
 }
 
@@ -315,58 +327,58 @@ function headersOf({ id, hash }: LiveSubscription, byEvents: boolean): Record<st
 
 /** Forwards a live query's events to a client. */
 class QuerySink implements LiveSink {
-  readonly #follower: Follower;
+  readonly #subscriber: SubscriberStream;
   /** Whether changes are followed by an event that lists the versions they include. */
   readonly #versions: boolean;
 
-  constructor(follower: Follower, { versions }: LiveStart) {
-    this.#follower = follower;
+  constructor(subscriber: SubscriberStream, { versions }: LiveStart) {
+    this.#subscriber = subscriber;
     this.#versions = versions;
   }
 
   take(event: LiveEvent): void | Promise<void> {
-    const follower = this.#follower;
-    const { form, id } = follower;
+    const subscriber = this.#subscriber;
+    const { form, id } = subscriber;
     if (form === null) return;
-    if (event.type === "ready") follower.last = event.change;
+    if (event.type === "ready") subscriber.last = event.change;
     if (event.type !== "changes" && event.type !== "applied") {
-      return follower.writeRows(sharedBytes(event, form, "", () => linesOf(event, id)));
+      return subscriber.writeRows(sharedBytes(event, form, "", () => linesOf(event, id)));
     }
     if (event.type === "changes") {
-      follower.last = event.changes.at(-1)?.change ?? follower.last;
-      if (this.#versions) follower.gather();
+      subscriber.last = event.changes.at(-1)?.change ?? subscriber.last;
+      if (this.#versions) subscriber.gather();
     }
     const bytes = sharedBytes(event, form, "", () => linesOf(event, id));
-    return follower.write(bytes);
+    return subscriber.write(bytes);
   }
 
   end(why: ServiceError): void {
-    this.#follower.end(why);
+    this.#subscriber.end(why);
   }
 }
 
 /** Notifies a client of the rows that are written in a table. */
 class TableSink implements UpdateSink {
-  readonly #follower: Follower;
+  readonly #subscriber: SubscriberStream;
   readonly #asked: UpdatesAsked;
 
-  constructor(follower: Follower, asked: UpdatesAsked) {
-    this.#follower = follower;
+  constructor(subscriber: SubscriberStream, asked: UpdatesAsked) {
+    this.#subscriber = subscriber;
     this.#asked = asked;
   }
 
   take(updates: readonly RowUpdate[]): void | Promise<void> {
-    const follower = this.#follower;
-    const { form, id } = follower;
+    const subscriber = this.#subscriber;
+    const { form, id } = subscriber;
     if (form === null) return;
-    follower.last = updates.at(-1)?.change ?? follower.last;
+    subscriber.last = updates.at(-1)?.change ?? subscriber.last;
     const { inserts, ids } = this.#asked;
     const lines = (): Line[] => updateLines(updates, this.#asked, id);
-    return follower.write(sharedBytes(updates, form, `${inserts} ${ids}`, lines));
+    return subscriber.write(sharedBytes(updates, form, `${inserts} ${ids}`, lines));
   }
 
   end(why: ServiceError): void {
-    // With its id, an EventSource is told of the gap once it is back, and only then can it safely read the table.
-    this.#follower.end(why, true);
+    // An EventSource that keeps its id learns of the gap after reconnecting. Only then can it safely read the table.
+    this.#subscriber.end(why, true);
   }
 }

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import type { Socket } from "node:net";
 import { ServerResponse } from "../../process/node-http.ts";
 import type { Form } from "./live-lines.ts";
-import type { Outlet } from "./stream-sinks.ts";
+import type { StreamSink } from "./stream-sinks.ts";
 import { watchForStall } from "../../front/stalled-client.ts";
 
 /** The part of the `ws` package that is used here. */
@@ -72,21 +72,21 @@ export function openWebSocket(
   response: ServerResponse,
   stalledMs: number,
   closed: () => void,
-): MessageOutlet | null {
+): WebSocketSink | null {
   const { req: request } = response;
   const upgrade = upgrades.get(request);
-  if (upgrade === undefined) throw new Error("no request for a WebSocket");
+  if (upgrade === undefined) throw new Error("the request is not a WebSocket upgrade");
   const { socket, head } = upgrade;
   response.detachSocket(socket);
   server ??= makeServer();
-  let outlet: MessageOutlet | null = null;
+  let sink: WebSocketSink | null = null;
   server.handleUpgrade(request, socket, head, (opened) => {
     opened.on("error", () => socket.destroy());
     watchForStall(socket, stalledMs, () => socket.destroy());
     socket.on("close", closed);
-    outlet = new MessageOutlet(socket, opened);
+    sink = new WebSocketSink(socket, opened);
   });
-  return outlet;
+  return sink;
 }
 
 function makeServer(): WebSocketServer {
@@ -99,7 +99,7 @@ function makeServer(): WebSocketServer {
   });
 }
 
-export class MessageOutlet implements Outlet {
+export class WebSocketSink implements StreamSink {
   readonly form: Form = { framing: "messages", chunked: false };
   readonly out: Socket;
   readonly opened: WebSocket;

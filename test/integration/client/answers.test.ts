@@ -25,7 +25,7 @@ describe("answers", () => {
     const literal = "SELECT count(*) FROM kv WHERE k <> 'db:timeout'";
     expect(await client.query(literal, options).all()).toEqual([[3]]);
     await expect(client.query("SELECT v FROM kv WHERE k = :k", { k: "b" }).all()).rejects.toThrow(
-      '"k" is no name of a parameter',
+      'invalid parameter name "k"',
     );
     client.close();
   });

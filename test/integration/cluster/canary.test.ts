@@ -38,7 +38,7 @@ test("CN01, CN02: what is written to a canary table is applied on one node first
   await expect(client.canary("start", ["no"])).rejects.toMatchObject({ code: "not_found" });
   await expect(client.canary("start", ["kv"], { first: ["n9"] })).rejects.toMatchObject({
     code: "bad_parameter",
-    message: "no member is called n9",
+    message: "no such member: n9",
   });
   await expect(client.canary("start", ["kv"], { first: ["n0", "n1", "n2"] })).rejects.toMatchObject(
     { code: "refused" },

@@ -94,7 +94,7 @@ describe("a crowd of new subscribers", () => {
   test("LQ09: is told that a statement may have no more than a million characters", async () => {
     const long = ["SELECT k FROM kv WHERE v = ?", ["a".repeat(2 ** 20)]];
     const { status, text } = await overHttp1(await start(), posted("/v1/subscriptions", long));
-    expect([status, text]).toEqual([400, expect.stringContaining("a million characters")]);
+    expect([status, text]).toEqual([400, expect.stringContaining("1000000 characters")]);
   });
 
   test.each([0, 1])(

@@ -56,7 +56,7 @@ describe("transactions", () => {
     expect([wrong.status, json(wrong)]).toEqual([
       400,
       {
-        error: "there is no parameter wait_timout",
+        error: "unknown parameter: wait_timout",
         code: "bad_parameter",
         hint: "did you mean wait_timeout?",
       },

@@ -73,7 +73,7 @@ export function server(
 ): (
   more?: Partial<ApiConfig>,
   spans?: Spans,
-  patience?: Partial<ClientTimeouts>,
+  timeouts?: Partial<ClientTimeouts>,
 ) => Promise<Served> {
   let started: (Served & { metrics: NodeMetrics })[] = [];
   afterEach(async () => {
@@ -85,7 +85,7 @@ export function server(
     }
     started = [];
   });
-  return async (more = {}, spans, patience = {}) => {
+  return async (more = {}, spans, timeouts = {}) => {
     const node = new SmallNode(schema);
     const metrics = new NodeMetrics();
     const all = { ...defaultConfig, ...config, ...more };
@@ -95,7 +95,7 @@ export function server(
       config: all,
       log: silentLog,
       metrics,
-      patience,
+      timeouts,
       ...(spans === undefined ? {} : { spans }),
       path: node.path,
       cores: 8,

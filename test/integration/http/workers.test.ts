@@ -35,7 +35,10 @@ describe("two workers", () => {
       await vi.waitUntil(() => begun === i);
     }
     for (const { status, text } of await twice(() => overHttp1(served, insert("late")))) {
-      expect([status, text]).toEqual([503, expect.stringContaining("3 requests are under way")]);
+      expect([status, text]).toEqual([
+        503,
+        expect.stringContaining("requests in progress (the limit is 3)"),
+      ]);
     }
     held.resolve();
     for (const { status } of await Promise.all(writes)) expect(status).toBe(200);

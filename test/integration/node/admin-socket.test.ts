@@ -109,10 +109,10 @@ describe("the admin socket", () => {
 
   test.each([
     ["a command of nobody", "Dance", "there are: Ping, Reload"],
-    ["a name of JavaScript", "toString", "there is no command"],
+    ["a name of JavaScript", "toString", "unknown command"],
     ["one of Corrosion for which there is no use", { Cluster: { SetId: 3 } }, "gossip.cluster_id"],
-    ["no command", { Cluster: {} }, "there is no command"],
-    ["a list", [1], "there is no command"],
+    ["no command", { Cluster: {} }, "unknown command"],
+    ["a list", [1], "unknown command"],
     ["half an argument", { Actor: { Version: { version: 1 } } }, "takes actor_id, a UUID"],
     ["a subscription that there is not", { Subs: { Info: { id: "x", hash: null } } }, "unknown"],
   ])("says what is wrong with %s", async (_, command, said) => {
@@ -132,13 +132,13 @@ describe("the admin socket", () => {
     const dir = folder();
     const [file, busy] = [join(dir, "file"), join(dir, "busy")];
     writeFileSync(file, "precious");
-    await expect(served(file)).rejects.toThrow(/admin.path: .* is there and no socket/);
+    await expect(served(file)).rejects.toThrow(/admin.path: .* exists and is not a socket/);
     expect(statSync(file).size).toBe(8);
     const other = createServer();
     other.listen(busy);
     await once(other, "listening");
     onTestFinished(() => void other.close());
     await expect(served(busy)).rejects.toThrow(/another process listens/);
-    await expect(served(join(dir, "x".repeat(120)))).rejects.toThrow(/longer than/);
+    await expect(served(join(dir, "x".repeat(120)))).rejects.toThrow(/too long/);
   });
 });

@@ -37,7 +37,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "schema adopt": { args: node, says: "no rows are waiting" },
     "schema show": { args: node, says: "CREATE TABLE more" },
     "schema undo": { args: ["--allow-destructive", ...node], says: "more" },
-    "canary start": { args: ["kv", ...node], says: "no node is left" },
+    "canary start": { args: ["kv", ...node], says: "every member would be a canary" },
     "canary list": { args: [...node, "--json"], says: '"canaries":[]' },
     "canary release": { args: ["kv", ...node], says: "kv" },
     "canary stop": { args: ["kv", ...node], says: "kv" },

@@ -127,6 +127,6 @@ describe("an object", () => {
   test("names only what is there, with its sign", () => {
     expect(() => read("SELECT :a", { ":x": 1 })).toThrow('no parameter ":x"');
     expect(() => read("SELECT 1", { ":x": 1 })).toThrow(ServiceError);
-    expect(() => read("SELECT :a", { a: 1 })).toThrow("is no name of a parameter");
+    expect(() => read("SELECT :a", { a: 1 })).toThrow("invalid parameter name");
   });
 });
