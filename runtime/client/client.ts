@@ -276,13 +276,15 @@ export class PatinaClient {
 
   /** Shows what `applySchema` would do, without doing it. The files must hold the complete schema. */
   async planSchema(files: readonly SchemaFile[]): Promise<SchemaPlan> {
-    return (await this.#ask("/v1/schema/plan", { files })) as SchemaPlan;
+    const plan = (await this.#ask("/v1/schema/plan", { files })) as SchemaPlan;
+    // Nodes on earlier releases send only the older name.
+    return { ...plan, rewrites: plan.rewrites ?? plan.anew };
   }
 
   /**
    * Applies this schema to the whole cluster.
    * @param plan from `planSchema`: apply only if neither the schema nor the files have changed since.
-   * @param allowDestructive allows what the plan lists in `loses` and `anew`.
+   * @param allowDestructive allows what the plan lists in `loses` and `rewrites`.
    * @returns the changes, one line each.
    */
   async applySchema(

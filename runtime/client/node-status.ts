@@ -99,6 +99,8 @@ export interface SchemaPlan {
   /** Warnings that need no permission. */
   readonly notes?: readonly string[];
   /** Tables that cannot be altered in place. Each node recreates them, which also needs `allowDestructive`. */
+  readonly rewrites?: readonly string[];
+  /** The older name of `rewrites`. */
   readonly anew: readonly string[];
   /** Nodes that will not apply the change at once, and why. */
   readonly nodes: readonly string[];

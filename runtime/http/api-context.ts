@@ -4,7 +4,6 @@ import type { Socket } from "node:net";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Principal } from "../rights/authenticator.ts";
 import type { ClientService } from "../service/client-service.ts";
-import type { ServiceError } from "../service/node-service.ts";
 import type { Access } from "../service/permissions.ts";
 import type { ApiConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -15,6 +14,7 @@ import type { Lingering } from "./server/early-answer.ts";
 import type { StreamAdmission } from "../front/stream-admission.ts";
 import type { StatementReader } from "./body/statement-reader.ts";
 import type { TaskQueue } from "../process/time-slice.ts";
+import type { ApiError } from "./api-error.ts";
 
 export interface ApiContext {
   readonly service: ClientService;
@@ -43,7 +43,7 @@ export interface OpenStream {
   /** Bytes that the client has not read yet. */
   readonly queuedBytes: number;
   /** Ends the stream, with the reason if the client can handle one. Does nothing if it has already ended. */
-  end(why: ServiceError): void;
+  end(why: ApiError): void;
 }
 
 declare module "fastify" {

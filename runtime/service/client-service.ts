@@ -16,6 +16,7 @@ import { answerKey } from "./answer-key.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
+import { hints } from "./hints.ts";
 import { LiveService } from "./live-service.ts";
 import {
   type NodeService,
@@ -249,7 +250,7 @@ export class ClientService {
       if (inspection.reads[0] === "sqlite_schema") refusePragma(statement);
       if (inspection.reads.some(isForQueries)) {
         throw new ServiceError("refused", "replication state cannot be read in a transaction", {
-          hint: "ask /v1/queries",
+          hint: hints.useQuery,
         });
       }
     });
@@ -313,7 +314,7 @@ export class ClientService {
     throw new ServiceError(
       "version_timeout",
       `version ${version} of ${actorId} has not been applied here within ${timeoutMs / 1000} s`,
-      { hint: "ask the node that answered the transaction, or wait longer with timeout=" },
+      { hint: hints.waitLonger },
     );
   }
 

@@ -49,17 +49,6 @@ export type ServiceErrorCode =
   /** A bug in Patina. */
   | "internal"
   | "shutting_down"
-  /** A front end cannot parse the request, or does not accept it. */
-  | "bad_http"
-  | "bad_json"
-  | "bad_shape"
-  | "method_not_allowed"
-  | "request_timeout"
-  | "body_too_large"
-  | "unsupported_media_type"
-  | "misdirected"
-  | "headers_too_large"
-  | "not_implemented"
   /** The client reads its answer too slowly. */
   | "slow_consumer";
 

@@ -10,6 +10,7 @@ import type { Inspected } from "../rights/inspector-messages.ts";
 import { whyDenied } from "../rights/rights.ts";
 import type { Inspection } from "../rights/sql-inspector.ts";
 import { whyDead } from "../store/schema/dead-references.ts";
+import { hints } from "./hints.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
 
 export interface Caller {
@@ -80,12 +81,12 @@ export class Permissions {
       const { inspection } = permitted;
       if (!inspection.readonly) {
         throw new ServiceError("not_readonly", "statement is not readonly", {
-          hint: "what writes goes to /v1/transactions",
+          hint: hints.useTransaction,
         });
       }
       if (inspection.type === "statement" && inspection.savepoint) {
         throw new ServiceError("refused", "savepoints are not allowed in a query", {
-          hint: "they belong into /v1/transactions",
+          hint: hints.useTransaction,
         });
       }
       return permitted;

@@ -7,6 +7,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { ApiConfig } from "../../config/node-config.ts";
 import type { ConcurrencyLimit } from "../../service/concurrency-limit.ts";
 import type { ClientTimeouts } from "../../front/client-timeouts.ts";
+import { type ApiError, HttpError } from "../api-error.ts";
 
 /** Responses shorter than this do not count against the memory limit. */
 const longAnswer = 16 * 1024;
@@ -25,7 +26,7 @@ export interface BodyReaderOptions {
 }
 
 /** Called once; never if the client disconnects before the end of the body. */
-type Done = (error: ServiceError | null, body?: Buffer) => void;
+type Done = (error: ApiError | null, body?: Buffer) => void;
 
 interface Arriving {
   readonly done: Done;
@@ -150,7 +151,7 @@ export class BodyReader {
     }
   }
 
-  #fail(arriving: Arriving, error: ServiceError): void {
+  #fail(arriving: Arriving, error: ApiError): void {
     if (!this.#arriving.delete(arriving)) return;
     arriving.pieces = [];
     arriving.done(error);
@@ -173,7 +174,7 @@ export class BodyReader {
   }
 
   /** @param declared the content length; 0 if the request gives none. */
-  #refusalFor(declared: number): ServiceError | null {
+  #refusalFor(declared: number): ApiError | null {
     if (declared > this.#limit) return this.#tooLong();
     const { bodies, bytes } = this.elsewhere;
     const held = this.heldBytes + bytes;
@@ -197,7 +198,7 @@ export class BodyReader {
     return false;
   }
 
-  #outOfMemory(held: number): ServiceError {
+  #outOfMemory(held: number): ApiError {
     const megabytes = Math.round(this.#maxBytes / 1024 / 1024);
     const why =
       held === Infinity
@@ -208,8 +209,8 @@ export class BodyReader {
     });
   }
 
-  #tooLong(): ServiceError {
-    return new ServiceError(
+  #tooLong(): ApiError {
+    return new HttpError(
       "body_too_large",
       `request body exceeds the limit of ${this.#limit} bytes`,
       {
@@ -219,8 +220,8 @@ export class BodyReader {
   }
 }
 
-function tooSlow(): ServiceError {
-  return new ServiceError("request_timeout", "timed out waiting for the request body", {
+function tooSlow(): ApiError {
+  return new HttpError("request_timeout", "timed out waiting for the request body", {
     hint: "send the body without long pauses",
   });
 }

@@ -9,7 +9,7 @@ import { bodyOf, utf8Text } from "../routes/request-options.ts";
 import type { ParserCalls } from "./statement-messages.ts";
 import { parseStatement, parseStatements } from "./statement-text.ts";
 import { Calls, type Reply } from "../../process/rpc.ts";
-import { errorOf, type PlainError } from "../../service/result.ts";
+import { HttpError, type ErrorBody, errorFromBody } from "../api-error.ts";
 
 /** Bodies up to this size are parsed on this thread, within a few milliseconds. */
 const maxNearBytes = 262_144;
@@ -17,13 +17,13 @@ const idleMs = 60_000;
 
 export class StatementReader {
   #worker: Worker | null = null;
-  readonly #calls = new Calls<ParserCalls, PlainError>(
+  readonly #calls = new Calls<ParserCalls, ErrorBody>(
     (call) => (this.#worker ??= this.#start()).postMessage(call),
-    errorOf,
+    errorFromBody,
   );
   #idle: NodeJS.Timeout | null = null;
 
-  /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
+  /** @throws ApiError, JsonSyntaxError, JsonShapeError */
   async one(request: ApiRequest): Promise<Statement> {
     const body = bodyOf(request);
     if (body.length <= maxNearBytes) return parseStatement(utf8Text(body));
@@ -31,7 +31,7 @@ export class StatementReader {
     return statement as Statement;
   }
 
-  /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
+  /** @throws ApiError, JsonSyntaxError, JsonShapeError */
   async list(request: ApiRequest): Promise<readonly Statement[]> {
     const body = bodyOf(request);
     return body.length <= maxNearBytes
@@ -65,13 +65,13 @@ export class StatementReader {
   #start(): Worker {
     const worker = new Worker(new URL("./statement-worker.ts", import.meta.url));
     worker.unref();
-    worker.on("message", (reply: Reply<PlainError>) => this.#calls.take(reply));
+    worker.on("message", (reply: Reply<ErrorBody>) => this.#calls.take(reply));
     worker.on("error", () => {
       if (this.#worker === worker) this.#worker = null;
       // A body of small values takes many times its own size in memory once parsed.
       const hint = "send smaller requests";
       this.#calls.failAll(
-        new ServiceError("body_too_large", "out of memory while parsing the request body", { hint }),
+        new HttpError("body_too_large", "out of memory while parsing the request body", { hint }),
       );
     });
     return worker;

@@ -8,6 +8,7 @@ import { maxVariables } from "../../store/sql/sql-text.ts";
 import { compactJson, JsonShapeError, JsonText } from "./json-text.ts";
 import { statementForms } from "./statement-forms.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
+import type { ApiError } from "../api-error.ts";
 
 const noParameters: readonly Value[] = [];
 
@@ -153,7 +154,7 @@ function parameter(json: JsonText): Value {
   return json.number();
 }
 
-function tooMany(): ServiceError {
+function tooMany(): ApiError {
   return new ServiceError(
     "sql",
     `too many parameters in a statement (the limit is ${maxVariables})`,

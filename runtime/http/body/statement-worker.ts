@@ -1,7 +1,6 @@
 /** The worker thread that parses long bodies. */
 import { answerCall, type Call } from "../../process/rpc.ts";
-import { plainError } from "../../service/result.ts";
-import { asServiceError } from "../api-error.ts";
+import { asApiError, errorBody } from "../api-error.ts";
 import { parentPort } from "node:worker_threads";
 import { assert } from "../../../core/base/assert.ts";
 import type { Statement } from "../../service/node-service.ts";
@@ -42,7 +41,7 @@ port.on("message", (call: Call<ParserCalls>) =>
     parser,
     call,
     (reply) => port.postMessage(reply),
-    (error) => plainError(asServiceError(error)),
+    (error) => errorBody(asApiError(error)),
   ),
 );
 

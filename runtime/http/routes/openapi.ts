@@ -413,7 +413,8 @@ export const schemas = {
             },
           },
           notes: { type: "array", items: text },
-          anew: { type: "array", items: text },
+          rewrites: { type: "array", items: text, description: "Tables that must be rewritten" },
+          anew: { type: "array", items: text, deprecated: true, description: "Same as rewrites" },
           nodes: { type: "array", items: text },
           subscriptions: {
             type: "array",

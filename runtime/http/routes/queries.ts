@@ -1,6 +1,6 @@
 /** `POST /v1/queries`: runs one read-only statement and streams its rows as lines, at the client's pace. */
 import { longestRow } from "../../config/memory.ts";
-import { asServiceError, errorBody } from "../api-error.ts";
+import { asApiError, errorBody } from "../api-error.ts";
 import { type OpenAnswer, type ReadRequest, usualMs } from "../../service/client-service.ts";
 import { whileHeld } from "../../service/held-rights.ts";
 import { type WholeResult, ServiceError } from "../../service/node-service.ts";
@@ -138,7 +138,7 @@ async function send(
     lines.end(`${text}${eoqLine(began)}`);
   } catch (error) {
     if (!begun) throw error;
-    const reported = asServiceError(error);
+    const reported = asApiError(error);
     if (reported.code === "internal") ctx.log.error({ err: error }, "a query failed unexpectedly");
     lines.end(`${text}${errorLine(exchange, reported)}`);
     if (reported.code === "slow_consumer") lines.destroyAfter(stalledMs);
@@ -151,7 +151,7 @@ async function send(
 
 /** Corrosion's clients expect an object with one key, so code and hint are opt-in. */
 function errorLine(request: ApiRequest, error: unknown): string {
-  const { error: message, ...more } = errorBody(asServiceError(error));
+  const { error: message, ...more } = errorBody(asApiError(error));
   const reported = wantsFullErrors(request.headers, "")
     ? { error: message, ...more }
     : { error: message };

@@ -4,6 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { isHexId } from "../../../core/base/ids.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import type { ApiRequest } from "../exchange.ts";
+import { type ApiError, HttpError } from "../api-error.ts";
 
 export type QueryString = Readonly<Record<string, string | readonly string[] | undefined>>;
 
@@ -11,35 +12,35 @@ export function queryOf(request: ApiRequest): QueryString {
   return request.query as QueryString;
 }
 
-/** The body as text. @throws ServiceError */
+/** The body as text. @throws ApiError */
 export function bodyText(request: ApiRequest): string {
   return utf8Text(bodyOf(request));
 }
 
-/** @throws ServiceError */
+/** @throws ApiError */
 export function bodyOf(request: ApiRequest): Buffer {
   const { body } = request;
   if (!Buffer.isBuffer(body)) {
-    throw new ServiceError("unsupported_media_type", "the request needs a JSON body", {
+    throw new HttpError("unsupported_media_type", "the request needs a JSON body", {
       hint: "send it with content-type: application/json",
     });
   }
   const encoding = request.headers["content-encoding"] ?? "identity";
   if (encoding.toLowerCase() !== "identity") {
-    throw new ServiceError("unsupported_media_type", `unsupported content-encoding: ${encoding}`, {
+    throw new HttpError("unsupported_media_type", `unsupported content-encoding: ${encoding}`, {
       hint: "send the body uncompressed, without content-encoding",
     });
   }
   return body;
 }
 
-/** @throws ServiceError */
+/** @throws ApiError */
 export function utf8Text(body: Buffer): string {
-  if (!isUtf8(body)) throw new ServiceError("bad_json", "the body is not valid UTF-8");
+  if (!isUtf8(body)) throw new HttpError("bad_json", "the body is not valid UTF-8");
   return body.toString("utf8");
 }
 
-/** A number of at least 0 in the query string. @throws ServiceError */
+/** A number of at least 0 in the query string. @throws ApiError */
 export function numberOf(query: QueryString, name: string): number | null {
   const text = query[name];
   if (text === undefined || text === "") return null;
@@ -51,14 +52,14 @@ export function numberOf(query: QueryString, name: string): number | null {
   return number;
 }
 
-/** Reads seconds and returns milliseconds; 0 means no limit and returns null. @throws ServiceError */
+/** Reads seconds and returns milliseconds; 0 means no limit and returns null. @throws ApiError */
 export function timeoutMsOf(query: QueryString, name: string, defaultMs: number): number | null {
   const seconds = numberOf(query, name);
   if (seconds === null) return defaultMs;
   return seconds === 0 ? null : Math.min(maxTimeoutMs, Math.ceil(seconds * 1000));
 }
 
-/** `heartbeat=SECONDS` in milliseconds; null if none is asked for. @throws ServiceError */
+/** `heartbeat=SECONDS` in milliseconds; null if none is asked for. @throws ApiError */
 export function heartbeatOf({ heartbeat: given = "" }: QueryString): number | null {
   if (given === "") return null;
   const seconds = typeof given === "string" && /^\d{1,4}(\.\d+)?$/.test(given) ? Number(given) : 0;
@@ -69,7 +70,7 @@ export function heartbeatOf({ heartbeat: given = "" }: QueryString): number | nu
 /** The longest delay that a timer supports. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
-/** @throws ServiceError */
+/** @throws ApiError */
 export function flagOf(query: QueryString, name: string): boolean {
   const text = query[name];
   if (text === undefined || text === "false" || text === "0") return false;
@@ -81,7 +82,7 @@ export function flagOf(query: QueryString, name: string): boolean {
  * Returns an error for an unknown parameter that looks like a typo of a known one. Other unknown parameters are
  * ignored, as in Corrosion, whose clients may send extra ones.
  */
-export function mistyped(query: QueryString, known: readonly string[]): ServiceError | null {
+export function mistyped(query: QueryString, known: readonly string[]): ApiError | null {
   for (const name of Object.keys(query)) {
     if (known.includes(name)) continue;
     const meant = nearest(name, known);
@@ -93,7 +94,7 @@ export function mistyped(query: QueryString, known: readonly string[]): ServiceE
   return null;
 }
 
-export function badParameter(name: string, wanted: string): ServiceError {
+export function badParameter(name: string, wanted: string): ApiError {
   return new ServiceError("bad_parameter", `${name} must be ${wanted}`);
 }
 
@@ -104,7 +105,7 @@ export function headerOf(request: ApiRequest, name: string): string | null {
 
 const idempotencyForm = /^[\x21-\x7e]{1,200}$/;
 
-/** @throws ServiceError */
+/** @throws ApiError */
 export function idempotencyKeyOf(request: ApiRequest): string | null {
   const key = headerOf(request, "idempotency-key");
   if (key === null) return null;
@@ -119,7 +120,7 @@ export interface MinVersion {
   readonly version: number;
 }
 
-/** @throws ServiceError */
+/** @throws ApiError */
 export function minVersionOf(request: ApiRequest): MinVersion | null {
   const text = headerOf(request, "x-patina-min-version");
   if (text === null) return null;

@@ -169,7 +169,7 @@ function addAdminRoutes(app: FastifyInstance, ctx: ApiContext): void {
   const plan: Handler = async (request) => {
     const { files } = jsonBody(request, schemaBody);
     const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
-    return { plan: state, ...report };
+    return { plan: state, ...report, rewrites: report.anew };
   };
   const operate = async (
     request: Parameters<Handler>[0],

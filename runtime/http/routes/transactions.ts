@@ -1,7 +1,7 @@
 /** `POST /v1/transactions`: statements, run in one transaction. */
-import { asServiceError, errorBody, type ErrorCode, statusOf } from "../api-error.ts";
+import { type ApiError, asApiError, errorBody, type ErrorCode, statusOf } from "../api-error.ts";
 import { usualMs, type WriteAnswer, type WriteRequest } from "../../service/client-service.ts";
-import type { StatementResult, WholeResult, ServiceError } from "../../service/node-service.ts";
+import type { StatementResult, WholeResult } from "../../service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { answerJson, callerOf, type Exchange } from "../exchange.ts";
 import {
@@ -40,7 +40,7 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
   try {
     const answer = await ctx.service.transact(callerOf(exchange), request);
     if (answer.type === "failed") {
-      const reported = asServiceError(answer.error);
+      const reported = asApiError(answer.error);
       const statement = blamesStatement.has(reported.code) ? answer.statement : null;
       fail(ctx, exchange, reported, answer.seconds, statement);
       return;
@@ -52,7 +52,7 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
     ctx.bodies.holdAnswer(exchange.response, text.length);
     answerJson(exchange.response, status, text);
   } catch (error) {
-    const reported = asServiceError(error);
+    const reported = asApiError(error);
     if (reported.code === "internal")
       ctx.log.error({ err: error }, "a transaction failed unexpectedly");
     fail(ctx, exchange, reported, 0, null);
@@ -98,7 +98,7 @@ function answerText({ columns, rows }: WholeResult): string {
 function fail(
   ctx: ApiContext,
   exchange: Exchange,
-  error: ServiceError,
+  error: ApiError,
   seconds: number,
   statement: number | null,
 ): void {

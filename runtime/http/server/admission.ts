@@ -1,5 +1,4 @@
 /** Admits or refuses a request from its headers alone, before any other part of it is read. */
-import { asServiceError } from "../api-error.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../rights/authenticator.ts";
@@ -10,6 +9,7 @@ import { whyForeign } from "./cors.ts";
 import { bearerToken } from "../exchange.ts";
 import type { QueryString } from "../routes/request-options.ts";
 import { protocol } from "../streams/websockets.ts";
+import { type ApiError, HttpError } from "../api-error.ts";
 
 /**
  * A page cannot set headers on an EventSource or a WebSocket. So the token comes in the URL (RFC 6750, section 2.3), or
@@ -31,22 +31,19 @@ export function admit(
   access: Access,
   headers: IncomingHttpHeaders,
   isStream = false,
-): Principal | ServiceError | null {
+): Principal | ApiError | null {
   const { endpointName } = ctx.config;
   const asked = headers["x-corrosion-requested-endpoint-name"];
   if (asked !== undefined && endpointName !== null && asked !== endpointName) {
-    return new ServiceError(
-      "misdirected",
-      `this endpoint is ${endpointName}, not ${String(asked)}`,
-    );
+    return new HttpError("misdirected", `this endpoint is ${endpointName}, not ${String(asked)}`);
   }
   // Only the node that got a transaction knows its idempotency key, and a load balancer may send a retry to another.
   const actor = headers["x-patina-actor"];
   if (actor !== undefined && actor !== ctx.service.node.actorId) {
-    return new ServiceError("misdirected", `this node is not actor ${String(actor)}`);
+    return new HttpError("misdirected", `this node is not actor ${String(actor)}`);
   }
   if (ctx.service.tokens.open && !ctx.config.open && !isOwnName(headers.host, endpointName)) {
-    return new ServiceError(
+    return new HttpError(
       "misdirected",
       `host "${headers.host ?? ""}" is not allowed: without tokens, the API accepts only IP addresses and localhost`,
       {
@@ -69,5 +66,5 @@ export function admit(
     );
   }
   const why = whyNoAccess(principal, access);
-  return why === null ? principal : asServiceError(why);
+  return why === null ? principal : why;
 }

@@ -2,6 +2,7 @@
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { createRequire } from "node:module";
 import { ServiceError } from "../../service/node-service.ts";
+import type { ApiError } from "../api-error.ts";
 
 /** The part of the `cors` package that is used here. */
 type Cors = (options: {
@@ -48,7 +49,7 @@ export function whyForeign(
   headers: IncomingHttpHeaders,
   origins: readonly string[],
   mustIdentify = false,
-): ServiceError | null {
+): ApiError | null {
   // Browsers send this only to HTTPS and loopback. "none": the user typed the address.
   const site = headers["sec-fetch-site"];
   if (site === "same-origin" || site === "none" || origins.includes("*")) return null;

@@ -1,5 +1,5 @@
 /** Turns errors thrown by routes into responses. */
-import { asServiceError, errorBody, statusOf } from "../api-error.ts";
+import { type ApiError, HttpError, asApiError, errorBody, statusOf } from "../api-error.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -11,7 +11,7 @@ const streamRoutes = /^\/v1\/(subscriptions|updates)(?![\w-])/;
 
 /** The body of an error response. It ends in a newline, because some clients lose the last byte otherwise. */
 export function errorText(
-  error: ServiceError,
+  error: ApiError,
   { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
 ): string {
   const isPlain = streamRoutes.test(url) && !wantsFullErrors(headers, url);
@@ -19,10 +19,10 @@ export function errorText(
 }
 
 /** @param full whether code and hint get fields of their own. */
-export function streamErrorJson(error: ServiceError, full: boolean): string {
+export function streamErrorJson(error: ApiError, full: boolean): string {
   if (full) return JSON.stringify(errorBody(error));
-  const { message, hint } = error;
-  return JSON.stringify({ error: hint === null ? message : `${message} (${hint})` });
+  const { error: message, hint } = errorBody(error);
+  return JSON.stringify({ error: hint === undefined ? message : `${message} (${hint})` });
 }
 
 /** Whether full errors were requested: by a header, or by a parameter for clients that cannot send headers. */
@@ -40,7 +40,7 @@ export function wantsEvents({ accept = "" }: IncomingHttpHeaders): boolean {
  * @returns null if the error is to be answered with its status.
  */
 export function errorEvent(
-  error: ServiceError,
+  error: ApiError,
   { url = "", headers }: Pick<IncomingMessage, "url" | "headers">,
 ): string | null {
   if (!wantsEvents(headers) || !streamRoutes.test(url)) return null;
@@ -50,7 +50,7 @@ export function errorEvent(
 }
 
 /** Converts an error thrown by a route or by Fastify into the error for the client. */
-export function clientError(ctx: ApiContext, error: unknown): ServiceError {
+export function clientError(ctx: ApiContext, error: unknown): ApiError {
   const { code, statusCode, message } = error as {
     code?: string;
     statusCode?: number;
@@ -58,27 +58,27 @@ export function clientError(ctx: ApiContext, error: unknown): ServiceError {
   };
   switch (code) {
     case "FST_ERR_CTP_BODY_TOO_LARGE":
-      return new ServiceError(
+      return new HttpError(
         "body_too_large",
         `request body exceeds the limit of ${ctx.config.bodyLimitBytes} bytes`,
         { hint: "send smaller requests, or raise api.body_limit_bytes" },
       );
     case "FST_ERR_CTP_INVALID_MEDIA_TYPE":
     case "FST_ERR_CTP_EMPTY_TYPE":
-      return new ServiceError("unsupported_media_type", "the body must be JSON", {
+      return new HttpError("unsupported_media_type", "the body must be JSON", {
         hint: "send it with content-type: application/json",
       });
   }
   if (typeof statusCode === "number" && statusCode >= 400 && statusCode < 500) {
     return new ServiceError("bad_parameter", message ?? "the request is malformed");
   }
-  const reported = asServiceError(error);
+  const reported = asApiError(error);
   if (reported.code === "internal") ctx.log.error({ err: error }, "a request failed unexpectedly");
   return reported;
 }
 
 /** @param httpVersion HTTP/2 has no header that closes a connection. */
-export function errorHeaders(error: ServiceError, httpVersion: number): Record<string, string> {
+export function errorHeaders(error: ApiError, httpVersion: number): Record<string, string> {
   const headers: Record<string, string> = {};
   if (error.code === "unauthorized") headers["www-authenticate"] = "Bearer";
   if (statusOf(error) === 503) headers["retry-after"] = "1";
@@ -101,14 +101,14 @@ export function refuseBroken(error: { readonly code?: string }, socket: Socket):
   );
 }
 
-function protocolError(code: string | undefined): ServiceError {
+function protocolError(code: string | undefined): ApiError {
   if (code === "HPE_HEADER_OVERFLOW") {
-    return new ServiceError("headers_too_large", "request headers exceed the limit of 16 KiB");
+    return new HttpError("headers_too_large", "request headers exceed the limit of 16 KiB");
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    return new ServiceError("request_timeout", "timed out waiting for the request");
+    return new HttpError("request_timeout", "timed out waiting for the request");
   }
-  return new ServiceError("bad_http", "invalid HTTP request", {
+  return new HttpError("bad_http", "invalid HTTP request", {
     hint: "the API speaks HTTP/1.1 and HTTP/2; use https:// only if [api.tls] is configured",
   });
 }

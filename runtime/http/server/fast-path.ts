@@ -3,8 +3,7 @@
  * query. Anything unusual (URL parameters, a long or chunked body, a caller who is not admitted) goes through Fastify,
  * which has the same routes.
  */
-import { statusOf } from "../api-error.ts";
-import { ServiceError } from "../../service/node-service.ts";
+import { type ApiError, statusOf } from "../api-error.ts";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { admit } from "./admission.ts";
 import type { ApiContext } from "../api-context.ts";
@@ -33,8 +32,7 @@ export function fastPath(
     if (handler === undefined || !isShortJson(request, longest))
       return otherwise(request, response);
     const principal = admit(ctx, "token", request.headers);
-    if (principal === null || principal instanceof ServiceError)
-      return otherwise(request, response);
+    if (principal === null || principal instanceof Error) return otherwise(request, response);
     ctx.bodies.read(request, response, (refusal, body) => {
       void answer(ctx, handler, new ShortExchange(request, principal, body, response), refusal);
     });
@@ -45,7 +43,7 @@ async function answer(
   ctx: ApiContext,
   handler: ExchangeHandler,
   exchange: ShortExchange,
-  refusal: ServiceError | null,
+  refusal: ApiError | null,
 ): Promise<void> {
   const beganMs = performance.now();
   try {

@@ -1,5 +1,5 @@
 /** A node's HTTP server: listening, routing and shutdown. */
-import { statusOf } from "../api-error.ts";
+import { type ApiError, HttpError, statusOf } from "../api-error.ts";
 import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import type { ClientService } from "../../service/client-service.ts";
@@ -181,7 +181,7 @@ async function addHandlers(app: FastifyInstance, ctx: ApiContext): Promise<void>
     }
     reply.header("allow", methods.join(", "));
     const what = `method ${request.method} is not allowed on this route; use ${methods.join(", ")}`;
-    return sendError(ctx, reply, new ServiceError("method_not_allowed", what));
+    return sendError(ctx, reply, new HttpError("method_not_allowed", what));
   });
   await addRoutes(app, ctx);
   await app.ready();
@@ -235,7 +235,7 @@ function isAdmitted(
   isStream = false,
 ): boolean {
   const admitted = admit(ctx, access, request.headers, isStream);
-  if (!(admitted instanceof ServiceError)) {
+  if (!(admitted instanceof Error)) {
     request.principal = admitted;
     request.response = reply.raw;
     return true;
@@ -245,7 +245,7 @@ function isAdmitted(
   return false;
 }
 
-function sendError(ctx: ApiContext, reply: FastifyReply, error: ServiceError): FastifyReply {
+function sendError(ctx: ApiContext, reply: FastifyReply, error: ApiError): FastifyReply {
   const { raw } = reply.request;
   // Fastify sets `connection: close` after a body that it did not read to the end.
   if (reply.hasHeader("connection")) reply.removeHeader("connection");

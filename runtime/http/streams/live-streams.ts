@@ -1,6 +1,6 @@
 /** Streams that run until the client disconnects: membership changes and the live trace. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { asServiceError } from "../api-error.ts";
+import { type ApiError, asApiError } from "../api-error.ts";
 import type { HeldRight } from "../../service/held-rights.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Access } from "../../service/permissions.ts";
@@ -38,7 +38,7 @@ export function watchMembers(ctx: ApiContext, request: FastifyRequest, reply: Fa
   };
   const renewed = node.renew?.();
   if (renewed === undefined) follow();
-  else void renewed.then(follow, (error: unknown) => stream.end(asServiceError(error)));
+  else void renewed.then(follow, (error: unknown) => stream.end(asApiError(error)));
 }
 
 function memberLine(member: Parameters<typeof memberBody>[0]): string {
@@ -146,7 +146,7 @@ class LiveStream implements OpenStream {
     if (text !== "") this.#lines.write(text);
   }
 
-  end({ code, message: error }: ServiceError): void {
+  end({ code, message: error }: ApiError): void {
     if (this.#lines.closed) return;
     this.#lines.end(`${this.#text}${JSON.stringify({ ...this.#head(), error, code })}\n`);
     this.#text = "";

@@ -11,7 +11,7 @@ import type { HeldRight } from "../../service/held-rights.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import type { Caller } from "../../service/permissions.ts";
 import type { ApiContext, OpenStream } from "../api-context.ts";
-import { errorBody, statusOf } from "../api-error.ts";
+import { type ApiError, HttpError, errorBody, statusOf } from "../api-error.ts";
 import { clientError } from "../server/error-answer.ts";
 import { callerOf } from "../exchange.ts";
 import { SubscriberStream } from "./subscriber-stream.ts";
@@ -100,7 +100,7 @@ class SharedStreams implements OpenStream {
     }, heartbeatMs);
     this.#unused = setTimeout(() => {
       if (this.#streams.size === 0)
-        this.end(new ServiceError("request_timeout", "idle connection closed: no stream is open"));
+        this.end(new HttpError("request_timeout", "idle connection closed: no stream is open"));
     }, ctx.stalledMs);
     ctx.live.add(this);
     this.#held = ctx.service.hold(caller, "token");
@@ -227,7 +227,7 @@ class SharedStreams implements OpenStream {
     out.uncork();
   }
 
-  end(why: ServiceError): void {
+  end(why: ApiError): void {
     if (this.#isOver) return;
     const sink = this.#sink;
     const json = JSON.stringify({ stream: 0, status: statusOf(why), ...errorBody(why) });
@@ -249,7 +249,7 @@ class SharedStreams implements OpenStream {
   }
 }
 
-/** @param path and `body` are those of the equivalent HTTP request. @throws ServiceError, JsonSyntaxError, JsonShapeError */
+/** @param path and `body` are those of the equivalent HTTP request. @throws ApiError, JsonSyntaxError, JsonShapeError */
 function beginOf(ctx: ApiContext, path: string, body: string): Begin {
   const [, route, name, search = ""] =
     /^\/v1\/(subscriptions|updates)(?:\/([^/?]+))?(?:\?(.*))?$/s.exec(path) ?? [];

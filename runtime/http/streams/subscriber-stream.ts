@@ -1,8 +1,7 @@
 /** One client that follows a live query or a table, until it disconnects, loses access, or the node stops. */
-import { asServiceError } from "../api-error.ts";
+import { type ApiError, asApiError } from "../api-error.ts";
 import type { Writable } from "node:stream";
 import type { LiveSubscription } from "../../service/live.ts";
-import type { ServiceError } from "../../service/node-service.ts";
 import type { ApiContext, OpenStream } from "../api-context.ts";
 import { streamErrorJson } from "../server/error-answer.ts";
 import { bytesOf, chunkOf, type Form, plain } from "./live-lines.ts";
@@ -35,7 +34,7 @@ export class SubscriberStream implements OpenStream {
   #heartbeat: NodeJS.Timeout | null = null;
   #isOver = false;
   /** The reason, if `end` was called before `open`. */
-  #earlyError: ServiceError | null = null;
+  #earlyError: ApiError | null = null;
   /** The number of the last change sent to the client. */
   last = 0;
 
@@ -141,14 +140,14 @@ export class SubscriberStream implements OpenStream {
   }
 
   /** Ends the stream with an error. @param keepsId whether an EventSource keeps its last event id in any case. */
-  end(why: ServiceError, keepsId = false): void {
+  end(why: ApiError, keepsId = false): void {
     if (this.#isOver) return;
     const sink = this.#sink;
     if (sink === null) {
       this.#earlyError ??= why;
       return;
     }
-    const reported = asServiceError(why);
+    const reported = asApiError(why);
     const comesBack = reported.code === "shutting_down" || reported.code === "slow_consumer";
     const { fullErrors } = this.#options;
     // Drop pending output: the client may have lost the right to see it.

@@ -67,7 +67,7 @@ describe("a live query", () => {
       message: expect.stringContaining("nothing"),
     });
     await expect(ask("DELETE FROM account")).rejects.toMatchObject({ status: 400 });
-    expect(() => client.subscribe(7 as unknown as string)).toThrow("a statement is");
+    expect(() => client.subscribe(7 as unknown as string)).toThrow("a statement must be");
     await expect(
       client.subscribe("SELECT id, id FROM account").objects()[Symbol.asyncIterator]().next(),
     ).rejects.toThrow("duplicate column name: id");

@@ -149,7 +149,7 @@ describe("the client", () => {
       const error = await rejected(client.query(other as unknown as Sql));
       expect([error.code, error.message]).toEqual([
         "bad_shape",
-        expect.stringContaining('a statement is "sql", ["sql", [params]]'),
+        expect.stringContaining('a statement must be "sql", ["sql", [params]]'),
       ]);
       expect((await rejected(client.transact([other as unknown as Sql]))).code).toBe("bad_shape");
     }

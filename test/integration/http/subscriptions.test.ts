@@ -113,7 +113,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
       [
         await subscribe(served, "DELETE FROM kv"),
         400,
-        "statement is not readonly (what writes goes to /v1/transactions)",
+        "statement is not readonly (send it to /v1/transactions)",
       ],
       [
         await open(served, { method: "POST", path: "/v1/updates/nope" }),

@@ -68,7 +68,7 @@ test("every node tells the last version of each author, as 16 bytes and a number
   expect([written.status, written.text]).toEqual([400, expect.stringContaining("it is a view")]);
   const read = "INSERT INTO kv SELECT site_id, 1 FROM crsql_db_versions";
   expect(json(await ask(0, "/v1/transactions", JSON.stringify([read])))).toMatchObject({
-    results: [{ code: "refused", hint: "ask /v1/queries" }],
+    results: [{ code: "refused", hint: "send it to /v1/queries" }],
   });
 });
 

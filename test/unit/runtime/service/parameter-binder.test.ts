@@ -43,7 +43,7 @@ describe("a list", () => {
       "SELECT ?::text",
     ]) {
       for (const list of [[], ["a"]]) {
-        expect(() => read(sql, list)).toThrow(/^::text is a cast of PostgreSQL/);
+        expect(() => read(sql, list)).toThrow(/PostgreSQL's cast syntax ::text$/);
       }
     }
     expect(read("SELECT '::text', ?1", ["a"])).toEqual(["::text", "a"]);

@@ -1,0 +1,43 @@
+/** What all front ends share knows nothing of the HTTP API. */
+import { describe, expect, test } from "vitest";
+import { httpErrorStatus } from "../../runtime/http/api-error.ts";
+import { importsOf, type Rule } from "./rules.ts";
+import { codeFiles, sourceFile } from "./source-tree.ts";
+
+/** The service, and the folders whose errors reach clients through it. */
+const shared = /^runtime\/(service|rights|analysis|live|readers|writer|store)\//;
+const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
+const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
+
+const noHttpRule: Rule = ({ path, tokens }) => {
+  if (!shared.test(path)) return [];
+  const imports = importsOf(tokens).filter(({ from }) => httpModule.test(from));
+  const texts = tokens.filter(
+    ({ kind, text }) =>
+      (kind === "string" || kind === "template") &&
+      (routeOrParameter.test(text) || Object.hasOwn(httpErrorStatus, text)),
+  );
+  return [
+    ...imports.map(({ from, line }) => `${path}:${line} imports ${from}`),
+    ...texts.map(
+      ({ text, line }) => `${path}:${line}: "${text}" is for http/; see service/hints.ts`,
+    ),
+  ];
+};
+
+describe("the service and the floors that it calls", () => {
+  test("name no route, parameter, error code or module of HTTP", () => {
+    expect(codeFiles().flatMap(noHttpRule)).toEqual([]);
+  });
+
+  test.each([
+    'const hint = "ask /v1/queries";',
+    "const hint = `wait longer than ${s} s with timeout=`;",
+    'type Code = "sql" | "bad_json";',
+    'import type { IncomingMessage } from "node:http";',
+    'import { STATUS_CODES } from "../process/node-http.ts";',
+  ])("the rule finds %s", (text) => {
+    expect(noHttpRule(sourceFile("runtime/service/x.ts", text))).toHaveLength(1);
+    expect(noHttpRule(sourceFile("runtime/http/x.ts", text))).toEqual([]);
+  });
+});
