@@ -43,7 +43,8 @@ export async function schemaPlanCommand(
     terminal.print(`${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`);
   }
   for (const line of plan.notes ?? []) terminal.print(line);
-  for (const table of plan.anew)
+  const { rewrites = [] } = plan;
+  for (const table of rewrites)
     terminal.print(`rewrites table ${table}; writes are blocked meanwhile`);
   for (const line of plan.nodes) terminal.print(line);
   for (const { id, sql, node } of plan.subscriptions) {
@@ -52,7 +53,7 @@ export async function schemaPlanCommand(
       `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`,
     );
   }
-  const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
+  const isDestructive = plan.loses.length > 0 || rewrites.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
   terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
   return exitCodes.ok;

@@ -1,14 +1,15 @@
-/** Writing to thousands at once leaves room for others between. */
+/** Work that can wait leaves the event loop time for other clients. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { TaskQueue } from "../../../../runtime/process/time-slice.ts";
+import { TaskQueue, TimeSlice } from "../../../../runtime/process/time-slice.ts";
 
 function workFor(ms: number): void {
   const until = performance.now() + ms;
   while (performance.now() < until);
 }
 
-test("what takes long is done in many turns, in order, and nothing is lost", async () => {
-  const turns = new TaskQueue();
+test("a long backlog runs over many turns, in order", async () => {
+  const queue = new TaskQueue();
   const done: string[] = [];
   let others = 0;
   const other = (): void => {
@@ -22,8 +23,8 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
         workFor(0.1);
         done.push(`${round}${i}`);
       };
-      if (turns.take()) write();
-      else turns.defer(write, "one");
+      if (queue.take()) write();
+      else queue.defer(write, "one");
     }
   }
   expect(done.length).toBeLessThan(300);
@@ -34,17 +35,52 @@ test("what takes long is done in many turns, in order, and nothing is lost", asy
   expect(others).toBeGreaterThan(5);
 });
 
-test("a few are written to at once", () => {
-  const turns = new TaskQueue();
-  expect(Array.from({ length: 10 }, () => turns.take())).toEqual(Array(10).fill(true));
+test("the first task runs at once", () => {
+  const queue = new TaskQueue();
+  expect(queue.take()).toBe(true);
 });
 
 test("LQ09: a write to one client does not wait for a crowd of another group", async () => {
-  const turns = new TaskQueue();
+  const queue = new TaskQueue();
   const done: string[] = [];
-  turns.take();
-  for (let i = 0; i < 500; i++) turns.defer(() => done.push("crowd"), "crowd");
-  turns.defer(() => done.push("one"), "one");
+  queue.take();
+  for (let i = 0; i < 500; i++) queue.defer(() => done.push("crowd"), "crowd");
+  queue.defer(() => done.push("one"), "one");
   await expect.poll(() => done.length).toBe(501);
   expect(done.indexOf("one")).toBe(1);
+});
+
+test("onePerTurn runs the first task at once, and one in each later turn", async () => {
+  const queue = new TaskQueue({ onePerTurn: true });
+  const done: number[] = [];
+  for (const i of [1, 2, 3]) queue.run(() => done.push(i));
+  expect(done).toEqual([1]);
+  await nextTurn();
+  expect(done).toEqual([1, 2]);
+  queue.clear();
+  await nextTurn();
+  expect(done).toEqual([1, 2]);
+});
+
+test("a delay holds tasks back until the queue is woken", async () => {
+  let delayMs = 3_600_000;
+  const queue = new TaskQueue({ delayMs: () => delayMs });
+  let isDone = false;
+  queue.run(() => (isDone = true));
+  await nextTurn();
+  delayMs = 0;
+  await nextTurn();
+  expect(isDone).toBe(false);
+  queue.wake();
+  await nextTurn();
+  expect(isDone).toBe(true);
+});
+
+test("long loops resume one per turn", async () => {
+  const resumed: number[] = [];
+  const loops = [1, 2, 3].map((i) => new TimeSlice().next().then(() => resumed.push(i)));
+  await nextTurn();
+  expect(resumed).toEqual([1]);
+  await Promise.all(loops);
+  expect(resumed).toEqual([1, 2, 3]);
 });
