@@ -43,7 +43,7 @@ export class ConcurrencyLimit {
     if (this.isFull) {
       throw new ServiceError(
         "overloaded",
-        `too many ${this.#what} in progress (the limit is ${this.#max})`,
+        `too many ${this.#what} in progress: the limit is ${this.#max}`,
         {
           hint: "try again in a moment",
         },

@@ -142,7 +142,10 @@ export class Calls {
       statements: call.statements.map(storeForm),
       each: (rowsAffected, rows) => {
         if (mustChange === true && rowsAffected === 0) {
-          throw new OpError("NOTHING_CHANGED", "the statement changed no rows; the transaction was rolled back");
+          throw new OpError(
+            "NOTHING_CHANGED",
+            "the statement changed no rows; the transaction was rolled back",
+          );
         }
         results.push({ rows: objectsOf(rows), rowsAffected });
       },

@@ -182,7 +182,7 @@ export class BodyReader {
     const max = this.#maxRequests;
     const underWay = this.#running.inside + this.#running.elsewhere + bodies;
     if (this.#arriving.size + underWay < max || this.#dropStalled()) return null;
-    return new ServiceError("overloaded", `too many requests in progress (the limit is ${max})`, {
+    return new ServiceError("overloaded", `too many requests in progress: the limit is ${max}`, {
       hint: "try again in a moment",
     });
   }

@@ -59,6 +59,7 @@ async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess
   const text = "CREATE TABLE kv (k TEXT, v TEXT, owner TEXT PRIMARY KEY NOT NULL);";
   const files = [{ name: "key.sql", text }];
   const plan = await clientOf(one).planSchema(files);
+  expect(plan).toMatchObject({ rewrites: ["kv"], anew: ["kv"] });
   expect(plan.subscriptions).toMatchObject([{ sql: "SELECT k FROM kv", node: expect.any(String) }]);
   await clientOf(one).applySchema(files, { plan: plan.plan, allowDestructive: true });
   const keyOn = (node: NodeProcess) => () =>

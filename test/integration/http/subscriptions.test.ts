@@ -257,7 +257,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     const refused = await subscribe(served);
     expect([refused.status, await refused.next()]).toEqual([
       503,
-      { error: expect.stringContaining("2 live streams") },
+      { error: expect.stringContaining("live streams in progress: the limit is 2") },
     ]);
     first.leave();
     let status = 503;

@@ -37,7 +37,7 @@ describe("two workers", () => {
     for (const { status, text } of await twice(() => overHttp1(served, insert("late")))) {
       expect([status, text]).toEqual([
         503,
-        expect.stringContaining("requests in progress (the limit is 3)"),
+        expect.stringContaining("requests in progress: the limit is 3"),
       ]);
     }
     held.resolve();

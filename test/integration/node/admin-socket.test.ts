@@ -101,19 +101,19 @@ describe("the admin socket", () => {
           },
         },
         "Success",
-        error("a command is JSON"),
+        error("a command must be JSON"),
         "Success",
       ]);
     }
   });
 
   test.each([
-    ["a command of nobody", "Dance", "there are: Ping, Reload"],
+    ["a command of nobody", "Dance", "the commands are: Ping, Reload"],
     ["a name of JavaScript", "toString", "unknown command"],
     ["one of Corrosion for which there is no use", { Cluster: { SetId: 3 } }, "gossip.cluster_id"],
     ["no command", { Cluster: {} }, "unknown command"],
     ["a list", [1], "unknown command"],
-    ["half an argument", { Actor: { Version: { version: 1 } } }, "takes actor_id, a UUID"],
+    ["half an argument", { Actor: { Version: { version: 1 } } }, "requires actor_id (a UUID)"],
     ["a subscription that there is not", { Subs: { Info: { id: "x", hash: null } } }, "unknown"],
   ])("says what is wrong with %s", async (_, command, said) => {
     const { path } = await served();
