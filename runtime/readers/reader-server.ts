@@ -28,6 +28,7 @@ import {
   textSizeOf,
 } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
+import { hints } from "../service/hints.ts";
 
 /** Connections kept for the next query; more are closed. */
 const maxIdle = 2;
@@ -247,7 +248,7 @@ function refuseLonger(row: Row, limit: number): void {
   if (row.reduce<number>((sum, value) => sum + textSizeOf(value), 0) <= limit) return;
   const why = `a row of the result is over ${Math.floor(limit / 2 ** 20)} MB as JSON`;
   throw new ServiceError("refused", why, {
-    hint: "leave out long values, and read them with /v1/queries",
+    hint: hints.queryLongValues,
   });
 }
 
@@ -273,7 +274,7 @@ function queryFailure(error: unknown): PlainError {
   // The guards on replicated tables call a function that only the node's own connection has.
   const guarded = given.message?.includes("patina_writes_only_through_a_node") === true;
   if (error === notReadonly || guarded) {
-    const hint = "send writes to /v1/transactions";
+    const hint = hints.useTransaction;
     return { code: "not_readonly", message: notReadonly.message, sqlite: null, hint };
   }
   // The backup's destination is full. Any other problem with the destination is the caller's to fix.

@@ -3,6 +3,7 @@
  * the query and `from`, instead of the id, may mean the expired one, and would end up with wrong rows.
  */
 import { ServiceError } from "../../service/node-service.ts";
+import { hints } from "../../service/hints.ts";
 
 const maxQueries = 20_000;
 
@@ -35,7 +36,7 @@ export class ExpiredSubscriptions {
     if (from > this.#of(hash, id).formerChange) return null;
     const why = `change ${from} may belong to an earlier subscription to this query`;
     return new ServiceError("bad_parameter", why, {
-      hint: "resume with GET /v1/subscriptions/ID, or subscribe again without from=",
+      hint: hints.resumeById,
     });
   }
 

@@ -8,11 +8,11 @@ import type { LiveSubscription, RowUpdate, UpdateSink } from "../../service/live
 import { type NodeService, ServiceError, type TableChange } from "../../service/node-service.ts";
 import { rowText } from "../../service/value-text.ts";
 import { splitSchema } from "../../store/sql/schema-source.ts";
+import { hints } from "../../service/hints.ts";
 
 /** The updates kept per table: at least this many, at most twice as many. */
 const remembered = 20_000;
 const maxAtOnce = 1_000;
-const readAgain = "read the table again, then request its updates without from=";
 
 type Node = Pick<NodeService, "onChange" | "onSchema" | "schema">;
 
@@ -60,7 +60,7 @@ export class TableUpdates {
     if (from !== null && (from + 1 < first || from > found.last)) {
       this.#forgetLater(found);
       const why = `updates of ${name} after ${from} are no longer available, min change id: ${first}`;
-      throw new ServiceError("not_found", why, { hint: readAgain });
+      throw new ServiceError("not_found", why, { hint: hints.readTableAgain });
     }
     if (found.timer !== null) clearTimeout(found.timer);
     found.timer = null;
@@ -188,18 +188,18 @@ export class TableUpdates {
 
 function tooSlow(): ServiceError {
   const why = `the client fell more than ${remembered} updates behind`;
-  return new ServiceError("overloaded", why, { hint: readAgain });
+  return new ServiceError("overloaded", why, { hint: hints.readTableAgain });
 }
 
 /** For example, after the writer process was restarted. */
 function missed(): ServiceError {
   const why = "some updates may have been missed";
-  return new ServiceError("store_failed", why, { hint: readAgain });
+  return new ServiceError("store_failed", why, { hint: hints.readTableAgain });
 }
 
 function reshaped(name: string): ServiceError {
   const why = `cannot report the changed rows of table ${name}: it was renamed, dropped or rewritten, or another program wrote to the database`;
-  return new ServiceError("schema_changed", why, { hint: readAgain });
+  return new ServiceError("schema_changed", why, { hint: hints.readTableAgain });
 }
 
 function noTable(name: string): ServiceError {

@@ -9,6 +9,7 @@ import { notWanted } from "./queries/live-query.ts";
 import type { Following } from "../messages.ts";
 import type { Runs } from "./runs.ts";
 import { isOpenTo, type Subscription } from "./subscription.ts";
+import { hints } from "../../service/hints.ts";
 
 interface Follow {
   readonly listener: number;
@@ -131,7 +132,7 @@ export class Admissions {
       throw new ServiceError(
         "bad_parameter",
         "a `from` query param was supplied, but no existing subscription found",
-        { hint: "subscribe again without from=" },
+        { hint: hints.startOver },
       );
     }
     const live = this.#lifecycle.create(request);
@@ -144,6 +145,6 @@ export class Admissions {
 function notFound(id: string, why = ""): ServiceError {
   const because = why === "" ? "" : `: ${why}`;
   return new ServiceError("not_found", `could not find subscription with id ${id}${because}`, {
-    hint: "subscribe again with POST /v1/subscriptions",
+    hint: hints.subscribeAgain,
   });
 }

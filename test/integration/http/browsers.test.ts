@@ -61,7 +61,10 @@ describe.each([
     const served = await start();
     for (const params of ["nonsense", "7", "[1"]) {
       const { status, text } = await call(served, { path: query("SELECT v FROM kv", { params }) });
-      expect([status, text]).toEqual([400, expect.stringContaining("params must be a single JSON list")]);
+      expect([status, text]).toEqual([
+        400,
+        expect.stringContaining("params must be a single JSON list"),
+      ]);
     }
   });
 

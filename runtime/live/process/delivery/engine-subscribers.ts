@@ -14,6 +14,7 @@ import type { PageRate } from "./page-rate.ts";
 import { pageAt, type Position } from "./pages.ts";
 import { Snapshots } from "../results/snapshots.ts";
 import type { Subscription } from "../subscription.ts";
+import { hints } from "../../../service/hints.ts";
 
 /** In characters. Each group may have a page on its way, so pages get shorter when there are many groups. */
 const pageLength = { max: 64 * 1024, min: 4096, ofAll: 4 * 1024 * 1024 };
@@ -247,7 +248,7 @@ export function checkStart(live: Subscription, { from, ordered }: LiveStart): vo
   if (from !== null && from > live.lastChange) {
     const why = `subscription ${live.id} has no change ${from}: its last change is ${live.lastChange}`;
     throw new ServiceError("bad_parameter", why, {
-      hint: "subscribe again without from=",
+      hint: hints.startOver,
     });
   }
 }

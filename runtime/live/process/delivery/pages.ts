@@ -4,6 +4,7 @@ import { ServiceError } from "../../../service/node-service.ts";
 import type { LiveLog } from "../../live-log.ts";
 import type { Snapshot } from "../results/snapshots.ts";
 import type { Subscription } from "../subscription.ts";
+import { hints } from "../../../service/hints.ts";
 
 /** The maximum number of rows or changes in a page. */
 const pageRows = 1000;
@@ -37,7 +38,7 @@ export function pageAt(
   const first = log.firstChange(live.n) ?? live.lastChange + 1;
   if (first > after + 1) {
     const why = `subscription ${live.id} already deleted older changes, min change id: ${first}`;
-    return new ServiceError("not_found", why, { hint: "subscribe again without from=" });
+    return new ServiceError("not_found", why, { hint: hints.startOver });
   }
   const changes = log.changes(live.n, after, pageRows, length);
   return {

@@ -36,6 +36,7 @@ import { mapped, type Steps } from "../../steps.ts";
 import { findNondeterminism } from "../../../analysis/nondeterminism.ts";
 import { refuseUnreported, refuseUnwatchable } from "./unwatchable.ts";
 import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
+import { hints } from "../../../service/hints.ts";
 
 /** The timeout of the first run. */
 const firstMs = 15_000;
@@ -463,7 +464,7 @@ function noReader(): ServiceError {
 
 function plan(): ServiceError {
   return new ServiceError("refused", "cannot subscribe to EXPLAIN", {
-    hint: "send it to /v1/queries instead",
+    hint: hints.useQuery,
   });
 }
 

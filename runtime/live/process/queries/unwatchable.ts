@@ -5,12 +5,13 @@ import { pragmaTells, pragmaTellsOfRows } from "../../../store/sql/read-only-pra
 import { ownPrefix } from "../../../store/sql/schema-source.ts";
 import { eachPart, firstWord } from "../../../store/sql/sql-text.ts";
 import type { LiveSchema } from "./live-schema.ts";
+import { hints } from "../../../service/hints.ts";
 
 /** @param reads the tables that the query reads; null if unknown. @throws ServiceError */
 export function refuseUnwatchable(sql: string, reads: readonly string[] | null): void {
   if (reads?.length === 0) {
     throw new ServiceError("refused", "cannot subscribe to a query that reads no table", {
-      hint: "send it to /v1/queries instead",
+      hint: hints.useQuery,
     });
   }
   if (firstWord(sql) === "PRAGMA") {
@@ -53,6 +54,6 @@ function pragmaName(sql: string): string {
 
 function cannotFollow(table: string): ServiceError {
   return new ServiceError("refused", `cannot subscribe to ${table}: its changes are not tracked`, {
-    hint: "poll it with /v1/queries; only replicated and local tables can be subscribed to",
+    hint: hints.pollQuery,
   });
 }
