@@ -28,6 +28,6 @@ test.each([
 ])("CR15: the store in memory refuses what only SQLite can keep: %s", (constraint, text) => {
   const schema = [`CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY, v TEXT ${constraint})`];
   expect(() => new MemoryStore({ actor: alice, schema })).toThrow(
-    `table t: only the SQLite store keeps ${text}; leave it out or run with it`,
+    `table t: only the SQLite store supports ${text}; remove it or use that store`,
   );
 });
