@@ -148,7 +148,7 @@ describe("the gate", () => {
     await settled();
     expect(delivered).toEqual([push(good)]);
     expect(rejected).toEqual([
-      "carol: the signature of alice does not hold (1)",
+      "carol: the signature of alice is invalid (1)",
       "carol: versions from this peer are ignored for now, because it sent an invalid signature (1)",
     ]);
     clock.ms += 1001;
@@ -165,7 +165,7 @@ describe("the gate", () => {
     sealing.message(peer, "sync", encodeChunks(1, chunks));
     await settled();
     expect(delivered).toEqual([]);
-    expect(rejected).toEqual(["carol: the signature of alice does not hold (1)"]);
+    expect(rejected).toEqual(["carol: the signature of alice is invalid (1)"]);
   });
 
   test("an answer without seals is turned away", async () => {

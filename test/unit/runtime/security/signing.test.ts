@@ -123,7 +123,7 @@ describe("seals", () => {
   ])("a change of %s is found", async (_, change) => {
     const [chunk] = alice.write(1) as [Chunk];
     const [why] = await checker(alice).check([change(chunk)]);
-    expect(why).toBe("the signature of alice does not hold");
+    expect(why).toBe("the signature of alice is invalid");
   });
 
   test("neither an unsigned version nor another's seal, key or cluster gets through", async () => {
@@ -181,7 +181,7 @@ describe("seals", () => {
     link.copy(seal, 9);
     sign(null, signedBytes(body), bob.tls.key).copy(seal, 33);
     const whys = await check.check([{ ...plain, seal }, forged]);
-    expect(whys).toEqual([null, "the signature of alice does not hold"]);
+    expect(whys).toEqual([null, "the signature of alice is invalid"]);
   });
 
   test("long payloads are hashed slice by slice to the same digest, and give way between", async () => {

@@ -65,7 +65,9 @@ test("a member that sends what means nothing is cut off", async () => {
   }, 1);
   onTestFinished(() => clearInterval(flood));
   await until("it is cut off", () => member.connection.peerError() !== null);
-  expect(Buffer.from(member.connection.peerError()?.reason ?? []).toString()).toMatch(/no meaning/);
+  expect(Buffer.from(member.connection.peerError()?.reason ?? []).toString()).toMatch(
+    /unknown stream/,
+  );
   expect(bytes).toBeGreaterThan(maxIdleBytes);
   await takesOthers(a);
 });

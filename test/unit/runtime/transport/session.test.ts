@@ -193,7 +193,7 @@ describe("a hostile peer", () => {
     const [, b] = connected();
     const ping = framed(encodeControl({ type: "ping" }));
     for (let i = 0; i < 100_000 && b.closed === null; i++) b.session.data(0, ping);
-    expect(b.violations).toEqual(["ping out of turn"]);
+    expect(b.violations).toEqual(["unexpected ping frame"]);
   });
 
   describe("has only so long for an orderly end", () => {
