@@ -110,7 +110,7 @@ test.each(["writer", "readers", "live"])(
   },
 );
 
-test("a node that has room again lets its clients in", () => {
+test("a node accepts requests again once memory is free", () => {
   const node = new GuardedNode(512 * mib);
   node.own.set(3, { part: "workers", bytes: 340 * mib });
   node.guard.look(0);
@@ -120,7 +120,7 @@ test("a node that has room again lets its clients in", () => {
   expect(node.isShort).toBe(false);
 });
 
-test("an idle node is not short of the least memory that it may be given", () => {
+test("an idle node fits in the smallest allowed memory limit", () => {
   const node = new GuardedNode(leastMemoryBytes);
   expect(node.guard.look(0)).toBeGreaterThan(0);
   expect(node.isShort).toBe(false);
@@ -136,7 +136,7 @@ test("the longest value that a table may have can be read where there is memory 
   }
 });
 
-test("sizes follow the memory, and are those of the documentation where there is much", () => {
+test("sizes scale with the memory limit, up to the documented ones", () => {
   expect(memoryOf("auto", 24 * 1024 * mib)).toBe(12 * 1024 * mib);
   expect(memoryOf("auto", 1024 * mib)).toBe(768 * mib);
   expect(fitClients(defaultConfig, 8192 * mib)).toEqual(defaultConfig);

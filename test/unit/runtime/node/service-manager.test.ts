@@ -40,8 +40,8 @@ function systemd(env: NodeJS.ProcessEnv): Told {
 
 const long = { timeout: 10_000 };
 
-describe("where systemd waits for news", needsUnix, () => {
-  test("it hears that the node is ready, reloads and stops, one after the other", async () => {
+describe("under systemd with Type=notify", needsUnix, () => {
+  test("reports ready, reloading and stopping, in order", async () => {
     const { env, manager, said } = systemd({});
     const expected = [
       "/run/here --ready --status=at 1",
@@ -61,7 +61,7 @@ describe("where systemd waits for news", needsUnix, () => {
     expect(manager.watchdogMs).toBeNull();
   });
 
-  test("signs of life are given at half the interval or sooner, not each time", async () => {
+  test("watchdog pings are sent within half the interval, and rate-limited", async () => {
     const { manager, said } = systemd({ WATCHDOG_USEC: "30000000" });
     expect(manager.watchdogMs).toBe(15_000);
     const now = vi.spyOn(performance, "now").mockReturnValue(1000);
@@ -74,12 +74,12 @@ describe("where systemd waits for news", needsUnix, () => {
     await vi.waitFor(() => expect(said()).toEqual(Array(3).fill("/run/here WATCHDOG=1")), long);
   });
 
-  test("signs of life that another process owes are not given", () => {
+  test("sends no watchdog pings when the watchdog is for another process", () => {
     const { manager } = systemd({ WATCHDOG_USEC: "30000000", WATCHDOG_PID: "1" });
     expect(manager.watchdogMs).toBeNull();
   });
 
-  test("without systemd-notify it is told once that nobody hears", async () => {
+  test("warns once if systemd-notify is missing", async () => {
     const complain = vi.fn();
     const manager = serviceManager({ PATH: "/nowhere", NOTIFY_SOCKET: "/run/here" }, complain);
     manager.ready("at 1");
@@ -89,7 +89,7 @@ describe("where systemd waits for news", needsUnix, () => {
   });
 });
 
-test("without systemd nothing is said", () => {
+test("sends nothing without systemd", () => {
   const manager = serviceManager({ PATH: "/nowhere" }, () => expect.unreachable());
   manager.ready("at 1");
   manager.alive();

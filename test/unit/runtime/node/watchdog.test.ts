@@ -40,7 +40,7 @@ function watched(restart: boolean): {
   return state;
 }
 
-test("a store that is at one command for long is told of once, and that it goes on", async () => {
+test("a stuck writer process is logged once, and again when it recovers", async () => {
   const state = watched(false);
   await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(2));
   state.busyMs = 100;
@@ -54,7 +54,7 @@ test("a store that is at one command for long is told of once, and that it goes 
   state.stop();
 });
 
-test("a network thread that gives no sign of life ends the node where that is configured", async () => {
+test("an unresponsive network thread stops the node if so configured", async () => {
   const state = watched(true);
   await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(0));
   state.hangs = true;

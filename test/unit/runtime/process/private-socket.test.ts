@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { FramePipe } from "../../../../runtime/process/frame-pipe.ts";
 import { connectPrivateSocket, PrivateSocket } from "../../../../runtime/process/private-socket.ts";
 
-test("who shows the secret is let in, in pieces too, and is heard from its first frame on", async () => {
+test("a client that sends the secret, even in pieces, is accepted with its first frame", async () => {
   const heard = Promise.withResolvers<unknown>();
   const door = new PrivateSocket(
     (socket) => new FramePipe(socket, heard.resolve, () => {}),
@@ -21,7 +21,7 @@ test("who shows the secret is let in, in pieces too, and is heard from its first
   expect(await heard.promise).toEqual({ type: "hello", n: 2n ** 60n });
 });
 
-test("a stranger is shown out unheard", async () => {
+test("a client with the wrong secret is disconnected unread", async () => {
   let entered = 0;
   const door = new PrivateSocket(
     () => entered++,

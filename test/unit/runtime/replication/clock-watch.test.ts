@@ -25,7 +25,7 @@ function heard(offsMs: ReadonlyMap<ReturnType<typeof actorId>, number>, seconds:
 }
 
 describe("clocks", () => {
-  test("that differ by less than stamps may follow each other are not told", () => {
+  test("an offset within the drift bound is not reported", () => {
     expect(heard(new Map([[a, 9000], [b, -9000], [c, 0]]), 130)).toEqual([]); // biome-ignore format: a list
   });
 
@@ -46,13 +46,13 @@ describe("clocks", () => {
     expect(heard(new Map([[a, hourMs]]), 1)).toEqual([{ type: "own", seconds: -3600 }]);
   });
 
-  test("a stamp above another's far one says nothing of who made it", () => {
+  test("a stamp raised above another clock's says nothing about its author", () => {
     const clocks = new ClockWatch();
     clocks.add(0, wallMs, a, { ms: wallMs + hourMs, counter: farCounter });
     expect(clocks.findings(0)).toEqual([]);
   });
 
-  test("are told once in the log, and when they agree again", () => {
+  test("skew is logged once, and again when the clocks agree", () => {
     const log: string[] = [];
     const sent: unknown[] = [];
     const reports = new ClockReports(

@@ -53,7 +53,7 @@ describe("after the authority was replaced", () => {
     expect(here.saved).toEqual([alice.credential.bytes]);
   });
 
-  test("a credential is taken only of whoever was asked for it", () => {
+  test("a credential is accepted only from the peer that was asked for it", () => {
     const { sealing, saved, rejected } = hostOf(now);
     sealing.hostMessage(peer, encodeCredentials([alice.credential.bytes]));
     expect(saved).toEqual([]);
@@ -62,7 +62,7 @@ describe("after the authority was replaced", () => {
     ]);
   });
 
-  test("one member alone adds nothing to what is known of an author, who is asked or a second one", async () => {
+  test("one member alone cannot extend an author's history; the author or a second member can", async () => {
     const host = hostOf(now, holding(mallory, 2));
     const [past, , further, last] = mallory.write(4) as [Chunk, Chunk, Chunk, Chunk];
     const { sealing, delivered, rejected, settled } = host;
@@ -85,7 +85,7 @@ describe("after the authority was replaced", () => {
     expect(delivered).toEqual([past, further, further, last].map(push));
   });
 
-  test("nor does it begin the past of one who has written nothing, once a node knows what there is", async () => {
+  test("one member cannot start the history of an unknown author once the node has caught up", async () => {
     const host = hostOf(now);
     const [first, second] = mallory.write(2) as [Chunk, Chunk];
     host.sealing.message(peer, "gossip", push(first));
@@ -107,7 +107,7 @@ describe("after the authority was replaced", () => {
     expect(host.delivered).toEqual([push(further)]);
   });
 
-  test("where its author is gone, what one member alone has is taken after a while", async () => {
+  test("if the author is gone, a single member's version is accepted after a while", async () => {
     const host = hostOf(now, holding(mallory, 1));
     const further = mallory.write(2)[1] as Chunk;
     const offer = async (): Promise<number> => {

@@ -83,7 +83,7 @@ test("CT03: absent members are kept for the next start, also by a node that is a
   expect([opened(db).addresses, opened(db).absent]).toEqual([["a:1"], []]);
 });
 
-test("a file of another cluster, or one that is damaged, is as none", async () => {
+test("a damaged file, or one of another cluster, is ignored", async () => {
   const db = folder();
   await opened(db, ["10.0.0.1:1"]).close();
   expect(opened(db, [], 8).addresses).toEqual([]);

@@ -93,7 +93,7 @@ describe("timers", () => {
     expect(fired).toEqual([2, 3, 1]);
   });
 
-  test("one that sets itself anew for at once does not keep the others from their turn", async () => {
+  test("a timer that keeps re-arming itself does not starve the others", async () => {
     const fired: number[] = [];
     const timers = new DueTimers(
       (token) => {
@@ -123,8 +123,8 @@ describe("lag", () => {
   });
 });
 
-describe("what hosts say to each other", () => {
-  test("comes out as it went in; kinds that are not known are passed over, damage is refused", () => {
+describe("host messages", () => {
+  test("round-trip; unknown kinds are ignored, and malformed ones refused", () => {
     const ask = { kind: "askApplied", id: 300, actor, version: 2 ** 40 } as const;
     expect(decodeHost(encodeHost(ask))).toEqual(ask);
     const applied = { kind: "applied", id: 1 } as const;

@@ -48,7 +48,7 @@ class Cluster {
 }
 
 describe("different schemas", () => {
-  test("another type of a column is a fault, told within seconds, once, by table and column, and so is its end", async () => {
+  test("a different column type is a warning, logged once within seconds with table and column, as is its end", async () => {
     const cluster = new Cluster();
     const wrong = old.replace("zip TEXT", "zip INTEGER").replace("'new'", "'old'");
     cluster.set("n2", wrong);
@@ -71,7 +71,7 @@ describe("different schemas", () => {
     expect(cluster.logged.slice(1)).toEqual(["info nodes have the same schema again"]);
   });
 
-  test("a roll-out is told calmly, once on each side of it, and when it is over", async () => {
+  test("a rollout is logged as info, once on each side, and when it ends", async () => {
     const cluster = new Cluster();
     const names = Array.from({ length: 30 }, (_, i) => `n${i}`);
     for (const name of names) cluster.peers.set(name, old);
@@ -94,7 +94,7 @@ describe("different schemas", () => {
     expect(cluster.watch.lines).toEqual([]);
   });
 
-  test("a roll-out that stays half done is a fault in the end, and one between seconds is none", async () => {
+  test("a stuck rollout becomes a warning, and one that takes seconds is not logged", async () => {
     const cluster = new Cluster();
     cluster.set("n2", grown);
     await cluster.run(2);
@@ -119,7 +119,7 @@ describe("different schemas", () => {
     }
   });
 
-  test("a peer of an older program, which does not say in what it differs, is told of calmly", async () => {
+  test("a peer of an older release, which sends no details, is logged as info", async () => {
     const cluster = new Cluster();
     cluster.set("n2", null);
     await cluster.run(3600);
@@ -187,7 +187,7 @@ describe("different UNIQUE indexes, which the hash does not cover", () => {
     expect(cluster.watch.peers).toBe(0);
   });
 
-  test("a node that is hinted at a difference asks; one that does not answer is none", async () => {
+  test("a node that gets a hint asks the peer; a peer that does not answer is no difference", async () => {
     const cluster = new Cluster();
     cluster.peers.set("n2", `${old}; ${some}`).set("n3", null);
     cluster.watch.compare("n2", 0);

@@ -52,7 +52,7 @@ test("a name that is not known at the start is looked up until it is", async () 
   expect(state.failing).toEqual(["seed:1 ENOTFOUND", "seed:1 known"]);
 });
 
-test("while the node is alone, other addresses of its names are found; in company nobody asks", async () => {
+test("names are resolved again while the node is alone, but not once it has peers", async () => {
   const state = watched(["seed:1"]);
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
@@ -67,7 +67,7 @@ test("while the node is alone, other addresses of its names are found; in compan
   expect(state.told).toHaveLength(2);
 });
 
-test("addresses stay seeds while their name cannot be looked up, in company too", async () => {
+test("addresses stay seeds while their name does not resolve, also with peers", async () => {
   const state = watched(["seed:1"]);
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
@@ -78,7 +78,7 @@ test("addresses stay seeds while their name cannot be looked up, in company too"
   await vi.waitFor(() => expect(state.told).toEqual([["10.0.0.3:1"], ["10.0.0.6:1"]]));
 });
 
-test("without names there is nothing to look up, and a stopped watch tells nothing", async () => {
+test("nothing is resolved without names, and a stopped watch reports nothing", async () => {
   const plain = watched(["10.0.0.2:1"]);
   await plain.watch.start();
   await new Promise((resolve) => setTimeout(resolve, 60));
@@ -91,7 +91,7 @@ test("without names there is nothing to look up, and a stopped watch tells nothi
   expect(stopped.told).toEqual([[]]);
 });
 
-test("a name by which a member calls itself is the seed, its own addresses no longer; its own name is none", async () => {
+test("a name that a member advertises replaces its addresses as seed; the node's own name is no seed", async () => {
   const state = watched(["seed:1", "other:1", "10.0.0.1:1"]);
   state.names.set("seed", ["10.0.0.3", "10.0.0.4"]);
   state.names.set("other", ["10.0.0.5"]);

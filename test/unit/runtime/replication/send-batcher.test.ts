@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { SendBatcher } from "../../../../runtime/replication/thread/send-batcher.ts";
 import { Contention } from "../../../../runtime/transport/contention.ts";
 
-describe("gathering", () => {
+describe("batching", () => {
   beforeEach(() => {
     vi.useFakeTimers();
   });
@@ -26,7 +26,7 @@ describe("gathering", () => {
     return { out, contention, gathering };
   }
 
-  test("lets everything through while there is time", () => {
+  test("sends at once on an idle machine", () => {
     const out: number[] = [];
     const gathering = new SendBatcher<number>(
       new Contention(
@@ -40,7 +40,7 @@ describe("gathering", () => {
     expect(out).toEqual([1, 2]);
   });
 
-  test("keeps what comes within the wait of the first, and hands it on in its order", () => {
+  test("holds what arrives during the first item's wait, and releases it in order", () => {
     const { out, gathering } = busy();
     gathering.put(1);
     vi.advanceTimersByTime(30);
@@ -65,7 +65,7 @@ describe("gathering", () => {
     expect(out).toEqual([1, 2]);
   });
 
-  test("does not wait with more than a burst that is soon sent", () => {
+  test("releases a full batch at once", () => {
     const { out, gathering } = busy();
     for (let i = 0; i < 300; i++) gathering.put(i);
     expect(out).toHaveLength(256);

@@ -31,7 +31,7 @@ const host = (known: readonly SigningNode[], others = 4) => hostOf(fleet, { know
 const push = (chunk: Chunk) => encodePush(chunk, 1);
 
 describe("the gate", () => {
-  test("what carries no versions goes straight through", () => {
+  test("a message without versions passes at once", () => {
     const { sealing, delivered } = host([]);
     sealing.message(peer, "gossip", encodePrune());
     expect(delivered).toEqual([encodePrune()]);
@@ -138,7 +138,7 @@ describe("the gate", () => {
     expect(followed.at(-1)).toBe(false);
   });
 
-  test("a forged version is turned away and reported with its peer; that peer is not heard for a while", async () => {
+  test("a forged version is rejected and reported with its peer, which is then ignored for a while", async () => {
     const { sealing, delivered, rejected, clock, settled } = host([alice]);
     const [forged, good, later] = alice.write(3) as [Chunk, Chunk, Chunk];
     sealing.message(peer, "gossip", push({ ...forged, payload: Uint8Array.of(6) }));
@@ -158,7 +158,7 @@ describe("the gate", () => {
     expect(sealing.stats().rejected).toBe(2);
   });
 
-  test("an answer with one forged version is turned away whole", async () => {
+  test("an answer with one forged version is rejected entirely", async () => {
     const { sealing, delivered, rejected, settled } = host([alice]);
     const chunks = alice.write(20);
     chunks[11] = { ...(chunks[11] as Chunk), payload: Uint8Array.of(6) };
@@ -168,7 +168,7 @@ describe("the gate", () => {
     expect(rejected).toEqual(["carol: the signature of alice is invalid (1)"]);
   });
 
-  test("an answer without seals is turned away", async () => {
+  test("an unsigned answer is rejected", async () => {
     const { sealing, rejected, settled } = host([alice]);
     const bare = alice.write(3).map(({ seal: _seal, ...chunk }) => chunk);
     sealing.message(peer, "sync", encodeChunks(1, bare));
@@ -176,7 +176,7 @@ describe("the gate", () => {
     expect(rejected).toEqual(["carol: it is not signed (3)"]);
   });
 
-  test("bytes that are no message are the replica's to judge", async () => {
+  test("malformed messages are left for the replica to reject", async () => {
     const { sealing, delivered, settled } = host([alice]);
     const bytes = push(alice.write(1)[0] as Chunk).subarray(0, 30);
     sealing.message(peer, "gossip", bytes);
@@ -185,7 +185,7 @@ describe("the gate", () => {
     expect(delivered).toHaveLength(2);
   });
 
-  test("rows without signatures are turned away, digests of ranges are not", async () => {
+  test("unsigned rows are rejected, range digests are not", async () => {
     const { sealing, delivered, rejected, settled } = host([]);
     const holdings = { hi: 1, lo: 2 };
     const digests = encodeRepair({ type: "tableDigests", token: 1, holdings, digests: [] });
@@ -226,7 +226,7 @@ describe("keys", () => {
     expect(here.rejected).toEqual([]);
   });
 
-  test("a key that a peer does not prove is waited for once, and its versions are turned away", async () => {
+  test("a key that a peer does not prove is awaited once, and its versions are rejected", async () => {
     const { sealing, sent, delivered, rejected, clock, settled } = host([]);
     sealing.message(peer, "gossip", push(alice.write(1)[0] as Chunk));
     await sleep(proofWaitMs / 2);
@@ -246,7 +246,7 @@ describe("keys", () => {
     expect(delivered).toHaveLength(1);
   });
 
-  test("a credential of a stranger is reported and not kept", async () => {
+  test("a credential of an unknown authority is reported and not stored", async () => {
     const { sealing, rejected, saved } = host([]);
     const stranger = await (await makeFleet()).node("alice");
     sealing.hostMessage(peer, encodeCredentials([stranger.credential.bytes, Uint8Array.of(1)]));

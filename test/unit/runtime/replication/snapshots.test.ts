@@ -121,7 +121,7 @@ test("CT11, TR02: after a cut of five minutes no part comes twice", async () => 
   expect(world.parts).toBeLessThanOrEqual(12 + 2);
 });
 
-test("CT11, TR01: when the giver is gone, nothing of its longer snapshot stays in the next one", async () => {
+test("CT11, TR01: when the sender is gone, nothing of its longer snapshot stays in the next one", async () => {
   const world = new World();
   world.loses = ({ from }) => from === near && world.parts >= 9;
   await world.run(12);

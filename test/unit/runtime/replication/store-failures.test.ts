@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ofPeers, StoreFailures } from "../../../../runtime/replication/store-failures.ts";
 
-test("a store that takes nothing is told of at first, with each new reason, every minute, and when it is over", () => {
+test("write failures are logged at first, with each new reason, every minute, and when they end", () => {
   const lines: string[] = [];
   const states: (string | null)[] = [];
   const failures = new StoreFailures(

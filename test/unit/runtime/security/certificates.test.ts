@@ -22,7 +22,7 @@ const node = await makeNodeCertificate({
   nowMs,
 });
 
-describe("what a certificate says", () => {
+describe("the contents of certificates", () => {
   test("the authority has the cluster's name and lasts ten years", () => {
     const info = readCertificate(authority.cert);
     expect(info).toMatchObject({ cluster: "payments: eu/1", isAuthority: true, hosts: [] });
@@ -116,7 +116,7 @@ describe("what a certificate proves", () => {
   });
 });
 
-describe("what cannot be made", () => {
+describe("invalid requests", () => {
   const make = (more: object): Promise<unknown> =>
     makeNodeCertificate({ authority, name: "a", hosts: ["::1"], nowMs, ...more });
 

@@ -92,7 +92,7 @@ describe("seals", () => {
     ]);
   });
 
-  test("each version stands on its own, also with those around it missing", async () => {
+  test("each version can be verified without its neighbours", async () => {
     const check = checker(alice);
     const chunks = alice.write(9).filter((_, i) => i % 3 === 1);
     expect(await check.check(chunks)).toEqual([null, null, null]);
@@ -152,7 +152,7 @@ describe("seals", () => {
     ]);
   });
 
-  test("a bad version among good ones of its run spoils itself alone", async () => {
+  test("a bad version does not invalidate the others of its run", async () => {
     const check = checker(alice);
     const chunks = alice.write(7);
     for (const bad of [0, 3, 6]) {

@@ -33,7 +33,7 @@ test("a full packet waits for nothing", () => {
   expect(ack.mayWait(true)).toBe(false);
 });
 
-test("what is said anyway takes the acknowledgement along", () => {
+test("outgoing data carries the acknowledgement", () => {
   const ack = new AckDelay(
     new Contention(
       () => 0,
@@ -45,7 +45,7 @@ test("what is said anyway takes the acknowledgement along", () => {
   expect(ack.mayWait(true)).toBe(false);
 });
 
-test("where nothing came, whatever is to be sent leaves", () => {
+test("sending is not delayed if nothing was received", () => {
   const ack = new AckDelay(
     new Contention(
       () => 0,

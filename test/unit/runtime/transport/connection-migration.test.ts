@@ -129,7 +129,7 @@ describe("a connection that fell back to TCP", () => {
   });
 });
 
-test("that UDP does not reach a peer is told once, after the second try, and that it does again", async () => {
+test("blocked UDP is reported once after the second try, and again when it recovers", async () => {
   const world = new World();
   const [a] = world.transports;
   const [, b] = world.names;
@@ -165,7 +165,7 @@ test("that UDP does not reach a peer is told once, after the second try, and tha
   await world.close();
 });
 
-describe("whoever moves when", () => {
+describe("in any order of migrations", () => {
   const step = fc.oneof(
     fc.record({
       do: fc.constant("send" as const),

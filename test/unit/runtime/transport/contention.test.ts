@@ -5,7 +5,7 @@ import { Contention, type Waits } from "../../../../runtime/transport/contention
 
 const untold = (): null => null;
 
-describe("a thread whose waits are told", () => {
+describe("a thread whose wait times the system reports", () => {
   function told(): {
     readonly contention: Contention;
     /** So many waits of so many ms each, in a quarter of a second. */
@@ -82,7 +82,7 @@ test("the waits of this very thread can be asked for", () => {
   expect(contention.busy).toBeLessThanOrEqual(1);
 });
 
-describe("a thread whose waits are not told", () => {
+describe("a thread whose wait times the system does not report", () => {
   test("is not busy on a calm machine, nor by one timer that was late", () => {
     const contention = new Contention(() => 0, untold);
     for (let i = 0; i < 100; i++) contention.late(i % 3);

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { Contention } from "../../../../runtime/transport/contention.ts";
 import { Deadlines, dueMs } from "../../../../runtime/transport/quic/deadlines.ts";
 
-test("quiche is called once its own time has come, which it tells in whole milliseconds", () => {
+test("quiche is called only once its timeout, given in whole milliseconds, has passed", () => {
   const ms = fc.double({ min: 0, max: 1e6, noNaN: true });
   fc.assert(
     fc.property(ms, ms, (nowMs, leftMs) => {

@@ -50,7 +50,7 @@ test("a handshake that never stops is ended", async () => {
   await takesOthers(a);
 });
 
-test("a member that sends what means nothing is cut off", async () => {
+test("a member that sends bytes without messages is disconnected", async () => {
   const a = await nodes.node();
   const member = await attack(a);
   await until("it is let in", () => member.connection.isEstablished());

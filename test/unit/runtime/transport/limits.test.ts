@@ -99,7 +99,7 @@ function node(): {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("connections", () => {
-  test("of strangers: so many from one address, so many in all", () => {
+  test("unidentified ones are limited per address and in total", () => {
     const { comes, refused } = node();
     const count = (ip: string): number =>
       Array.from({ length: maxHandshakes }, () => comes(ip)).filter(Boolean).length;
@@ -109,7 +109,7 @@ describe("connections", () => {
     expect(refused()).toBe(2 * maxHandshakes);
   });
 
-  test("of all kinds: no more are dialled or taken, and who waits is told", async () => {
+  test("at the limit none is dialled or accepted, and queued messages are reported", async () => {
     const { transport, carrier, unreachable, comes } = node();
     for (let i = 0; i < maxConnections + 5; i++) {
       const to = `10.1.${i >> 8}.${i & 255}:1` as Address;
@@ -123,7 +123,7 @@ describe("connections", () => {
   });
 });
 
-test("whoever turns a dial away cannot hand what waits for it to somebody whom it is not", async () => {
+test("a peer that refuses a dial cannot redirect its queued messages to another address", async () => {
   const { transport, carrier, unreachable } = node();
   const [to, other] = ["10.0.0.2:1" as Address, "10.0.0.3:1" as Address];
   transport.send(to, "sync", true, new Uint8Array(5000));
@@ -141,8 +141,8 @@ test("whoever turns a dial away cannot hand what waits for it to somebody whom i
   expect(unreachable[0]).toMatch(/10\.0\.0\.3/);
 });
 
-describe("what waits for a peer that does not come", () => {
-  test("messages up to their bound; the next is told once and dropped", async () => {
+describe("the queue of an unreachable peer", () => {
+  test("holds messages up to its limit; the next is reported once and dropped", async () => {
     const { transport, unreachable } = node();
     const to = "10.0.0.2:1" as Address;
     const mebibyte = new Uint8Array(1 << 20);
@@ -161,7 +161,7 @@ describe("what waits for a peer that does not come", () => {
   });
 });
 
-describe("the door", () => {
+describe("handshake limits", () => {
   test("counts the handshakes of an address that are not finished", () => {
     const door = new HandshakeLimits();
     let nowMs = 0;

@@ -214,7 +214,7 @@ describe("control", () => {
     expect(decodeControl(Buffer.concat([encoded, Buffer.from("more")]))).toEqual(control);
   });
 
-  test("noise is no control, and cut off nothing is", () => {
+  test("random or truncated bytes are not a control frame", () => {
     fc.assert(
       fc.property(bytes(200), (noise) => {
         decodeControl(noise);
@@ -251,7 +251,7 @@ describe("retry tokens", () => {
 describe("resets", () => {
   const packet = new Uint8Array(60).fill(9);
 
-  test("end in the token that was told, after a restart too, and are shorter than their cause", () => {
+  test("end in the announced token, also after a restart, and are shorter than the packet they answer", () => {
     const token = new StatelessResets("key").tokenOf(packet.subarray(1, 9));
     const reset = new StatelessResets("key").answer(packet, 0) as Uint8Array;
     expect(endsInToken(reset, token)).toBe(true);
@@ -271,7 +271,7 @@ describe("resets", () => {
   });
 });
 
-test("the door lets a burst in, then so many a second, for each address by itself", () => {
+test("each address may start a burst of handshakes, then a fixed number per second", () => {
   const door = new HandshakeLimits();
   const admitted = (ip: string, nowMs: number): number =>
     Array.from({ length: 1000 }, () => door.refusal(ip, nowMs)).filter((why) => why === null)
@@ -331,17 +331,17 @@ test("addresses", () => {
   ]);
 });
 
-describe("what a peer sends without a meaning", () => {
+describe("bytes that carry no message", () => {
   const packetBytes = 1350;
 
-  test("in a handshake it is no more than handshakes take", () => {
+  test("are limited during a handshake", () => {
     const meaning = new UnaccountedBytes();
     let packets = 0;
     while (meaning.packet(packetBytes, false) === null) packets++;
     expect(packets).toBe(Math.floor(maxHandshakeBytes / packetBytes));
   });
 
-  test("later it may be a part of what is read, and is cut off when it is much of all", () => {
+  test("later close the connection only if they are a large part of its traffic", () => {
     const meaning = new UnaccountedBytes();
     // A gigabyte, of which a sixth came twice.
     let cut = 0;

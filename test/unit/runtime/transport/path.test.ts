@@ -117,7 +117,7 @@ describe("a path that does not carry long packets", () => {
   });
 });
 
-test("a peer that falls silent is given up, and told for each channel in use", async () => {
+test("a silent peer is given up, and reported for each channel in use", async () => {
   const [a, b] = [await nodes.node(), await nodes.node()];
   const proxy = await udpProxy(b.address);
   a.transport.send(proxy.address, "gossip", true, numbered(0));

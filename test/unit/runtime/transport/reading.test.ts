@@ -117,7 +117,7 @@ describe.each(kinds)("messages of several connections over %s", (_, listen) => {
     expect(state.turns.length).toBeGreaterThanOrEqual((6 * megabyte) / turnBytes);
   });
 
-  test("a lane with much to say does not keep another from being read", async () => {
+  test("a busy lane does not starve another", async () => {
     const { carrier, state } = await listener(listen);
     (await writer(listen, carrier.port, [gossip, sync], 4 * megabyte)).pipe.wake();
     await until("one lane is read", () => [...state.read.values()].some((n) => n > 3 * megabyte));

@@ -168,7 +168,7 @@ describe("a hostile peer", () => {
     fc.constantFrom<Control>({ type: "done" }, { type: "ping" }, { type: "pong" }),
   );
 
-  test("that says the right things at the wrong time too", () => {
+  test("that sends valid frames out of order ends only its own connection", () => {
     fc.assert(
       fc.property(
         fc.boolean(),
@@ -189,7 +189,7 @@ describe("a hostile peer", () => {
     );
   });
 
-  test("that asks for ever and reads no answer is cut off before they fill the memory", () => {
+  test("that pings without reading the pongs is disconnected before they fill memory", () => {
     const [, b] = connected();
     const ping = framed(encodeControl({ type: "ping" }));
     for (let i = 0; i < 100_000 && b.closed === null; i++) b.session.data(0, ping);
@@ -204,7 +204,7 @@ describe("a hostile peer", () => {
     });
     afterEach(() => void vi.restoreAllMocks());
 
-    test("a member that goes on handing over, longer than one that does not", () => {
+    test("a member that keeps sending gets longer than one that does not", () => {
       const [a, b] = connected();
       settle([a.pipe, b.pipe]);
       for (const { session } of [a, b]) session.end();
@@ -226,7 +226,7 @@ describe("a hostile peer", () => {
       expect(b.closed?.clean).toBe(false);
     });
 
-    test("a stranger that was turned away, however much it sends", () => {
+    test("a refused peer gets no more time, however much it sends", () => {
       const [, b] = connected();
       b.session.refuse({ code: "turnedAway", address: address("b"), reason: "a test" });
       for (let ms = 0; ms <= endingMs; ms += 500) {

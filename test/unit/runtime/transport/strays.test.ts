@@ -12,7 +12,7 @@ afterEach(() => nodes.close());
 
 const portOf = ({ address }: TestNode): number => Number(address.split(":")[1]);
 
-describe("packets of a connection that is not there", () => {
+describe("packets of an unknown connection", () => {
   test("are answered with a reset and counted", async () => {
     const a = await nodes.node();
     const socket = createSocket("udp4");
@@ -28,7 +28,7 @@ describe("packets of a connection that is not there", () => {
     expect(a.rejected).toEqual([]);
   });
 
-  test("come from peers of a node that was killed and is back, and it calls them no strangers", async () => {
+  test("are not logged as rejected when they come from peers of a restarted node", async () => {
     const b = await nodes.node({ kind: "quic" });
     const proxy = await udpProxy(b.address);
     onTestFinished(() => proxy.close());

@@ -7,7 +7,7 @@ import {
 
 const b = { tables: new Set(["b"]) };
 
-test("who listens to a table for which the store was just asked is told when the store has begun", async () => {
+test("a listener for a newly requested table is notified once the store reports it", async () => {
   const orders: (ListenOrder | null)[] = [];
   const listeners = new ChangeListeners((order) => orders.push(order));
   const told: TableChanges[][] = [[], [], []];

@@ -90,7 +90,7 @@ describe("a client's mistake", () => {
     return store.groups.run(t0 + group, group++, all).results;
   }
 
-  test("is told as one, leaves nothing, and others in its group are committed", () => {
+  test("is reported as such, changes nothing, and the rest of its group is committed", () => {
     const before = [
       "INSERT INTO hits VALUES ('home', 3), ('far', -9223372036854775807), ('full', 9223372036854775807)",
       "INSERT INTO item (id, u, j) VALUES (1, 'taken', '{}')",
@@ -133,7 +133,7 @@ describe("a client's mistake", () => {
   });
 });
 
-describe("a count that is none", () => {
+describe("an invalid counter value", () => {
   const open = storeMaker();
 
   test("is a mistake also where a stamp from the far future has the whole transaction looked at beforehand", () => {

@@ -7,7 +7,7 @@ import { actorId, nodeId } from "../../../../core/base/ids.ts";
 import type { OpenStore } from "../../../../runtime/writer/messages.ts";
 import { StoreServer } from "../../../../runtime/writer/process/store-server.ts";
 
-test("RG03: a move of which nobody was told is told when it is asked for again", () => {
+test("RG03: a move whose answer was lost is reported when it is requested again", () => {
   const folder = mkdtempSync(join(tmpdir(), "patina-move-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const near = "CREATE TABLE near /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY)";

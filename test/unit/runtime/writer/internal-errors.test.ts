@@ -87,7 +87,7 @@ test("BK38: a merge that meets a missing row fails, and other merges go on", () 
   server.carryOut({ type: "close" });
 });
 
-test("BK38: a change of the schema that meets one fails, and the writer process is being restarted", async () => {
+test("BK38: a schema change that hits one fails, and the writer process is restarted", async () => {
   fileWith("DELETE FROM kv WHERE k = 'k1'");
   const ended = vi.fn();
   const opened = await StoreClient.open({

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../runtime/writer/process/node-store.ts";
 
-describe("the schema that a node tells", () => {
+describe("the schema that a node reports", () => {
   let store: NodeStore | null = null;
   afterEach(() => store?.sqlite.close());
 

@@ -16,7 +16,7 @@ const dayMs = 24 * 3_600_000;
 const result = { type: "committed", version: null, results: [], seconds: 0.5 } as const;
 const print = (sql: string) => requestFingerprint([{ sql, parameters: [1] }]);
 
-test("a key that comes with another request is refused, and with the same one answered", () => {
+test("a key reused with another request is refused, and with the same request gets the stored answer", () => {
   const table = new OutcomeTable(new Database(":memory:"), dayMs);
   table.write(0, 0, { own: 6, regional: null }, { key: "k", print: print("A") }, result);
   expect(table.answerOf({ key: "k", print: print("A") })).toEqual({ ...result, version: 7 });
@@ -29,7 +29,7 @@ test("a key that comes with another request is refused, and with the same one an
   expect(table.answerOf({ key: "k", print: print("A") })).toEqual(result);
 });
 
-test("AU01: what was answered stays so when the node goes on under a fresh author, and starts again", () => {
+test("AU01: stored answers survive a change of author and a restart", () => {
   const table = new OutcomeTable(new Database(":memory:"), dayMs);
   const [a, b] = ["a", "b"].map((author) => ({ author, version: 0 }));
   const key = (of: string) => ({ key: of, print: print("A") });
@@ -42,7 +42,7 @@ test("AU01: what was answered stays so when the node goes on under a fresh autho
   expect(table.answerOf(key("regional"))).toEqual(regional);
 });
 
-test("what is kept is what was answered", () => {
+test("the stored answer equals the one that was sent", () => {
   const count = fc.nat(2 ** 40);
   const seconds = fc.nat(10 ** 9).map((n) => keptSeconds(n / 1000));
   const answer = fc.record({
@@ -62,7 +62,7 @@ test("what is kept is what was answered", () => {
   );
 });
 
-test("the print is of what is asked, not of how it is spelt", () => {
+test("the fingerprint depends on the request, not on its formatting", () => {
   const named = (parameters: Record<string, number>) =>
     requestFingerprint([{ sql: "A", parameters }]);
   expect(named({ ":a": 1, ":b": 2 })).toEqual(named({ ":b": 2, ":a": 1 }));

@@ -69,7 +69,7 @@ describe("transactions that wait", () => {
   });
 });
 
-describe("what the node asks", () => {
+describe("the node's own commands", () => {
   const job = (queuedMs = 0): Job => ({ command: { type: "info" }, queuedMs, done: () => {} });
 
   test("peers go before upkeep, until that has waited for too long", () => {
@@ -111,7 +111,7 @@ test("in the store clients go before the node, until that has waited for too lon
   expect(done).toEqual(["c1", "n1", "c2"]);
 });
 
-describe("after the end of a process", () => {
+describe("after the writer process exits", () => {
   const result: PlainResult = { type: "committed", version: 7, results: [], seconds: 0 };
   const group = (members: readonly Waiting[]): Group => ({ group: 9, members });
 
@@ -125,7 +125,7 @@ describe("after the end of a process", () => {
     expect(found.again.map((member) => [idOf(member), member.crashes])).toEqual([[2, 1]]);
   });
 
-  test("a transaction that ends the process again and again is the reason for it", () => {
+  test("a transaction that crashes the process repeatedly is refused", () => {
     const member = transaction(0);
     for (const expected of [1, 1, 0]) {
       const found = recover([group([member])], [], false, 0);

@@ -60,7 +60,7 @@ function standStill(ms: number): void {
   while (performance.now() < untilMs);
 }
 
-test("what the store has answered in time counts, though this process stood still past the deadline", async () => {
+test("an answer that arrived in time counts, even if this process stalled past the deadline", async () => {
   const { transact, restarts } = played([], () => {});
   expect(await transact(null)).toBe("committed");
   expect(await transact(30)).toBe("committed");

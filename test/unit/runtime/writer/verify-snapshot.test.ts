@@ -141,8 +141,8 @@ test("a rebuilt database keeps its mode, and the verified snapshot is as private
   expect(statSync(path).mode & 0o777).toBe(0o640);
 });
 
-describe("a snapshot whose giver may lie", () => {
-  test("CT10: gives the rows that its versions make, whatever else stands in it", async () => {
+describe("a snapshot from an untrusted sender", () => {
+  test("CT10: yields the rows of its versions, whatever else it contains", async () => {
     const folder = tempFolder();
     const [path, snapshot] = [join(folder, "own.db"), snapshotIn(folder)];
     edit(
@@ -189,7 +189,7 @@ describe("a snapshot whose giver may lie", () => {
     });
   });
 
-  test("CT10: is refused where it goes further than others know of", async () => {
+  test("CT10: is refused if it claims a later era than other members report", async () => {
     const folder = tempFolder();
     const proof = await verifySnapshot(
       join(folder, "own.db"),
