@@ -11,11 +11,24 @@ export function may(principal: Principal, right: "read" | "write", table: Catalo
 }
 
 /** @throws ServiceError */
+export function requireRead(principal: Principal, ...tables: readonly CatalogTable[]): void {
+  requireRight(principal, "read", tables);
+}
+
+/** @throws ServiceError */
 export function requireWrite(principal: Principal, ...tables: readonly CatalogTable[]): void {
-  const missing = tables.find((table) => !may(principal, "write", table));
+  requireRight(principal, "write", tables);
+}
+
+function requireRight(
+  principal: Principal,
+  right: "read" | "write",
+  tables: readonly CatalogTable[],
+): void {
+  const missing = tables.find((table) => !may(principal, right, table));
   if (missing === undefined) return;
-  throw new ServiceError("forbidden", `the token ${principal.name} may not write ${missing}`, {
-    hint: `add ${missing} to the token's write list`,
+  throw new ServiceError("forbidden", `the token ${principal.name} may not ${right} ${missing}`, {
+    hint: `add ${missing} to the token's ${right} list`,
   });
 }
 

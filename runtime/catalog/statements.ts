@@ -67,6 +67,18 @@ export function putKey({ key, value, flags }: KeyRecord): Statement {
   return upsert("catalog_keys", "key", row);
 }
 
+/** Takes the prefix twice. No byte of UTF-8 is as high as 0xff. */
+const hasPrefix = "key >= ? AND key < ? || x'ff'";
+export const keysWithPrefix = `SELECT key FROM catalog_keys WHERE ${hasPrefix}`;
+
+export function removeKey(key: string): Statement {
+  return sql("DELETE FROM catalog_keys WHERE key = ?", key);
+}
+
+export function removeKeys(prefix: string): Statement {
+  return sql(`DELETE FROM catalog_keys WHERE ${hasPrefix}`, prefix, prefix);
+}
+
 /** Removes an instance and its checks for good: the trigger leaves a removal for the owner. */
 export function removeInstance(node: string, id: string): Statement {
   return sql("DELETE FROM catalog_instances WHERE node = ? AND id = ?", node, id);

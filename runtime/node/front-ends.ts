@@ -2,6 +2,7 @@
  * The front ends that a node can run. The agent, `patina config check` and `patina doctor` all read this list, so a
  * front end's server code is imported only when it starts.
  */
+import type { Catalog } from "../catalog/catalog.ts";
 import type { FrontEndKind } from "../front/front-end.ts";
 import { apiListener, metricsListener } from "../http/server/listeners.ts";
 import type { ApiFront } from "../workers/api-front.ts";
@@ -37,4 +38,16 @@ const dns: FrontEndKind = {
   start: async (...given) => (await import("../dns/server.ts")).startDns(...given),
 };
 
-export const frontEndKinds: readonly FrontEndKind[] = [httpApi, prometheus, dns];
+export const consulApi: FrontEndKind = {
+  listener: ({ api, catalog }) => {
+    const addresses = catalog?.httpAddrs ?? [];
+    const own = { name: "Consul's API", setting: "catalog.http_addr", addresses };
+    return addresses.length === 0 ? null : { ...apiListener(api), ...own };
+  },
+  start: async (listener, context) => {
+    const { startConsulApi } = await import("../consul/consul-server.ts");
+    return startConsulApi(listener, { ...context, catalog: context.catalog as Catalog });
+  },
+};
+
+export const frontEndKinds: readonly FrontEndKind[] = [httpApi, consulApi, prometheus, dns];

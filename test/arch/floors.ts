@@ -11,7 +11,7 @@ export const floors: readonly (readonly string[])[] = [
   ["cli"],
   ["node", "client", "simulation"],
   ["workers"],
-  ["http", "dns", "admin", "replication"],
+  ["http", "consul", "dns", "admin", "replication"],
   ["front"],
   ["live", "backup", "catalog"],
   ["observe", "readers", "writer"],

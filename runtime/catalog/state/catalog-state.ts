@@ -44,6 +44,8 @@ export interface Listed {
 export interface CatalogChange {
   /** In lower case: the services for which `listed` may differ. */
   readonly services: ReadonlySet<string>;
+  /** For each of those services, the instances whose listing may differ, as they were and as they are. */
+  readonly listings: ReadonlyMap<string, ReadonlySet<Instance>>;
   /** Names of nodes whose row, checks or liveness changed. */
   readonly nodes: ReadonlySet<string>;
   /** For each node name, the ids of the instances that changed or whose checks did. */
@@ -67,6 +69,7 @@ interface Service {
 
 const noChange = () => ({
   services: new Set<string>(),
+  listings: new Map<string, Set<Instance>>(),
   nodes: new Set<string>(),
   instances: new Map<string, Set<string>>(),
   keys: new Set<string>(),
@@ -119,6 +122,11 @@ export class CatalogState {
     return (service.listed ??= [...service.instances]
       .sort((a, b) => compare(a.node, b.node) || compare(a.id, b.id))
       .flatMap((instance) => this.listing(instance) ?? []));
+  }
+
+  /** Unsorted, and also those whose node has no row. */
+  instancesOf(name: string): Iterable<Instance> {
+    return this.#services.get(name.toLowerCase())?.instances ?? [];
   }
 
   /** Null while the instance's node has no row. */
@@ -207,7 +215,9 @@ export class CatalogState {
     const name = instance.service.toLowerCase();
     const service = this.#services.get(name) ?? { instances: new Set(), listed: null };
     this.#services.set(name, service);
-    this.#change.services.add(name);
+    const { services, listings } = this.#change;
+    services.add(name);
+    listings.set(name, (listings.get(name) ?? new Set<Instance>()).add(instance));
     service.listed = null;
     return service;
   }

@@ -5,7 +5,7 @@ import type { Principal } from "../../rights/authenticator.ts";
 import { isOwnName } from "../../config/listen-guard.ts";
 import { type Access, whyNoAccess } from "../../service/permissions.ts";
 import type { ApiContext } from "../api-context.ts";
-import { whyForeign } from "./cors.ts";
+import { whyForeign } from "../../front/cors.ts";
 import { bearerToken } from "../exchange.ts";
 import type { QueryString } from "../routes/request-options.ts";
 import { protocol } from "../streams/websockets.ts";

@@ -5,7 +5,7 @@ import type { Listener } from "../../front/listener.ts";
 import { servePlainHttp } from "../../front/plain-http.ts";
 import type { NodeMetrics } from "../../observe/metrics.ts";
 import type { NodeService } from "../../service/node-service.ts";
-import { whyForeign } from "./cors.ts";
+import { whyForeign } from "../../front/cors.ts";
 
 const maxConnections = 1024;
 const plainText = { "content-type": "text/plain" };

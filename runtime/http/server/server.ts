@@ -15,7 +15,7 @@ import { BodyReader } from "../body/body-reader.ts";
 import { apiListener } from "./listeners.ts";
 import { ProtocolSniffer } from "./protocol-sniffer.ts";
 import { unbuffered } from "../streams/line-stream.ts";
-import { withCors } from "./cors.ts";
+import { withCors } from "../../front/cors.ts";
 import { answerEarly, isBodyPending } from "./early-answer.ts";
 import { clientError, errorEvent, errorHeaders, errorText, refuseBroken } from "./error-answer.ts";
 import { callerOf, jsonType } from "../exchange.ts";

@@ -1,8 +1,7 @@
 /** Lets web pages of other origins use the API from a browser, as far as `api.cors_origins` allows it. */
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { createRequire } from "node:module";
-import { ServiceError } from "../../service/node-service.ts";
-import type { ApiError } from "../api-error.ts";
+import { ServiceError } from "../service/node-service.ts";
 
 /** The part of the `cors` package that is used here. */
 type Cors = (options: {
@@ -49,7 +48,7 @@ export function whyForeign(
   headers: IncomingHttpHeaders,
   origins: readonly string[],
   mustIdentify = false,
-): ApiError | null {
+): ServiceError | null {
   // Browsers send this only to HTTPS and loopback. "none": the user typed the address.
   const site = headers["sec-fetch-site"];
   if (site === "same-origin" || site === "none" || origins.includes("*")) return null;

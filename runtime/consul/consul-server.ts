@@ -1,0 +1,118 @@
+/** Consul's HTTP API on `catalog.http_addr`. `docs/consul-api.md` lists its routes. */
+import type { IncomingMessage, RequestListener } from "node:http";
+import type { Catalog } from "../catalog/catalog.ts";
+import { isOwnName } from "../config/listen-guard.ts";
+import type { NodeConfig } from "../config/node-config.ts";
+import { whyForeign } from "../front/cors.ts";
+import type { FrontEnd } from "../front/front-end.ts";
+import type { Listener } from "../front/listener.ts";
+import { servePlainHttp } from "../front/plain-http.ts";
+import { connectionLimit } from "../front/tcp-listener.ts";
+import type { Principal } from "../rights/authenticator.ts";
+import { ServiceError } from "../service/node-service.ts";
+import { Exchange, type Shared } from "./exchange.ts";
+import { checkParameters } from "./parameters.ts";
+import { Queries } from "./queries.ts";
+import { indented, Refusal } from "./reply.ts";
+import type { Asked, CallRoute } from "./route.ts";
+import { findRoute } from "./router.ts";
+
+/** Consul's limit for a value. */
+const maxBodyBytes = 512 * 1024;
+/** While memory is short: enough for registrations and heartbeats. */
+const shortBodyBytes = 16 * 1024;
+/** Answers may take an eighth of `limits.memory`, and this much at most. */
+const maxAnswerBytes = 512 * 1024 * 1024;
+
+const nobody: Principal = { name: null, read: new Set(), write: new Set(), admin: false };
+const noBody = Buffer.alloc(0);
+
+export interface ConsulContext extends Shared {
+  readonly catalog: Catalog;
+  readonly config: Pick<NodeConfig, "api" | "memoryBytes">;
+}
+
+/** @throws ListenError */
+export async function startConsulApi(
+  listener: Listener,
+  context: ConsulContext,
+): Promise<FrontEnd> {
+  const { catalog, service, config } = context;
+  const answerBytes = Math.min(maxAnswerBytes, config.memoryBytes / 8);
+  const queries = new Queries(catalog.state, service, answerBytes);
+  const stopping = new ServiceError("shutting_down", "the node is being stopped");
+  let isStopping = false;
+  let isShort = false;
+
+  const readBody = (exchange: Exchange): Promise<Buffer> =>
+    isShort
+      ? exchange.body(shortBodyBytes, () => new Refusal(503, "the node is short of memory"))
+      : exchange.body(maxBodyBytes, () => new Refusal(413, "the body is larger than 512 KiB"));
+
+  const call = async (
+    exchange: Exchange,
+    route: CallRoute,
+    asked: Asked,
+    { headers }: IncomingMessage,
+  ): Promise<void> => {
+    service.running.enter();
+    try {
+      const body = route.method === "PUT" ? await readBody(exchange) : noBody;
+      // The token may have been revoked while the body arrived.
+      const principal = route.isOpen === true ? nobody : exchange.principal();
+      const reply = await route.call({ ...asked, principal, headers, body });
+      exchange.send(asked.parameters.has("pretty") ? indented(reply) : reply);
+    } finally {
+      service.running.leave();
+    }
+  };
+
+  const handle: RequestListener = (request, response) => {
+    const exchange = new Exchange(context, request, response);
+    try {
+      refuseWebPages(request, context);
+      if (isStopping) throw stopping;
+      const { route, name } = findRoute(request.method ?? "", exchange.path);
+      const asked = { catalog, name, parameters: exchange.parameters };
+      exchange.endpoint = `consul ${route.method} ${route.path}`;
+      if ("query" in route || route.isOpen !== true) exchange.principal();
+      checkParameters(route, asked.parameters, catalog.config.datacenter);
+      if ("query" in route) queries.answer({ exchange, route, asked });
+      else call(exchange, route, asked, request).catch((error: unknown) => exchange.fail(error));
+    } catch (error) {
+      exchange.fail(error);
+    }
+  };
+
+  const maxConnections = connectionLimit(config.api.maxStreams);
+  const server = await servePlainHttp(listener, handle, { maxConnections }).catch((error) => {
+    queries.close(stopping);
+    throw error;
+  });
+  return {
+    ...server,
+    reload: () => queries.review(),
+    short: (shortage) => {
+      isShort = shortage === "requests";
+      if (shortage !== "none") queries.answers.trim(0);
+    },
+    close: (graceMs) => {
+      isStopping = true;
+      queries.close(stopping);
+      return server.close(graceMs);
+    },
+  };
+}
+
+/** Without tokens, only loopback protects the API, and any page in a browser on this machine can reach that. */
+function refuseWebPages({ headers }: IncomingMessage, { service, config }: ConsulContext): void {
+  const { open, endpointName } = config.api;
+  if (service.tokens.open && !open && !isOwnName(headers.host, endpointName)) {
+    throw new Refusal(
+      421,
+      `without tokens the API answers to its address, not to ${headers.host}; use 127.0.0.1 or localhost, name the host as api.endpoint_name, or create a token`,
+    );
+  }
+  if (whyForeign(headers, [], service.tokens.open) !== null)
+    throw new Refusal(403, "web pages may not use Consul's API");
+}

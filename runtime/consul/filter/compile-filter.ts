@@ -1,0 +1,127 @@
+/** Turns a `filter=` into a test of an answer's items. Selectors and values are checked first, even if there are no items. */
+import { RE2JS } from "re2js";
+import { badFilter, type Expression, type Match, parseFilter } from "./parse-filter.ts";
+
+/** The type of an item or a field: a list has one element, and a map the one field `*`. */
+export type Shape = "string" | "number" | "boolean" | readonly [Shape] | Fields;
+export interface Fields {
+  readonly [name: string]: Shape;
+}
+
+export type Test = (value: unknown) => boolean;
+
+/** For all patterns of a filter together. Matching takes at most this many steps for each character. */
+const maxInstructions = 2500;
+/** Compiling expands repetitions, so patterns that are far too large are refused before that. */
+const maxEstimate = 20_000;
+
+interface Patterns {
+  instructions: number;
+}
+
+/** @param text "" lets everything pass. @throws Refusal */
+export function compileFilter(text: string, fields: Fields): Test {
+  return text === "" ? () => true : compile(parseFilter(text), fields, { instructions: 0 });
+}
+
+function compile(expression: Expression, fields: Fields, patterns: Patterns): Test {
+  if (expression.type === "match") return select(expression, 0, fields, patterns);
+  if (expression.type === "not") {
+    const test = compile(expression.operand, fields, patterns);
+    return (item) => !test(item);
+  }
+  const tests = expression.operands.map((operand) => compile(operand, fields, patterns));
+  return expression.type === "and"
+    ? (item) => tests.every((test) => test(item))
+    : (item) => tests.some((test) => test(item));
+}
+
+const isList = (shape: Shape): shape is readonly [Shape] => Array.isArray(shape);
+
+/** The test of a value that the first `depth` names of the selector lead to. */
+function select(match: Match, depth: number, shape: Shape, patterns: Patterns): Test {
+  const name = match.selector[depth];
+  if (name === undefined) {
+    const test = compare(match, shape, patterns);
+    return (value) => test(value) !== match.isNegated;
+  }
+  if (isList(shape)) {
+    const test = select(match, depth, shape[0], patterns);
+    return (list) => (list as unknown[]).some(test);
+  }
+  const fields = typeof shape === "string" ? {} : shape;
+  const inner = Object.hasOwn(fields, name) ? fields[name] : fields["*"];
+  if (inner === undefined) {
+    const known = Object.keys(fields).join(", ");
+    const hint = known === "" ? "" : `; instead of ${name}, use one of ${known}`;
+    throw badFilter(`no such selector: ${match.selector.join(".")}${hint}`);
+  }
+  const test = select(match, depth + 1, inner, patterns);
+  // A missing key equals nothing. A field that the answer leaves out is empty.
+  const ifMissing =
+    "*" in fields
+      ? (match.operator === "is empty") !== match.isNegated
+      : test(inner === "string" ? "" : []);
+  return (value) => {
+    const object = value as Record<string, unknown>;
+    return Object.hasOwn(object, name) ? test(object[name]) : ifMissing;
+  };
+}
+
+function compare({ selector, operator, value }: Match, shape: Shape, patterns: Patterns): Test {
+  const name = selector.join(".");
+  if (shape === "string") {
+    if (operator === "contains") return (text) => (text as string).includes(value);
+    if (operator !== "matches") return (text) => text === value;
+    const pattern = compilePattern(value, patterns);
+    return (text) => pattern.test(text as string);
+  }
+  if (typeof shape === "string") {
+    if (operator !== "==") throw badFilter(`${name} is a ${shape}; compare it with == or !=`);
+    const wanted = shape === "number" ? numberOf(value) : booleanOf(value);
+    if (wanted === null) throw badFilter(`${name} is a ${shape}, and "${value}" is not`);
+    return (found) => found === wanted;
+  }
+  if (!isList(shape) && !("*" in shape)) throw badFilter(`${name} has fields; select one of them`);
+  if (operator === "is empty") return (all) => Object.keys(all as object).length === 0;
+  if (operator === "contains" && !isList(shape))
+    return (map) => Object.hasOwn(map as object, value);
+  if (operator === "contains" && isList(shape) && shape[0] === "string")
+    return (list) => (list as string[]).includes(value);
+  throw badFilter(`${operator} does not apply to ${name}, which is a list or a map`);
+}
+
+function numberOf(text: string): number | null {
+  return /^-?\d+$/.test(text) ? Number(text) : null;
+}
+
+/** The spellings that Go accepts. */
+export function booleanOf(text: string): boolean | null {
+  if (/^(1|t|true)$/i.test(text)) return true;
+  return /^(0|f|false)$/i.test(text) ? false : null;
+}
+
+function compilePattern(source: string, patterns: Patterns): RE2JS {
+  const tooLarge = "the patterns are too large; use fewer repetitions";
+  if (estimate(source) > maxEstimate) throw badFilter(tooLarge);
+  let pattern: RE2JS;
+  try {
+    pattern = RE2JS.compile(source);
+  } catch (error) {
+    throw badFilter((error as Error).message);
+  }
+  patterns.instructions += pattern.programSize();
+  if (patterns.instructions > maxInstructions) throw badFilter(tooLarge);
+  return pattern;
+}
+
+/** An upper bound of the pattern's length with its repetitions written out. RE2 refuses more than 1,000 copies. */
+function estimate(source: string): number {
+  let [length, copies] = [source.length, 1];
+  for (const [, group, least, most] of source.matchAll(/(\)?)\{(\d+),?(\d*)\}/g)) {
+    const count = Math.max(1, Number(least), Number(most));
+    if (group === "") length += count;
+    else copies *= count;
+  }
+  return length * Math.min(copies, 1000);
+}

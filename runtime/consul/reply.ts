@@ -1,0 +1,87 @@
+/** Responses, ready to be sent to any number of clients. Errors are plain text, as Consul's are. */
+import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
+
+export interface Reply {
+  readonly status: number;
+  /** Names and values, alternating. */
+  readonly headers: string[];
+  readonly body: Buffer;
+}
+
+/** A request that is answered with an error. */
+export class Refusal extends Error {
+  override name = "Refusal";
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export function needsConsensus(what: string): Refusal {
+  return new Refusal(
+    501,
+    `${what} needs consensus, and Patina has no leader: two nodes could both say yes. Keep locks and elections in a system that has one`,
+  );
+}
+
+function reply(status: number, type: string, body: Buffer): Reply {
+  const headers = ["Content-Type", type, "Content-Length", String(body.length)];
+  // Browsers must not take a stored value for a page.
+  return { status, headers: [...headers, "X-Content-Type-Options", "nosniff"], body };
+}
+
+export function textReply(body: string | Buffer, status = 200): Reply {
+  return reply(status, "text/plain; charset=utf-8", Buffer.from(body));
+}
+
+/** @param json is already serialised */
+export function jsonReply(json: string, status = 200): Reply {
+  return reply(status, "application/json", Buffer.from(json));
+}
+
+export const done = textReply("");
+export const succeeded = jsonReply("true");
+
+export function withHeaders(plain: Reply, ...headers: readonly string[]): Reply {
+  return { ...plain, headers: [...plain.headers, ...headers] };
+}
+
+const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
+
+/** Keeps the digits of numbers, since a key's flags have 64 bits. */
+function exactly(_: string, value: unknown, parsed?: { source: string }): unknown {
+  return typeof value === "number" && parsed !== undefined ? rawJSON(parsed.source) : value;
+}
+
+/** For `?pretty`. */
+export function indented(plain: Reply): Reply {
+  if (plain.headers[1] !== "application/json") return plain;
+  const value: unknown = JSON.parse(plain.body.toString(), exactly);
+  return jsonReply(`${JSON.stringify(value, null, 4)}\n`, plain.status);
+}
+
+const statuses: Partial<Record<ServiceErrorCode, number>> = {
+  bad_json: 400,
+  bad_shape: 400,
+  bad_parameter: 400,
+  refused: 400,
+  unauthorized: 403,
+  forbidden: 403,
+  not_found: 404,
+  body_too_large: 413,
+  not_implemented: 501,
+  overloaded: 503,
+  shutting_down: 503,
+};
+
+/** Null if the error is unexpected. */
+export function errorReply(error: unknown): Reply | null {
+  if (error instanceof Refusal) return textReply(error.message, error.status);
+  if (!(error instanceof ServiceError)) return null;
+  const { code, message, hint } = error;
+  // Consul's clients recognise a missing right by these words.
+  const prefix = code === "forbidden" ? "Permission denied: " : "";
+  return textReply(`${prefix}${message}${hint === null ? "" : `; ${hint}`}`, statuses[code] ?? 500);
+}

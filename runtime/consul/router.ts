@@ -1,0 +1,68 @@
+/** Finds the route of a request, or says why Patina has none. */
+import { needsConsensus, Refusal } from "./reply.ts";
+import type { Route } from "./route.ts";
+import { agentReads } from "./routes/agent-reads.ts";
+import { agentWrites } from "./routes/agent-writes.ts";
+import { catalogReads } from "./routes/catalog-reads.ts";
+import { catalogWrites } from "./routes/catalog-writes.ts";
+import { kvRoutes } from "./routes/kv.ts";
+
+/** The first match counts: `agent/service/register` comes before `agent/service/ID`. */
+export const routes: readonly Route[] = [
+  ...catalogReads,
+  ...kvRoutes,
+  ...agentWrites,
+  ...agentReads,
+  ...catalogWrites,
+];
+
+const lacking: readonly (readonly [RegExp, string])[] = [
+  [
+    /^((agent\/|catalog\/|health\/)?connect|health\/ingress|catalog\/gateway-services|config|discovery-chain)\b/,
+    "service mesh",
+  ],
+  [/^(acl|agent\/token)\b/, "ACL routes; create tokens with patina token create"],
+  [/^query\b/, "prepared queries; use ?near=_agent, or nearest.NAME.service.consul in DNS"],
+  [/^event\b/, "user events; watch a key instead"],
+  [/^coordinate\b/, "network coordinates; ?near= sorts by measured round trips"],
+  [/^snapshot\b/, "Raft snapshots; use patina backup"],
+  [/^operator\b/, "Raft servers to operate"],
+  [/^(peerings?|partitions?|namespaces?)\b/, "peerings, partitions or namespaces"],
+  [
+    /^agent\/(join|leave|reload|monitor|metrics|host)\b/,
+    "such route; use the patina command and /metrics",
+  ],
+];
+
+const prefix = "/v1/";
+
+/** @returns the route, and the decoded rest of the path. @throws Refusal */
+export function findRoute(method: string, fullPath: string): { route: Route; name: string } {
+  const path = fullPath.startsWith(prefix) ? fullPath.slice(prefix.length) : "";
+  const fits = (route: Route): boolean =>
+    route.path.endsWith("/") ? path.startsWith(route.path) : path === route.path;
+  const known = routes.find(fits)?.path;
+  if (known === undefined) {
+    if (/^session\b/.test(path)) throw needsConsensus("a session or lock");
+    if (/^txn\b/.test(path)) throw needsConsensus("a transaction");
+    const what = lacking.find(([pattern]) => pattern.test(path))?.[1];
+    if (what !== undefined) throw new Refusal(501, `${fullPath}: Patina has no ${what}`);
+    throw new Refusal(404, `no such route in Patina's Consul API: ${fullPath}`);
+  }
+  const route = routes.find((one) => one.path === known && one.method === method);
+  if (route === undefined) {
+    const allowed = routes.filter((one) => one.path === known).map((one) => one.method);
+    throw new Refusal(405, `method ${method} not allowed; use ${allowed.join(" or ")}`);
+  }
+  const name = decoded(path.slice(known.length));
+  if (name === "" && route.needs !== undefined) throw new Refusal(400, `missing ${route.needs}`);
+  return { route, name };
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw new Refusal(400, "the path is not percent-encoded UTF-8");
+  }
+}

@@ -1,0 +1,202 @@
+/** The routes that describe this node: `agent/` and `status/`. They cannot block. */
+import type { Catalog } from "../../catalog/catalog.ts";
+import type { OwnCheck, OwnInstance } from "../../catalog/own/registry.ts";
+import { type InstanceDefinition, type Status, worse } from "../../catalog/records.ts";
+import { may, requireRead } from "../../catalog/rights.ts";
+import { hostOf } from "../../config/listen-guard.ts";
+import { portOf } from "../../front/listener.ts";
+import { TimeSlice } from "../../process/time-slice.ts";
+import type { MemberInfo } from "../../service/node-service.ts";
+import { compileFilter, type Fields } from "../filter/compile-filter.ts";
+import { jsonReply, Refusal, type Reply, textReply } from "../reply.ts";
+import type { Call, CallRoute } from "../route.ts";
+import { agentServiceJson, checkFields, checkJson, serviceFields } from "../shapes.ts";
+
+/** Clients choose features by Consul's version. This one brought filters on `catalog/services`. */
+const version = "1.14.0";
+const memberStatus = { alive: 1, suspect: 1, left: 3, down: 4 } as const;
+const probeStatus = { passing: 200, warning: 429, critical: 503 } as const;
+
+const json = (value: unknown, status = 200): Reply => jsonReply(JSON.stringify(value), status);
+
+function memberJson({ config, state }: Catalog, { name, addr, region, state: seen }: MemberInfo) {
+  const id = state.nodes.get(name)?.record?.id ?? "";
+  const build = `${version}:patina`;
+  return {
+    Name: name,
+    Addr: hostOf(addr),
+    Port: portOf(addr),
+    Tags: { build, dc: config.datacenter, id, region, role: "consul", segment: "", vsn: "2" },
+    Status: memberStatus[seen],
+    ProtocolMin: 1,
+    ProtocolMax: 5,
+    ProtocolCur: 2,
+    DelegateMin: 2,
+    DelegateMax: 5,
+    DelegateCur: 4,
+  };
+}
+
+function self({ catalog }: Call): Reply {
+  const { config, registry, state } = catalog;
+  const { name, id, member, meta } = registry.self;
+  const own = state.members.get(member ?? "");
+  const { datacenter } = config;
+  return json({
+    Config: {
+      Datacenter: datacenter,
+      PrimaryDatacenter: datacenter,
+      NodeName: name,
+      NodeID: id,
+      Revision: "patina",
+      Server: true,
+      Version: version,
+    },
+    DebugConfig: {},
+    Coord: {},
+    Member: own === undefined ? {} : memberJson(catalog, own),
+    Stats: {
+      agent: { checks: String(registry.checks.size), services: String(registry.instances.size) },
+      build: { revision: "patina", version },
+    },
+    Meta: meta,
+  });
+}
+
+/** With the tags that others have written, where the instance allows that. */
+function current({ state, registry }: Catalog, { definition }: OwnInstance): InstanceDefinition {
+  const shown = state.nodes.get(registry.self.name)?.instances.get(definition.id);
+  return definition.tagOverride && shown ? { ...definition, tags: shown.tags } : definition;
+}
+
+function ownCheckJson({ registry }: Catalog, { definition, status, output }: OwnCheck) {
+  const { id, instance, name, notes, probe } = definition;
+  const node = registry.self.name;
+  const check = { node, id, instance, name, notes, status, output, type: probe.type };
+  const owner = registry.instances.get(instance)?.definition;
+  return checkJson({ ...check, createIndex: 0, modifyIndex: 0 }, owner);
+}
+
+async function byId<Own>(
+  { parameters }: Call,
+  all: Iterable<readonly [string, Own]>,
+  fields: Fields,
+  show: (own: Own) => unknown,
+): Promise<Reply> {
+  const matches = compileFilter(parameters.get("filter") ?? "", fields);
+  const slice = new TimeSlice();
+  const found: [string, unknown][] = [];
+  for (const [id, own] of Array.from(all)) {
+    const shown = show(own);
+    if (matches(shown)) found.push([id, shown]);
+    if (slice.isOver) await slice.next();
+  }
+  return json(Object.fromEntries(found));
+}
+
+export function ownInstance({ catalog, name }: Call): OwnInstance {
+  const own = catalog.registry.instances.get(name);
+  if (own === undefined) throw new Refusal(404, `no such service instance on this node: ${name}`);
+  return own;
+}
+
+const worst = (all: readonly Status[]): Status => all.reduce(worse, "passing");
+
+/** For load balancers: the HTTP status gives the health of the instances, and of the node's own checks. */
+function probe(call: Call, instances: readonly OwnInstance[], form: "one" | "list"): Reply {
+  const { catalog, principal, parameters, headers, name } = call;
+  requireRead(principal, "catalog_instances", "catalog_checks");
+  const checksOf = Map.groupBy(catalog.registry.checks.values(), (one) => one.definition.instance);
+  const all = instances.map((own) => {
+    const checks = [...(checksOf.get("") ?? []), ...(checksOf.get(own.definition.id) ?? [])];
+    return {
+      AggregatedStatus: worst(checks.map(({ status }) => status)),
+      Service: agentServiceJson(current(catalog, own)),
+      Checks: checks.map((check) => ownCheckJson(catalog, check)),
+    };
+  });
+  const health = worst(all.map(({ AggregatedStatus }) => AggregatedStatus));
+  const status = all.length === 0 ? 404 : probeStatus[health];
+  if (parameters.get("format") === "text" || String(headers["accept"]).startsWith("text/plain"))
+    return textReply(all.length === 0 ? `no such service on this node: ${name}` : health, status);
+  const none = { AggregatedStatus: "critical", Service: null, Checks: null };
+  return json(form === "list" ? all : (all[0] ?? none), status);
+}
+
+const routes: readonly Omit<CallRoute, "method">[] = [
+  { path: "agent/self", call: self },
+  {
+    path: "agent/members",
+    // All nodes are in one pool.
+    parameters: ["segment", "wan"],
+    call: ({ catalog, principal, parameters }) => {
+      const isOurs = ["", "_all"].includes(parameters.get("segment") ?? "");
+      const all = isOurs && may(principal, "read", "catalog_nodes") ? catalog.state.members : [];
+      return json([...all.values()].map((member) => memberJson(catalog, member)));
+    },
+  },
+  {
+    path: "agent/services",
+    parameters: ["filter"],
+    call: (call) => {
+      const { catalog, principal } = call;
+      const all = may(principal, "read", "catalog_instances") ? catalog.registry.instances : [];
+      return byId(call, all, serviceFields, (own) => agentServiceJson(current(catalog, own)));
+    },
+  },
+  {
+    path: "agent/checks",
+    parameters: ["filter"],
+    call: (call) => {
+      const { catalog, principal } = call;
+      const mayRead =
+        may(principal, "read", "catalog_checks") && may(principal, "read", "catalog_instances");
+      const all = mayRead ? catalog.registry.checks : [];
+      return byId(call, all, checkFields, (own) => ownCheckJson(catalog, own));
+    },
+  },
+  {
+    path: "agent/service/",
+    needs: "service ID",
+    call: (call) => {
+      requireRead(call.principal, "catalog_instances");
+      const own = ownInstance(call);
+      const shown = agentServiceJson(current(call.catalog, own));
+      return json({ ...shown, ContentHash: own.registration });
+    },
+  },
+  {
+    path: "agent/health/service/id/",
+    needs: "service ID",
+    parameters: ["format"],
+    call: (call) => {
+      const own = call.catalog.registry.instances.get(call.name);
+      return probe(call, own === undefined ? [] : [own], "one");
+    },
+  },
+  {
+    path: "agent/health/service/name/",
+    needs: "service name",
+    parameters: ["format"],
+    call: (call) => {
+      const name = call.name.toLowerCase();
+      const all = [...call.catalog.registry.instances.values()];
+      const named = all.filter(({ definition }) => definition.service.toLowerCase() === name);
+      return probe(call, named, "list");
+    },
+  },
+  { path: "catalog/datacenters", call: ({ catalog }) => json([catalog.config.datacenter]) },
+  // Scripts wait for a leader. Every node accepts writes, so each names itself.
+  {
+    path: "status/leader",
+    isOpen: true,
+    call: ({ catalog }) => json(catalog.registry.self.member),
+  },
+  {
+    path: "status/peers",
+    isOpen: true,
+    call: ({ catalog }) => json([catalog.registry.self.member]),
+  },
+];
+
+export const agentReads = routes.map((route): CallRoute => ({ ...route, method: "GET" }));
