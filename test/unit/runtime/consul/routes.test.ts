@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { instance, member, ttlCheck } from "../../../support/small-catalog.ts";
 import { idsOf, smallConsul, token } from "../../../support/small-consul.ts";
 
-const memberRow = "INSERT INTO catalog_nodes (name, region, member) VALUES (?1, ?2, ?1 || ':8787')";
+const memberRow = "INSERT INTO catalog_nodes (name, region, member) VALUES (?, ?, ?)";
 
 test("health/service applies tags, passing, node-meta and filter, in any letter case", async () => {
   const { get, put, enter } = await smallConsul();
@@ -28,7 +28,7 @@ test("health/service applies tags, passing, node-meta and filter, in any letter 
 test("serfHealth follows the member, and force-leave removes a node that is down", async () => {
   const { get, put, enter, node, sql, rows } = await smallConsul();
   node.changeMember(member("n1", "alive"));
-  await sql(memberRow, "n1", "iad");
+  await sql(memberRow, "n1", "iad", "n1:8787");
   await enter("n1", "1", {}, "passing");
   await sql("UPDATE catalog_instances SET registration = 'r'");
   expect(idsOf(await get("health/service/web?passing"))).toEqual(["1"]);
@@ -66,7 +66,7 @@ test("near sorts by region and round trip", async () => {
     ["c", "iad", 2],
   ] as const;
   node.memberList = places.map(([name, region, rttMs]) => member(name, "alive", { region, rttMs }));
-  for (const [name, region] of places) await sql(memberRow, name, region);
+  for (const [name, region] of places) await sql(memberRow, name, region, `${name}:8787`);
   for (const name of ["a", "b", "c", "n0"]) await enter(name, name);
   expect(idsOf(await get("health/service/web?near=_agent"))).toEqual(["n0", "c", "b", "a"]);
   expect(idsOf(await get("health/service/web?near=b"))[0]).toBe("b");
