@@ -63,15 +63,11 @@ export function indented(plain: Reply): Reply {
 }
 
 const statuses: Partial<Record<ServiceErrorCode, number>> = {
-  bad_json: 400,
-  bad_shape: 400,
   bad_parameter: 400,
   refused: 400,
   unauthorized: 403,
   forbidden: 403,
   not_found: 404,
-  body_too_large: 413,
-  not_implemented: 501,
   overloaded: 503,
   shutting_down: 503,
 };
