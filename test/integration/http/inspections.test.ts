@@ -44,7 +44,10 @@ describe("inspections", () => {
       expect(inspections.inspect("SELECT v FROM b", "one")).toMatchObject({ prompt: true });
       expect(refused).toBe(false);
       const { inspection } = await asked;
-      expect(inspection).toMatchObject({ type: "refused", hint: expect.stringContaining("apart") });
+      expect(inspection).toMatchObject({
+        type: "refused",
+        hint: expect.stringContaining("split it"),
+      });
       // It is the other's turn before the next of the same token.
       let first = "";
       void next.then(() => (first ||= "one"));
