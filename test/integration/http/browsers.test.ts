@@ -20,7 +20,7 @@ describe.each([
 ])("pages of other origins over %s", (_name, call) => {
   const start = server({ corsOrigins: [origin, "tauri://localhost"] });
 
-  test("ask beforehand without a token, and may then send what programs send", async () => {
+  test("send a preflight without a token, and may then send any request", async () => {
     const served = await start({
       tokens: [{ name: "a", hash: createToken().hash, read: [], write: [], admin: false }],
     });
@@ -40,7 +40,7 @@ describe.each([
     expect(headers["access-control-allow-headers"]).toBe(asked);
   });
 
-  test("read every answer: of the fast path, of routes, of errors", async () => {
+  test("can read responses of the fast path, of routes and of errors", async () => {
     const served = await start();
     const calls = [
       posted("/v1/queries", "SELECT 1", { origin }),
@@ -57,7 +57,7 @@ describe.each([
     }
   });
 
-  test("are told which part of a URL is wrong", async () => {
+  test("get an error that names the invalid URL parameter", async () => {
     const served = await start();
     for (const params of ["nonsense", "7", "[1"]) {
       const { status, text } = await call(served, { path: query("SELECT v FROM kv", { params }) });
@@ -68,7 +68,7 @@ describe.each([
     }
   });
 
-  test("that are not named are refused on every route, however the browser shows it", async () => {
+  test("are refused on every route unless listed, whichever header shows the origin", async () => {
     const served = await start();
     const other = "https://other.example.org";
     const foreign = [
@@ -93,7 +93,7 @@ describe.each([
     expect((await call(served, silent)).status).toBe(403);
   });
 
-  test("are told from the node's own pages, behind a proxy too, and from links and programs", async () => {
+  test("are distinguished from the node's own pages, also behind a proxy, and from links and programs", async () => {
     const served = await start();
     for (const headers of [
       { origin: served.url },
@@ -112,7 +112,7 @@ describe.each([
     expect((await call(served, { path: "/v1/status", headers: link })).status).toBe(403);
   });
 
-  test("that are not named may not, and programs notice nothing", async () => {
+  test("are refused unless listed, while programs are unaffected", async () => {
     const served = await start();
     for (const headers of [{ origin: "https://other.example.org" }, {}]) {
       const answer = await call(served, { path: "/v1/status", headers });
@@ -127,7 +127,7 @@ describe.each([
 describe.each(wires)("an EventSource over %s", (_name, open) => {
   const start = server({ corsOrigins: [origin] });
 
-  test("is told each line as an event, and goes on where it was", async () => {
+  test("gets each line as an event, and resumes where it left off", async () => {
     const served = await start();
     const headers = { accept: "text/event-stream", origin };
     const listen = (more: Readonly<Record<string, string>> = {}) =>
@@ -191,7 +191,7 @@ describe.each([
     },
   );
 
-  test("is told of the gap by a node that does not know its place, and goes on", async () => {
+  test("gets a gap error from a node that does not know its position, and continues", async () => {
     const id = await idOf(await start());
     const other = await start();
     const { status, next } = await listen(other, id);
@@ -204,7 +204,7 @@ describe.each([
     expect(await next()).toMatchObject({ data: { [kind]: expect.anything() } });
   });
 
-  test("is not closed for good by a full node, and hears a lasting error once", async () => {
+  test("is not closed permanently by an overloaded node, and gets a permanent error once", async () => {
     const served = await start({ maxStreams: 1 });
     const { id } = (await (await listen(served)).next()) as { readonly id: string };
     const full = await listen(served);
@@ -226,7 +226,7 @@ describe.each([
 describe("an EventSource that loses its right", () => {
   const start = server();
 
-  test("is told so, and forgets where it was: coming back it is refused for good", async () => {
+  test("gets the error and loses its event id, so its next attempt is refused", async () => {
     const secret = createToken();
     const token = { name: "page", hash: secret.hash, read: ["kv"], write: [], admin: false };
     const served = await start({ tokens: [token] });
@@ -264,7 +264,7 @@ describe("a WebSocket", () => {
     return { socket, next, closed };
   }
 
-  test("is told each line as a message, long ones too, and why it is closed", async () => {
+  test("gets each line as a message, long ones too, and the reason for a close", async () => {
     const served = await start();
     const long = "é".repeat(70_000);
     await write(served, ["INSERT INTO kv VALUES ('a', ?), ('b', ?)", ["x".repeat(200), long]]);
@@ -346,7 +346,7 @@ describe("a WebSocket", () => {
     expect(await ask("null")).toBe(403);
   });
 
-  test("that is asked for wrongly, or where there is none, is an answer like any other", async () => {
+  test("gets a normal response if the handshake is invalid or the route has no WebSocket", async () => {
     const served = await start();
     expect(await upgrade(served, query("SELECT nope FROM kv"), {})).toMatchObject({
       status: 400,

@@ -159,7 +159,7 @@ describe("the client", () => {
     client.close();
   });
 
-  test("a port alone is one of this machine, and a number is no host", () => {
+  test("a bare port means this machine, and a number is not a host", () => {
     const url = (address: string) => new PatinaClient({ address }).url;
     expect(
       ["8081", ":8081", "[::1]:8081", "node-1:8081", "https://10.0.0.1:8081"].map(url),
@@ -175,7 +175,7 @@ describe("the client", () => {
     }
   });
 
-  test("lets a query go that is not read to its end", async () => {
+  test("releases a query that is not read to its end", async () => {
     const { address, node } = await start();
     const client = new PatinaClient({ address });
     const rows = await client.query(
@@ -187,7 +187,7 @@ describe("the client", () => {
     client.close();
   });
 
-  test("tells what the node refuses, before the rows and amid them", async () => {
+  test("reports the node's errors before and between the rows", async () => {
     const { address } = await start();
     const client = new PatinaClient({ address });
     const bad = await rejected(client.query("SELEC"));
@@ -354,7 +354,7 @@ describe("the command line", () => {
     });
   });
 
-  test("exit codes tell why it did not work", async () => {
+  test("exit codes show the cause of a failure", async () => {
     const { address } = await start();
     const code = async (...args: string[]) => (await patina(args)).code;
     const at = ["--api-addr", address];

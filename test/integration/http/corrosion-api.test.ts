@@ -29,7 +29,7 @@ describe.each(clients)("over %s", (_name, call, workers) => {
   const query = (served: Served, body: unknown): Promise<Answer> =>
     call(served, posted("/v1/queries", body));
 
-  test("a transaction tells what each statement did, its version and its author", async () => {
+  test("a transaction reports each statement's result, its version and its author", async () => {
     const served = await start();
     const answer = await execute(served, [
       ["INSERT INTO kv VALUES (?, ?)", ["a", 1]],
@@ -58,7 +58,7 @@ describe.each(clients)("over %s", (_name, call, workers) => {
     expect(json(next).version).toBe(2);
   });
 
-  test("no statement at all is an error in its place", async () => {
+  test("an empty list of statements is reported as the only result", async () => {
     const answer = await execute(await start(), []);
     expect(answer.status).toBe(400);
     expect(answer.text).toBe(
@@ -183,7 +183,7 @@ describe.each(clients)("over %s", (_name, call, workers) => {
     }
   });
 
-  test("a query of bad SQL is told what is wrong with it", async () => {
+  test("a query with invalid SQL gets SQLite's error", async () => {
     const answer = await query(await start(), "SELECT nope FROM kv");
     expect(answer.status).toBe(400);
     expect(json(answer)).toEqual({
@@ -207,7 +207,7 @@ describe.each(clients)("over %s", (_name, call, workers) => {
     expect(lines(late).at(-1)).toEqual({ error: "malformed JSON" });
   });
 
-  test("table_stats counts the rows of the tables that there are", async () => {
+  test("table_stats counts the rows of the tables that exist", async () => {
     const served = await start();
     await execute(served, ["INSERT INTO kv VALUES ('a', 1), ('b', 2)"]);
     const answer = await call(
@@ -236,6 +236,9 @@ describe.each(clients)("over %s", (_name, call, workers) => {
       const answer = await send(body);
       expect([body, answer.status, json(answer)["code"]]).toEqual([body, 400, "bad_json"]);
     }
+    // A long body is parsed in another thread.
+    const long = await send(`["${"x".repeat(300_000)}"`);
+    expect([long.status, json(long)["code"]]).toEqual([400, "bad_json"]);
     for (const body of [
       "{}",
       '"SELECT 1"',

@@ -91,7 +91,7 @@ describe("a crowd of new subscribers", () => {
     expect(served.node.live.listeners).toBe(1);
   });
 
-  test("LQ09: is told that a statement may have no more than a million characters", async () => {
+  test("LQ09: is refused a statement of more than a million characters", async () => {
     const long = ["SELECT k FROM kv WHERE v = ?", ["a".repeat(2 ** 20)]];
     const { status, text } = await overHttp1(await start(), posted("/v1/subscriptions", long));
     expect([status, text]).toEqual([400, expect.stringContaining("1000000 characters")]);

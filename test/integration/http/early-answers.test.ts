@@ -88,7 +88,7 @@ describe("over HTTP/2", () => {
     expect(frames.kinds).not.toContain(reset);
   });
 
-  test("a client that goes on without end is cut off", async () => {
+  test("a client that never stops sending is disconnected", async () => {
     const { url, frames } = await tapped(await start());
     const session = connectHttp2(url);
     onTestFinished(() => session.close());

@@ -38,7 +38,7 @@ describe("the fast path", () => {
     expect(told(plain)).toEqual(told(other));
   });
 
-  test("who shows no token is turned away by either", async () => {
+  test("a request without a token is refused on both paths", async () => {
     const token = { name: "t", hash: hashToken("secret"), read: ["*"], write: ["*"], admin: false };
     const served = await start({ tokens: [token] });
     const ask = (path: string, authorization?: string): Promise<Answer> =>

@@ -23,7 +23,7 @@ const endless = JSON.stringify(
   "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT x, (SELECT max(v) FROM a) FROM c",
 );
 
-describe("rights of what waits or goes on", () => {
+describe("rights of waiting and running requests", () => {
   const start = server({ tokens: [other, team(["*"])] }, [...tables, board("a")]);
 
   const narrowed: readonly (readonly [string, readonly TokenConfig[], string])[] = [
@@ -95,7 +95,7 @@ describe("rights of what waits or goes on", () => {
     expect(lines(await answer)).toMatchObject([{ code: "forbidden" }]);
   });
 
-  test("a view that has changed before anybody was told needs the right to its table", async () => {
+  test("a view that changed before the API knew of it needs the right to its new table", async () => {
     const served = await start({ tokens: [other, { ...team(["a"]), write: ["a"] }] });
     const requests = [
       ["/v1/queries", "SELECT * FROM board"],
@@ -114,7 +114,7 @@ describe("rights of what waits or goes on", () => {
     }
   });
 
-  test("a schema that changes time and again is told as such", async () => {
+  test("a schema that keeps changing is reported as schema_changed", async () => {
     const served = await start({ tokens: [] });
     let changes = 0;
     const change = async (): Promise<void> => {
@@ -128,7 +128,7 @@ describe("rights of what waits or goes on", () => {
     expect(changes).toBe(10);
   });
 
-  test("a reload that takes nothing from it lets all go on", async () => {
+  test("a reload that revokes none of its rights lets a request continue", async () => {
     const served = await start();
     const trace = new Lines(await open(served, "GET", "/v1/trace", undefined, authorization));
     await trace.next();

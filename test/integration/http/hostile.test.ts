@@ -109,7 +109,7 @@ describe("hostile input", () => {
     await stillServes(served);
   });
 
-  test("bytes that are no HTTP at all, and prefaces that go on wrong", async () => {
+  test("bytes that are not HTTP, and invalid HTTP/2 prefaces", async () => {
     const served = await start();
     const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     const bytes = fc.oneof(
@@ -128,7 +128,7 @@ describe("hostile input", () => {
     await stillServes(served);
   });
 
-  test("what is no HTTP is told as such, with a code as every error", async () => {
+  test("input that is not HTTP gets an error with a code", async () => {
     const served = await start();
     const wrong = [
       "GET /livez HTTP/9.9\r\nhost: 127.0.0.1\r\n\r\n",

@@ -74,7 +74,7 @@ describe("inspections", () => {
     expect(order.slice(0, 6)).toEqual(["one", "two", "third", "fourth", "one", "two"]);
   });
 
-  test("what is found elsewhere is what is found here", async () => {
+  test("the inspector process gives the same results as an inline inspection", async () => {
     const inspections = new Inspections(() => two("CREATE VIEW w AS SELECT id FROM a"));
     open = inspections;
     const many = times(7, (i) => `SELECT ${i} FROM w`, " UNION ALL ");
@@ -108,7 +108,7 @@ describe("inspections", () => {
     },
   );
 
-  test("a schema that changes meanwhile is the one that counts", async () => {
+  test("a schema change during an inspection takes effect for it", async () => {
     let schema = two("CREATE VIEW w AS SELECT id FROM a");
     const inspections = new Inspections(() => schema);
     open = inspections;

@@ -36,7 +36,7 @@ describe("several addresses", () => {
     }
   });
 
-  test("one that is taken is told with what to do, and frees the others", async () => {
+  test("a busy port gives an error that says what to do, and the other ports are released", async () => {
     const served = await start();
     const node = new SmallNode([kv]);
     const metrics = new NodeMetrics();
@@ -131,7 +131,7 @@ describe("TLS", () => {
     client.close();
   });
 
-  test("carries live queries, and notices who leaves", async () => {
+  test("carries live queries, and notices disconnects", async () => {
     const served = await startTls();
     const client = new PatinaClient({ address: `https://${served.address}`, ca: authority.cert });
     const options = { ca: authority.cert, agent: false, method: "POST", headers: jsonType };
@@ -188,7 +188,7 @@ describe("TLS", () => {
     client.close();
   });
 
-  test("who does not know the authority, or the scheme, is told what to do", async () => {
+  test("a client with an unknown authority or the wrong scheme gets an error that says what to do", async () => {
     const served = await startTls();
     const why = async (address: string): Promise<string> => {
       const client = new PatinaClient({ address, retries: 0 });

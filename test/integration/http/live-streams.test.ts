@@ -20,7 +20,7 @@ const ann: MemberInfo = {
 describe("live streams", () => {
   const start = server();
 
-  test("members are told, then each change", async () => {
+  test("sends the members, then each change", async () => {
     const served = await start();
     served.node.memberList = [ann];
     const watchers = served.node.memberWatchers;
@@ -82,7 +82,7 @@ describe("live streams", () => {
     expect((await overHttp1(served, { path: "/v1/trace?planes=nope" })).status).toBe(400);
   });
 
-  test("a reader that is too slow is cut off and told so", async () => {
+  test("a slow reader is disconnected with an error", async () => {
     const served = await start();
     const response = await open(served, "GET", "/v1/trace");
     const msg = "x".repeat(10_000);
@@ -98,7 +98,7 @@ describe("live streams", () => {
     expect(last?.["t"]).toBeGreaterThanOrEqual(before?.["t"] as number);
   });
 
-  test("a stop ends them with a last line, and waits for what is under way", async () => {
+  test("a shutdown ends them with a last line, and waits for running requests", async () => {
     const served = await start();
     const stream = new Lines(await open(served, "GET", "/v1/members?watch=true"));
     expect(await stream.next()).toEqual({ ready: true });

@@ -49,7 +49,7 @@ describe("transactions", () => {
     }
   });
 
-  test("a parameter that looks like a mistyped one is an error; others are passed over, as Corrosion does", async () => {
+  test("a parameter that looks like a typo is an error; other unknown ones are ignored, as in Corrosion", async () => {
     const served = await start();
     const send = (path: string, body: unknown) => overHttp1(served, posted(path, body));
     const wrong = await send("/v1/transactions?wait=1&wait_timout=9", insert("a"));
@@ -120,7 +120,7 @@ describe("transactions", () => {
     expect((await overHttp1(served, posted("/v1/queries", "SELECT 1"))).status).toBe(200);
   });
 
-  test("names of parameters carry their sign", async () => {
+  test("parameter names include their prefix", async () => {
     const served = await start();
     const answer = await overHttp1(
       served,
@@ -290,7 +290,7 @@ describe("requests", () => {
 describe("health", () => {
   const start = server();
 
-  test("a quiet node alone is well, whatever the bounds", async () => {
+  test("an idle node without peers is healthy, whatever the thresholds", async () => {
     const answer = await overHttp1(await start(), {
       path: "/v1/health?gaps=0&p99_lag=0&max_queue=0",
     });
@@ -321,7 +321,7 @@ describe("health", () => {
     expect(await ask("p99_lag=1e")).toBe(400);
   });
 
-  test("a node that cannot store what peers send is unwell, whatever its figures", async () => {
+  test("a node that cannot store peers' writes is unhealthy, whatever its figures", async () => {
     const served = await start();
     served.node.statusChanges = { storeFailing: "disk is full" };
     const { status, text } = await overHttp1(served, { path: "/v1/health?gaps=0" });
@@ -351,7 +351,7 @@ describe("health", () => {
     expect((await overHttp1(served, { path: "/livez" })).status).toBe(200);
   });
 
-  test("livez tells doctor of a clock that is far off", async () => {
+  test("livez reports a large clock offset to doctor", async () => {
     const served = await start();
     const addrs = [served.address];
     const found = async (): Promise<unknown> => {
@@ -363,7 +363,7 @@ describe("health", () => {
     expect(await found()).toEqual([{ check: "clock", verdict: "problem", what }]);
   });
 
-  test("livez tells doctor of peers with another schema", async () => {
+  test("livez reports peers with a different schema to doctor", async () => {
     const served = await start();
     const config = { api: { addrs: [served.address], tls: null } } as unknown as NodeConfig;
     expect(await checkSchemas(config)).toEqual([]);

@@ -104,13 +104,13 @@ describe("dangerous SQL", () => {
     "SELECT fts3_tokenizer('simple', x'0000000000000000')",
     "SELECT writefile('stolen', 'x')",
     "SELECT edit('x')",
-  ])("%s comes to nothing", async (sql) => {
+  ])("%s has no effect", async (sql) => {
     const served = await start();
     const answer = await overHttp1(served, posted("/v1/transactions", [sql]));
     expect(answer.status).toBe(400);
   });
 
-  test("pragmas that only tell are answered as queries", async () => {
+  test("read-only pragmas are answered as queries", async () => {
     const served = await start();
     for (const sql of [
       "PRAGMA table_info(public)",
@@ -162,7 +162,7 @@ describe("without tokens", () => {
     expect((await overHttp1(served, posted("/v1/reload", {}))).status).toBe(200);
   });
 
-  test("it answers to its address and to localhost, not to a name that somebody else made", async () => {
+  test("it accepts IP addresses and localhost as Host, but no other name", async () => {
     const served = await start();
     const as = async (host: string) =>
       (await overHttp1(served, { path: "/v1/status", headers: { host } })).status;
@@ -174,7 +174,7 @@ describe("without tokens", () => {
   });
 });
 
-describe("the statement to blame", () => {
+describe("the index of the failed statement", () => {
   const start = server({}, [
     ...schema,
     "CREATE TABLE file (id INTEGER PRIMARY KEY, kind INT REFERENCES kinds)",
@@ -195,7 +195,7 @@ describe("the statement to blame", () => {
         hint: "its foreign key refers to kinds, which is not a table in the schema; add that table, or remove the foreign key",
       },
     ],
-  ])("%j is told by its number, whoever finds it wrong", async (statement, error) => {
+  ])("%j is reported with its index, whichever part refuses it", async (statement, error) => {
     const served = await start();
     const statements = ["DELETE FROM public", "DELETE FROM secret", statement, "SELECT 1"];
     const answer = await overHttp1(served, posted("/v1/transactions", statements));
@@ -203,7 +203,7 @@ describe("the statement to blame", () => {
     expect(json(answer)).toMatchObject({ results: [{ ...error, statement: 2 }], version: null });
   });
 
-  test("a statement that no table lacks has no hint of foreign keys", async () => {
+  test("the hint about foreign keys appears only for a table that a foreign key names", async () => {
     const answer = await overHttp1(
       await start(),
       posted("/v1/transactions", ["DELETE FROM main.x"]),

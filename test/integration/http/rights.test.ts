@@ -41,7 +41,7 @@ describe("tokens", () => {
     return (await overHttp1(served, { path, headers })).status;
   }
 
-  test("none, a wrong one and another scheme are strangers everywhere but at livez and readyz", async () => {
+  test("a missing token, a wrong one and another scheme are refused everywhere but at livez and readyz", async () => {
     const served = await start();
     const strangers: Record<string, string>[] = [
       {},
@@ -77,7 +77,7 @@ describe("tokens", () => {
     }
   });
 
-  test("a reload revokes what is left out, and lets in what is new", async () => {
+  test("a reload revokes removed tokens and accepts new ones", async () => {
     const served = await start();
     const late = token("late", { read: ["public"] });
     const as = (secret: string) => ({ authorization: `Bearer ${secret}` });
@@ -101,7 +101,7 @@ describe("tokens", () => {
     kept.stop();
   });
 
-  test("without its last token an API that others reach answers nobody, on loopback everybody", async () => {
+  test("without its last token, an exposed API refuses every client and one on loopback admits all", async () => {
     const far = await start({ addrs: ["0.0.0.0:0"] });
     const near = await start();
     for (const served of [far, near]) served.reloadTokens([]);
@@ -114,7 +114,7 @@ describe("tokens", () => {
     expect(await status(near, "/v1/status", {})).toBe(200);
   });
 
-  test("backup and reload are for admins, the trace for who may read all", async () => {
+  test("backup and reload need an admin token, and the trace one that may read every table", async () => {
     const served = await start();
     const call = async (path: string, body: unknown, secret: string) =>
       (await overHttp1(served, posted(path, body, { authorization: `Bearer ${secret}` }))).status;
@@ -240,7 +240,7 @@ describe("rights", () => {
     );
   });
 
-  test("who may write and not read inserts, and learns nothing", async () => {
+  test("a token that may write but not read can insert, and learns nothing", async () => {
     const served = await start();
     const send = async (sql: string) =>
       (await run(served, "/v1/transactions", sql, blind.secret)).status;

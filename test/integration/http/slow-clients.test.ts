@@ -91,7 +91,7 @@ describe.each(ways)("%s", (_way, cert) => {
     await ended;
   });
 
-  test("who writes a body that is too long to its end, and only then reads, is told so", async () => {
+  test("a client that writes all of an oversized body before it reads still gets the error", async () => {
     const served = await start();
     const socket = dial(served, secure);
     const length = 4 * bodyLimitBytes;
@@ -109,7 +109,7 @@ describe.each(ways)("%s", (_way, cert) => {
   });
 });
 
-describe("bodies on their way", () => {
+describe("bodies that are still arriving", () => {
   const start = server({ maxConcurrent: 2 });
   const soon = { lingerMs: 200 };
 
@@ -128,7 +128,7 @@ describe("bodies on their way", () => {
     expect(told).toMatch(/^HTTP\/1\.1 408 /);
   });
 
-  test("hold no more than so many bytes together", async () => {
+  test("are limited in their total size", async () => {
     const served = await start(
       { maxConcurrent: 100, bodyLimitBytes: 200_000_000 },
       undefined,

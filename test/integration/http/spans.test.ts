@@ -26,7 +26,7 @@ interface Export {
 describe("spans", () => {
   const start = server();
 
-  test("a write is told from request to last apply, as a part of the caller's trace", async () => {
+  test("a write is traced from request to last apply, as part of the caller's trace", async () => {
     const received: Export[] = [];
     const paths: (string | undefined)[] = [];
     const collector = createServer((request, response) => {

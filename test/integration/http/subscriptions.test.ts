@@ -23,7 +23,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
   const byId = (served: Served, id: unknown, query = "") =>
     open(served, { path: `/v1/subscriptions/${String(id)}${query}` });
 
-  test("tell columns, rows, their end, and then each change", async () => {
+  test("send columns, rows, the end of the rows, and then each change", async () => {
     const served = await start();
     await write(served, "INSERT INTO kv VALUES ('a', 1), ('b', x'00ff')");
     const { status, headers, next } = await subscribe(served);
@@ -42,7 +42,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect(await next()).toEqual({ change: ["update", 1, ["a", null], 3] });
   });
 
-  test("send their headers though there is nothing to tell", async () => {
+  test("send their headers before there is any data", async () => {
     const served = await start();
     const silent = await subscribe(served, all, "?skip_rows=true");
     expect(silent.headers["corro-query-id"]).toMatch(uuid);
@@ -54,7 +54,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect(await updates.next()).toEqual({ notify: ["update", ["a"]] });
   });
 
-  test("are shared by all who ask the same, and go on behind a change", async () => {
+  test("are shared by clients with the same query, and resume after a change number", async () => {
     const served = await start();
     await write(served, "INSERT INTO kv VALUES ('a', 1)");
     const first = await subscribe(served);
@@ -81,7 +81,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     }
   });
 
-  test("are broken off, not ended, when the node stops: clients come back after that alone", async () => {
+  test("are aborted, not ended, when the node stops, because only then do clients reconnect", async () => {
     const served = await start();
     const streams = [
       await subscribe(served),
@@ -95,7 +95,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     }
   });
 
-  test("say why they broke to those who ask for it", async () => {
+  test("give the reason for an abort to clients that ask for full errors", async () => {
     const served = await start();
     const { next, over } = await subscribe(served, all, "?errors=full");
     for (let i = 0; i < 2; i++) await next();
@@ -133,7 +133,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     });
   });
 
-  test("go on only where they were: not in another life, nor before what is kept", async () => {
+  test("cannot resume from a change of another subscription, or from one that is no longer kept", async () => {
     const served = await start();
     const strange = await subscribe(served, all, "?from=5");
     expect([strange.status, await strange.next()]).toEqual([
@@ -148,7 +148,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     expect((await subscribe(served, all, "?skip_rows=maybe")).status).toBe(400);
   });
 
-  test("more is told only to those who ask for it", async () => {
+  test("send extra fields only to clients that ask for them", async () => {
     const served = await start();
     await write(served, "INSERT INTO kv VALUES ('b', 1)");
     const { next } = await subscribe(served, all, "?positions=true&heartbeat=1");
@@ -220,7 +220,7 @@ describe.each(wires)("live queries over %s", (_name, open) => {
     }
   });
 
-  test("are broken off where a client takes nothing for long", async () => {
+  test("are aborted if the client reads nothing for a long time", async () => {
     const served = await start({}, undefined, { stalledMs: 200 });
     await write(served, "INSERT INTO kv VALUES ('a', hex(zeroblob(10000000)))");
     const stream = await subscribe(served);
@@ -290,7 +290,7 @@ describe("live queries over HTTP/1.1", () => {
     expect(await stream.over()).toBe("broken");
   });
 
-  test("tell each of many clients every change once, in order", async () => {
+  test("send every change to each of many clients once, in order", async () => {
     const served = await start();
     const [[, open]] = wires as [(typeof wires)[0]];
     const streams = await Promise.all(

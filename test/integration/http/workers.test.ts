@@ -20,7 +20,7 @@ describe("two workers", () => {
   /** Each connection goes to the worker that has fewest: two after another meet both. */
   const twice = async (ask: () => Promise<Answer>): Promise<Answer[]> => [await ask(), await ask()];
 
-  test("let in as many requests and streams as the node may have, not each as many", async () => {
+  test("share the node's limits on requests and streams", async () => {
     const served = await start({ maxConcurrent: 3, maxStreams: 2 });
     const { node } = served;
     const held = Promise.withResolvers<void>();
@@ -57,7 +57,7 @@ describe("two workers", () => {
     for (const stream of streams) stream.stop();
   });
 
-  test("count half a body for all of them, until it stands still", async () => {
+  test("count an incomplete body against the shared limit, until it stalls", async () => {
     const served = await start({ maxConcurrent: 2 });
     const [host, port] = served.address.split(":") as [string, string];
     const halves = [connect(Number(port), host), connect(Number(port), host)];
@@ -81,7 +81,7 @@ describe("two workers", () => {
     for (const half of halves) half.destroy();
   });
 
-  test("read what was written through the other, wait for what is not there, and tell it to all who follow", async () => {
+  test("read each other's writes, wait for versions, and notify all subscribers", async () => {
     const served = await start();
     const streams: Lines[] = [];
     for (let i = 0; i < 4; i++) {
@@ -114,7 +114,7 @@ describe("two workers", () => {
     for (const answer of await later) expect(lines(answer)[1]).toEqual({ row: [1, ["k21"]] });
   });
 
-  test("turn a revoked token away from the moment that the change has settled", async () => {
+  test("refuse a revoked token as soon as the reload has settled", async () => {
     const secret = createToken();
     const other = createToken();
     const token = { name: "a", hash: secret.hash, read: ["*"], write: ["*"], admin: false };
@@ -132,7 +132,7 @@ describe("two workers", () => {
     for (const { status } of await twice(ask)) expect(status).toBe(401);
   });
 
-  test("one that dies loses its own connections alone, is replaced, and what it has counted stays", async () => {
+  test("one that dies loses only its own connections, is replaced, and its metrics are kept", async () => {
     const served = await start();
     const { workers } = served.api;
     if (workers === null) throw new Error("it was started with workers");
@@ -161,10 +161,10 @@ describe("two workers", () => {
   });
 });
 
-describe("workers by need", () => {
+describe("automatic workers", () => {
   const start = server({ workers: "auto" });
 
-  test("come while the main thread is busy, and connections that were there move to them", async () => {
+  test("start while the main thread is busy, and take over existing connections", async () => {
     const served = await start();
     const { workers } = served.api;
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
