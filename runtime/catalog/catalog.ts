@@ -1,4 +1,5 @@
 /** A node's service catalogue: the tables in memory, its own registrations, and the members that it sees. */
+import { ConfigError } from "../config/config-error.ts";
 import { hostOf } from "../config/listen-guard.ts";
 import type { CatalogConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -8,6 +9,9 @@ import {
   ServiceError,
   type Statement,
 } from "../service/node-service.ts";
+import { CheckRunner } from "./checks/check-runner.ts";
+import { ProbeThread } from "./checks/probe-thread.ts";
+import { readDefinitions } from "./definitions/files.ts";
 import { Registry, type StoredRegistration } from "./own/registry.ts";
 import type { NodeRecord } from "./records.ts";
 import { CatalogState } from "./state/catalog-state.ts";
@@ -35,6 +39,8 @@ export class Catalog {
   // A thousand indexes for each ms of the clock: a restarted node continues above its last run.
   readonly state = new CatalogState(Date.now() * 1000);
   readonly registry: Registry;
+  readonly checks: CheckRunner;
+  readonly #probes = new ProbeThread();
   readonly distances: Distances;
   readonly reader: TableReader;
   readonly #follower: TableFollower;
@@ -47,6 +53,7 @@ export class Catalog {
     this.node = node;
     this.reader = new TableReader(path);
     this.registry = new Registry({ self: recordOf(self, config), node, state: this.state, log });
+    this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
     this.distances = new Distances(node, self);
     this.#follower = new TableFollower(node, this.reader, this.state, log);
     this.#members = new WriteBehind(
@@ -66,27 +73,48 @@ export class Catalog {
     this.#unsubscribe = node.onMember(seen);
   }
 
-  /** @throws ServiceError if the tables cannot be read */
+  /** @throws ConfigError */
   static async open(options: CatalogOptions): Promise<Catalog> {
     const catalog = new Catalog(options);
-    const { reader, registry } = catalog;
-    await catalog.#follower.settled();
-    const { failure } = catalog.#follower;
-    if (failure !== null) {
+    try {
+      await catalog.#start();
+      return catalog;
+    } catch (error) {
       catalog.close();
-      throw new ServiceError(
-        "schema_refused",
-        `could not read the catalogue's tables: ${failure}`,
-        {
-          hint: "names that begin with catalog_ are the catalogue's; if its tables were dropped, run patina schema apply on a node with [catalog]",
-        },
+      throw error;
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { reader, registry } = this;
+    await this.#follower.settled();
+    const { failure } = this.#follower;
+    if (failure !== null) {
+      throw new ConfigError(
+        `could not read the catalogue's tables: ${failure}; names that begin with catalog_ are the catalogue's, and if its tables were dropped, patina schema apply on a node with [catalog] creates them again`,
       );
     }
     registry.load(
       reader.snapshot(() => reader.all<StoredRegistration>("SELECT * FROM catalog_registrations")),
     );
+    this.loadFiles(this.config);
+    this.checks.start();
     registry.rewriteNode();
-    return catalog;
+  }
+
+  /** Registers what the definition files say now. @returns whether that changed anything @throws ConfigError */
+  loadFiles(config: CatalogConfig): boolean {
+    let isChanged = false;
+    const unsubscribe = this.registry.onChange(() => (isChanged = true));
+    try {
+      this.registry.registerFiles(readDefinitions(config));
+      return isChanged;
+    } catch (error) {
+      if (!(error instanceof ServiceError)) throw error;
+      throw new ConfigError(`catalog.definition_paths: ${error.message}`);
+    } finally {
+      unsubscribe();
+    }
   }
 
   /** Why the catalogue cannot be read or written; null if it can. */
@@ -109,6 +137,8 @@ export class Catalog {
   close(): void {
     this.#unsubscribe();
     this.#members.close();
+    this.checks.close();
+    this.#probes.close();
     this.registry.close();
     this.#follower.close();
     this.reader.close();

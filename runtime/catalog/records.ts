@@ -61,3 +61,7 @@ export type Indexed<Row> = Row & { readonly createIndex: number; readonly modify
 export function worse(a: Status, b: Status): Status {
   return a === "critical" || b === "passing" ? a : b;
 }
+
+export function isStatus(text: unknown): text is Status {
+  return text === "passing" || text === "warning" || text === "critical";
+}

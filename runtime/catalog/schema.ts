@@ -79,8 +79,8 @@ CREATE TABLE catalog_registrations /* patina: local */ (
   id           TEXT NOT NULL,
   node         TEXT NOT NULL,
   registration TEXT NOT NULL,
-  source       TEXT NOT NULL,
-  definition   TEXT NOT NULL,
+  source       TEXT NOT NULL CHECK (source IN ('api', 'file', 'removed')),
+  definition   TEXT NOT NULL CHECK (definition ->> 'id' IS id AND (kind = 'instance' OR json_type(definition, '$.probe') IS 'object')),
   PRIMARY KEY (kind, id)
 ) STRICT;
 

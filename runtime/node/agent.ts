@@ -164,7 +164,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const workers = api?.workers ?? null;
   if (workers !== null) node.joinWorkers(workers);
   const lookAtExpiry = (): void => reportExpiry(reloading.config, fronts, log, metrics);
-  reloading.begin(options.loaded, { node, fronts, rotated: lookAtExpiry });
+  reloading.begin(options.loaded, { node, fronts, catalog, rotated: lookAtExpiry });
   lookAtExpiry();
   const backups = backupsOf(config, node, log);
   const guard = guardMemory(config, node, fronts, workers, log);

@@ -1,9 +1,7 @@
 /** Starts the service catalogue of a node that has `[catalog]`. Other nodes do not load its code. */
 import type { Catalog } from "../catalog/catalog.ts";
-import { ConfigError } from "../config/config-error.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
-import { ServiceError } from "../service/node-service.ts";
 import type { LocalNode, Started } from "./local-node.ts";
 
 /** @throws ConfigError */
@@ -17,10 +15,5 @@ export async function openCatalog(
   const { Catalog } = await import("../catalog/catalog.ts");
   const { address: addr, nodeId, region } = started;
   const self = { name: config.name, addr, nodeId, region };
-  try {
-    return await Catalog.open({ config: config.catalog, node, path: config.db.path, self, log });
-  } catch (error) {
-    if (!(error instanceof ServiceError)) throw error;
-    throw new ConfigError(`[catalog]: ${error.message}; ${error.hint}`);
-  }
+  return await Catalog.open({ config: config.catalog, node, path: config.db.path, self, log });
 }

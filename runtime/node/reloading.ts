@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { LoadedConfig } from "../config/load-config.ts";
-import type { NodeConfig } from "../config/node-config.ts";
+import type { CatalogConfig, NodeConfig } from "../config/node-config.ts";
+import type { Catalog } from "../catalog/catalog.ts";
 import { configuredSchema } from "../catalog/schema.ts";
 import { sameHashes, sameNames } from "../config/cross-checks.ts";
 import type { NodeLog } from "../observe/logger.ts";
@@ -11,12 +12,13 @@ import type { FrontEnds } from "../front/front-ends.ts";
 import type { LocalNode } from "./local-node.ts";
 
 /** Settings that take effect at once. All others need a restart. */
-const live = new Set(["log.level", "api.tokens", "db.schema_paths"]);
+const live = new Set(["log.level", "api.tokens", "db.schema_paths", "catalog.definition_paths"]);
 
 /** The components that apply a changed configuration. */
 export interface ReloadedParts {
   readonly node: LocalNode;
   readonly fronts: FrontEnds;
+  readonly catalog: Catalog | null;
   /** Called when the certificate files have changed. */
   readonly rotated: () => void;
 }
@@ -71,10 +73,11 @@ export class Reloading {
   async #reload(): Promise<readonly string[]> {
     const [parts, before] = [this.#parts, this.#loaded];
     if (parts === null || before === null) return [];
-    const { node, fronts, rotated } = parts;
+    const { node, fronts, catalog, rotated } = parts;
     const loaded = this.#load();
     const { config } = loaded;
-    const schema = configuredSchema(config);
+    const next = inForce(before, loaded);
+    const schema = configuredSchema(next.config);
     const certificates = certificatesOf(config, fronts);
     const changes: string[] = [];
     const otherTokens = !isDeepStrictEqual(config.api.tokens, before.config.api.tokens);
@@ -87,6 +90,8 @@ export class Reloading {
       if (reply.changed) changes.push(`schema: ${reply.schema.tables.length} tables`);
       changes.push(...reply.news);
     }
+    if (catalog !== null && next.config.catalog)
+      changes.push(...(await reloadServices(catalog, next.config.catalog)));
     if (certificates !== this.#certificates) {
       const why = await reloadCertificates(config, before.config, node, fronts);
       // Refused certificates are tried again by the next reload.
@@ -105,10 +110,21 @@ export class Reloading {
     await fronts.settled();
     for (const key of awaitingRestart(before, loaded))
       changes.push(`${key}: takes effect at the next start`);
-    this.#loaded = inForce(before, loaded);
+    this.#loaded = next;
     const refused = changes.some((change) => change.includes(": refused: "));
     this.#log.log[refused ? "error" : "info"]({ changes }, "reloaded");
     return changes;
+  }
+}
+
+async function reloadServices(catalog: Catalog, config: CatalogConfig): Promise<string[]> {
+  try {
+    if (!catalog.loadFiles(config)) return [];
+    await catalog.settled();
+    const { instances, checks } = catalog.registry;
+    return [`services: ${instances.size} instances, ${checks.size} checks`];
+  } catch (error) {
+    return [`services: refused: ${(error as Error).message}`];
   }
 }
 
@@ -159,6 +175,9 @@ function inForce(before: LoadedConfig, after: LoadedConfig): LoadedConfig {
       db: { ...old.db, schemaPaths: next.db.schemaPaths },
       gossip: { ...old.gossip, tls: filesOf(old.gossip.tls, next.gossip.tls) },
       api: { ...old.api, tokens: next.api.tokens, tls: filesOf(old.api.tls, next.api.tls) },
+      catalog: old.catalog
+        ? { ...old.catalog, definitionPaths: (next.catalog ?? old.catalog).definitionPaths }
+        : null,
       log: { ...old.log, level: next.log.level },
     },
   };

@@ -99,6 +99,8 @@ export class Registry {
       // The database may be a backup of another node.
       if (node !== this.self.name) continue;
       const entry = { definition: JSON.parse(text), registration, source };
+      // SQL can write this table, and must not make the node run a program.
+      if (source === "api" && entry.definition.probe?.type === "script") continue;
       if (source === "removed") this.#removed.set(`${kind}:${id}`, entry);
       else if (kind === "instance") this.#instances.set(id, entry);
       else {

@@ -7,6 +7,7 @@ import { whyExposed } from "../../front/listener.ts";
 import { frontEndKinds } from "../../node/front-ends.ts";
 import { ConfigErrors, ConfigError } from "../../config/config-error.ts";
 import { gatherConfig, type LoadedConfig } from "../../config/load-config.ts";
+import { readDefinitions } from "../../catalog/definitions/files.ts";
 import { configuredSchema } from "../../catalog/schema.ts";
 import { sameHashes, sameNames } from "../../config/cross-checks.ts";
 import { checkedTls } from "../../config/tls-files.ts";
@@ -58,6 +59,8 @@ export function checkConfig(flags: ConfigFlags): Checked {
     if (twice !== null) complaints.tell(twice);
   }
   checkCertificates(loaded, complaints);
+  const { catalog } = loaded.config;
+  if (catalog) complaints.catching(() => readDefinitions(catalog), null);
   const sources = complaints.doubts("db.schema_paths")
     ? null
     : complaints.catching(() => configuredSchema(loaded.config), null);

@@ -8,7 +8,7 @@ export interface ReloadFlags extends NodeFlags {
 }
 
 /**
- * Exits with 7 if the schema was refused, or 1 if certificates were. All other changes apply even then.
+ * Exits with 7 if the schema was refused, or 1 if certificates or services were. All other changes apply even then.
  * @throws CliError
  */
 export async function reloadCommand(flags: ReloadFlags, terminal: Terminal): Promise<ExitCode> {
@@ -19,5 +19,5 @@ export async function reloadCommand(flags: ReloadFlags, terminal: Terminal): Pro
   const refused = (what: string): boolean =>
     changes.some((change) => change.startsWith(`${what}: refused`));
   if (refused("schema")) return exitCodes.schemaRefused;
-  return refused("certificates") ? exitCodes.failure : exitCodes.ok;
+  return refused("certificates") || refused("services") ? exitCodes.failure : exitCodes.ok;
 }

@@ -53,7 +53,10 @@ test("an instance from a file that was removed for good stays out until its defi
   small.catalog.registry.registerFiles(web);
   small.catalog.registry.deregister("instance", "web-1", true);
   await small.catalog.settled();
-  const { registry } = await small.reopen();
+  const { registry } = small.catalog;
+  expect(small.rows("SELECT id, source FROM catalog_registrations")).toEqual([
+    { id: "web-1", source: "removed" },
+  ]);
   registry.registerFiles(web);
   expect([...registry.instances.keys(), ...registry.checks.keys()]).toEqual([]);
   registry.registerFiles({ ...web, instances: [instance("web-1", { port: 81 })] });

@@ -1,0 +1,230 @@
+/** Runs one probe of a health check. A target may hang or answer without end, so time and output are bounded. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type IncomingMessage, request as httpRequest } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { connect as connectTcp, isIP, type Socket } from "node:net";
+import type { Readable } from "node:stream";
+import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { splitTarget } from "../definitions/parse.ts";
+import type { Probe, ProbeTls } from "../own/definitions.ts";
+import type { Status } from "../records.ts";
+
+export type RepeatedProbe = Extract<Probe, { intervalMs: number }>;
+type Of<Type> = Extract<Probe, { type: Type }>;
+
+export interface ProbeResult {
+  readonly status: Status;
+  readonly output: string;
+}
+
+const maxOutputBytes = 4096;
+const maxRedirects = 10;
+
+/** Never rejects. @param stopped ends the probe early */
+export async function runProbe(probe: RepeatedProbe, stopped: AbortSignal): Promise<ProbeResult> {
+  const ended = new AbortController();
+  const end = (): void => ended.abort();
+  const timer = setTimeout(end, probe.timeoutMs);
+  stopped.addEventListener("abort", end);
+  const { signal } = ended;
+  try {
+    const work =
+      probe.type === "http"
+        ? http(probe, signal)
+        : probe.type === "script"
+          ? script(probe, signal)
+          : probe.type === "tcp"
+            ? tcp(probe, signal)
+            : grpc(probe, signal);
+    return await Promise.race([
+      work,
+      once(signal, "abort").then(() => Promise.reject(signal.reason)),
+    ]);
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    return {
+      status: "critical",
+      output: `${labelOf(probe)}: ${signal.aborted ? `timed out after ${probe.timeoutMs} ms` : message || code}`,
+    };
+  } finally {
+    clearTimeout(timer);
+    stopped.removeEventListener("abort", end);
+    // Closes whatever the probe has opened.
+    end();
+  }
+}
+
+/** The output is replicated, so a URL is shown without its password and query. */
+function labelOf(probe: RepeatedProbe): string {
+  if (probe.type === "script") return `script ${probe.args[0]}`;
+  if (probe.type !== "http")
+    return `${probe.type === "tcp" ? "TCP connect" : "gRPC check"} ${probe.target}`;
+  const { origin, pathname } = new URL(probe.url);
+  return `HTTP ${probe.method} ${origin}${pathname}`;
+}
+
+let secureContext: SecureContext | undefined;
+
+async function connect(
+  host: string,
+  port: number,
+  tls: ProbeTls | null,
+  signal: AbortSignal,
+  alpn: string[] = [],
+): Promise<Socket> {
+  signal.throwIfAborted();
+  const name = tls?.serverName || host;
+  const socket =
+    tls === null
+      ? connectTcp({ host, port })
+      : connectTls({
+          host,
+          port,
+          secureContext: (secureContext ??= createSecureContext()),
+          rejectUnauthorized: !tls.skipVerify,
+          ALPNProtocols: alpn,
+          ...(isIP(name) === 0 ? { servername: name } : {}),
+        });
+  socket.on("error", () => {});
+  signal.addEventListener("abort", () => socket.destroy());
+  await once(socket, tls === null ? "connect" : "secureConnect");
+  return socket;
+}
+
+/** Reads until the stream ends or `maxOutputBytes` have come. */
+async function firstBytes(stream: Readable): Promise<Buffer> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of stream) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length >= maxOutputBytes) break;
+  }
+  return bytes.subarray(0, maxOutputBytes);
+}
+
+async function tcp(probe: Of<"tcp">, signal: AbortSignal): Promise<ProbeResult> {
+  const { host = "", port = 0 } = splitTarget(probe.target) ?? {};
+  await connect(host, port, probe.tls, signal);
+  return { status: "passing", output: `${labelOf(probe)}: Success` };
+}
+
+async function http(probe: Of<"http">, signal: AbortSignal): Promise<ProbeResult> {
+  let { method, body } = probe;
+  let url = new URL(probe.url);
+  const { origin } = url;
+  const given = Object.entries(probe.headers).map(([name, values]) => [
+    name.toLowerCase(),
+    values.join(", "),
+  ]);
+  for (let redirects = 0; redirects <= maxRedirects; redirects++) {
+    const isTls = url.protocol === "https:";
+    const socket = await connect(
+      url.hostname.replace(/^\[|\]$/g, ""),
+      Number(url.port || (isTls ? 443 : 80)),
+      isTls ? probe.tls : null,
+      signal,
+    );
+    // The check's headers may hold credentials, which another origin must not get.
+    const own = url.origin === origin ? Object.fromEntries(given) : {};
+    const length = body === "" ? {} : { "content-length": Buffer.byteLength(body) };
+    const headers = {
+      host: url.host,
+      "user-agent": "Patina Health Check",
+      accept: "text/plain, text/*, */*",
+      ...own,
+      ...length,
+    };
+    const request = httpRequest(url, {
+      method,
+      headers,
+      protocol: "http:",
+      createConnection: () => socket,
+    });
+    const [response] = (await once(request.on("error", () => {}).end(body), "response")) as [
+      IncomingMessage,
+    ];
+    const {
+      statusCode: code = 0,
+      statusMessage,
+      headers: { location },
+    } = response;
+    if (
+      !probe.followsRedirects ||
+      location === undefined ||
+      ![301, 302, 303, 307, 308].includes(code)
+    ) {
+      const status = code >= 200 && code < 300 ? "passing" : code === 429 ? "warning" : "critical";
+      return {
+        status,
+        output: `${labelOf(probe)}: ${code} ${statusMessage} Output: ${(await firstBytes(response)).toString()}`,
+      };
+    }
+    socket.destroy();
+    url = new URL(location, url);
+    if (!/^https?:$/.test(url.protocol))
+      throw new Error(`redirected to a URL that is not HTTP: ${url.protocol}`);
+    if (code < 307 && method !== "HEAD") [method, body] = ["GET", ""];
+  }
+  throw new Error(`stopped after ${maxRedirects} redirects`);
+}
+
+const servingStatuses = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
+
+/** grpc.health.v1.Health/Check. Its request has one string and its response one enum, both as field 1. */
+async function grpc(probe: Of<"grpc">, signal: AbortSignal): Promise<ProbeResult> {
+  const { host = "", port = 0, service = "" } = splitTarget(probe.target) ?? {};
+  const socket = await connect(host, port, probe.tls, signal, ["h2"]);
+  const authority = `${probe.tls === null ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const session = connectHttp2(authority, { createConnection: () => socket }).on("error", () => {});
+  signal.addEventListener("abort", () => session.destroy());
+  const stream = session.request({
+    ":method": "POST",
+    ":path": "/grpc.health.v1.Health/Check",
+    "content-type": "application/grpc",
+    te: "trailers",
+  });
+  let headers: Record<string, unknown> = {};
+  for (const event of ["response", "trailers"])
+    stream.on(event, (more) => (headers = { ...headers, ...more }));
+  const name = Buffer.from(service);
+  const varint = name.length < 128 ? [name.length] : [(name.length & 127) | 128, name.length >> 7];
+  const frame = Buffer.concat([Buffer.from([0, 0, 0, 0, 0, 0x0a, ...varint]), name]);
+  frame.writeUInt32BE(frame.length - 5, 1);
+  const answer = await firstBytes(stream.end(frame));
+  const { "grpc-status": code = "missing", "grpc-message": message = "" } = headers;
+  if (code !== "0") throw new Error(`grpc-status ${String(code)} ${String(message)}`.trim());
+  const serving = servingStatuses[answer[5] === 0x08 ? (answer[6] ?? 0) : 0] ?? "UNKNOWN";
+  return {
+    status: serving === "SERVING" ? "passing" : "critical",
+    output: `${labelOf(probe)}: ${serving}`,
+  };
+}
+
+async function script(
+  { args: [program = "", ...args] }: Of<"script">,
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  // Its own process group, so that its children end with it.
+  const detached = process.platform !== "win32";
+  const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], detached });
+  signal.addEventListener("abort", () => {
+    for (const stream of [child.stdout, child.stderr]) stream.destroy();
+    try {
+      if (child.pid !== undefined) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
+    } catch {
+      // It has ended already.
+    }
+  });
+  let output = Buffer.alloc(0);
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on("data", (chunk: Buffer) => {
+      if (output.length < maxOutputBytes)
+        output = Buffer.concat([output, chunk]).subarray(0, maxOutputBytes);
+    });
+  }
+  const [code] = await once(child, "close");
+  return {
+    status: code === 0 ? "passing" : code === 1 ? "warning" : "critical",
+    output: output.toString(),
+  };
+}

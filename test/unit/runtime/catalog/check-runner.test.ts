@@ -1,0 +1,90 @@
+import { pino } from "pino";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CheckRunner } from "../../../../runtime/catalog/checks/check-runner.ts";
+import { parseService } from "../../../../runtime/catalog/definitions/parse.ts";
+import { Registry } from "../../../../runtime/catalog/own/registry.ts";
+import type { Status } from "../../../../runtime/catalog/records.ts";
+import { CatalogState } from "../../../../runtime/catalog/state/catalog-state.ts";
+
+/** One instance with this check, on a fake clock. Probes return `target.status`. */
+function running(check: object) {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  const log = pino({ level: "silent" });
+  const target = { status: "passing" as Status, writes: 0 };
+  const transact = async () =>
+    ({ type: "committed", version: ++target.writes, results: [], seconds: 0 }) as const;
+  const self = {
+    name: "n0",
+    id: "",
+    address: "",
+    region: "",
+    meta: {},
+    taggedAddresses: {},
+    member: "",
+  };
+  const registry = new Registry({ self, node: { transact }, state: new CatalogState(1), log });
+  const runner = new CheckRunner(
+    registry,
+    async () => ({ status: target.status, output: String(performance.now()) }),
+    log,
+  );
+  onTestFinished(() => {
+    runner.close();
+    vi.useRealTimers();
+  });
+  registry.register(parseService({ name: "web", check: { id: "c", ...check } }), "api");
+  const after = async (ms: number) => {
+    await vi.advanceTimersByTimeAsync(ms);
+    return registry.checks.get("c")?.status;
+  };
+  return { runner, registry, target, after };
+}
+
+test("thresholds count results in a row, and output alone is not written", async () => {
+  const { target, after } = running({
+    tcp: "h:1",
+    interval: "1s",
+    success_before_passing: 2,
+    failures_before_warning: 2,
+    failures_before_critical: 3,
+  });
+  expect([await after(999), await after(1000)]).toEqual(["critical", "passing"]);
+  const { writes } = target;
+  await after(60_000);
+  expect(target.writes).toBe(writes);
+  target.status = "critical";
+  expect([await after(1000), await after(1000), await after(1000)]).toEqual([
+    "passing",
+    "warning",
+    "critical",
+  ]);
+});
+
+test("a TTL check turns critical without heartbeats, and its instance is then deregistered", async () => {
+  const { runner, registry, after } = running({
+    ttl: "10s",
+    deregister_critical_service_after: "1m",
+  });
+  await after(50_000);
+  runner.heartbeat("c", "passing", "");
+  expect([await after(9999), await after(1), await after(59_999), await after(1)]).toEqual([
+    "passing",
+    "critical",
+    "critical",
+    undefined,
+  ]);
+  expect(registry.instances.size).toBe(0);
+  expect(() => runner.heartbeat("c", "passing", "")).toThrow("no such check on this node: c");
+});
+
+test("a check that flaps is written a bounded number of times, and its last result holds in the end", async () => {
+  const { runner, target, after } = running({ ttl: "1h" });
+  for (let i = 0; i < 1000; i++) {
+    runner.heartbeat("c", "critical", "");
+    expect(await after(5)).toBe("critical");
+    runner.heartbeat("c", "passing", "");
+    await after(5);
+  }
+  expect(target.writes).toBeLessThan(30);
+  expect(await after(5000)).toBe("passing");
+});
