@@ -63,7 +63,7 @@ export default defineConfig({
     testTimeout: 300_000 * Math.max(1, depth),
     hookTimeout: 300_000,
     // Nodes that are asked more often spend on that what they need for what is waited for.
-    expect: { poll: { timeout: 30_000, interval: 100 } },
+    expect: { poll: { timeout: 60_000, interval: 100 } },
     server: { deps: { external: native.map((folder) => new RegExp(`^${RegExp.escape(folder)}`)) } },
     pool: "forks",
     // Nodes in processes of their own wait much: as many workers as cores would leave these idle.

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
 import type { Channel } from "../../runtime/transport/transport.ts";
-import { numbered, numberOf, pause, TestNodes, until } from "./transport-nodes.ts";
+import { numbered, numberOf, TestNodes, until } from "./transport-nodes.ts";
 import type { TransportKind } from "./transport-nodes.ts";
 
 const allChannels: readonly Channel[] = ["swim", "gossip", "sync", "host"];
@@ -208,7 +208,7 @@ export function transportContract(kind: TransportKind): void {
     await until("it is told", () => a.rtts.length > 0);
     expect(a.rtts[0]?.peer).toBe(b.address);
     expect(a.rtts[0]?.ms).toBeGreaterThanOrEqual(0);
-    expect(a.rtts[0]?.ms).toBeLessThan(5000);
+    expect(a.rtts[0]?.ms).toBeLessThan(60_000);
   });
 
   test("a node of another cluster id is turned away", async () => {
@@ -218,7 +218,6 @@ export function transportContract(kind: TransportKind): void {
     expect(a.unreachable[0]?.why).toMatch(/cluster/);
     expect(b.rejected.some(({ why }) => /cluster/.test(why))).toBe(true);
     expect(b.heard).toEqual([]);
-    await pause(10);
-    expect(b.transport.stats().handshakesRefused).toBeGreaterThan(0);
+    await expect.poll(() => b.transport.stats().handshakesRefused).toBeGreaterThan(0);
   });
 }

@@ -132,7 +132,7 @@ export class TestNodes {
 }
 
 /** Waits until something is so; the time is long because the machine may be busy. */
-export async function until(what: string, so: () => boolean, withinMs = 20_000): Promise<void> {
+export async function until(what: string, so: () => boolean, withinMs = 60_000): Promise<void> {
   const endMs = performance.now() + withinMs;
   while (!so()) {
     if (performance.now() > endMs) throw new Error(`it never came to this: ${what}`);

@@ -6,7 +6,7 @@ export type Here = () => World;
 
 /** Polls until the matcher holds; patient, because the machine may be busy. */
 export function eventually<T>(read: () => T): ReturnType<typeof expect.poll<T>> {
-  return expect.poll(read, { timeout: 30_000, interval: 40 });
+  return expect.poll(read, { interval: 40 });
 }
 
 /** A test with a page of its own, at `url`; at its end the console must have stayed silent. */

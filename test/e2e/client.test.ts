@@ -138,7 +138,7 @@ describe("in a browser", () => {
     await text();
     expect(await call((there) => there.drawn())).toBe(drawn);
     await call((there) => there.leave());
-    await expect.poll(listeners, { timeout: 15_000 }).toEqual([0, 0, 0]);
+    await expect.poll(listeners).toEqual([0, 0, 0]);
     expect(complaints.filter((text) => !text.includes("400"))).toEqual([]);
   });
 

@@ -29,7 +29,7 @@ test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema
   }
   expect(changes).toBeGreaterThan(worlds * 50);
   expect(schemaChanges).toBeGreaterThan(0);
-}, 60_000);
+});
 
 test.each([
   ["a NULL in the key of a local table whose updates are followed", "a1 83", 0],

@@ -76,4 +76,4 @@ test("CT10: the versions that are left tell the rows that there are, and no othe
     ),
     { numRuns: deep(60), endOnFailure: true },
   );
-}, 120_000);
+});

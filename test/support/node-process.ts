@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import {
   type ClusterPlan,
   type NodePlan,
@@ -23,6 +23,19 @@ export interface TestClusterOptions {
 }
 
 export const kvSchema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);";
+
+/** Waits until the node has `count` requests in progress, not counting the one that asks. */
+export async function untilInProgress(
+  node: NodeProcess,
+  count: number,
+  headers: Record<string, string> = {},
+): Promise<void> {
+  const inProgress = async (): Promise<number> => {
+    const text = await (await fetch(`${node.api}/metrics`, { headers })).text();
+    return Number(/^patina_http_requests_in_flight\S* (\d+)/m.exec(text)?.[1]);
+  };
+  await expect.poll(inProgress, { interval: 20 }).toBe(count);
+}
 
 export class TestCluster {
   readonly dir: string;
@@ -72,7 +85,7 @@ export class TestCluster {
   }
 
   /** Waits until all that run hold the same rows; says what differs when `timeoutMs` is over. */
-  async agree(timeoutMs = 20_000): Promise<string> {
+  async agree(timeoutMs = 60_000): Promise<string> {
     const until = performance.now() + timeoutMs;
     for (;;) {
       const states = await Promise.all(this.nodes.map(stateOf));
@@ -116,7 +129,7 @@ export async function plannedCluster(options: TestClusterOptions = {}): Promise<
 export async function startedCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const cluster = await plannedCluster(options);
   await Promise.all(cluster.plans.map((_, i) => cluster.start(i)));
-  const until = performance.now() + 30_000;
+  const until = performance.now() + 60_000;
   for (const node of cluster.nodes) {
     for (;;) {
       const { members } = await node.get<{ members: { alive: number } }>("/v1/status");

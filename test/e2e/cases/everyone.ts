@@ -237,13 +237,14 @@ export function everyoneCases(here: Here): void {
       "with reduced motion playing goes in steps",
       (world) => splitUrl(world, "view=cluster&t=1000000"),
       async (page) => {
-        await page.keyboard.press("Space");
         const times = new Set<string | null>();
-        const until = Date.now() + 1300;
-        while (Date.now() < until)
-          times.add(await page.locator(".view-minimap").getAttribute("aria-valuenow"));
-        expect(times.size).toBeGreaterThan(1);
-        expect(times.size).toBeLessThan(8);
+        const shown = async (): Promise<number> =>
+          times.add(await page.locator(".view-minimap").getAttribute("aria-valuenow")).size;
+        const beganMs = performance.now();
+        await page.keyboard.press("Space");
+        await eventually(shown).toBeGreaterThanOrEqual(5);
+        // At least three steps of 400 ms. A slow machine only takes longer.
+        expect(performance.now() - beganMs).toBeGreaterThan(1000);
         await page.keyboard.press("Space");
         await linkOf(page);
       },

@@ -10,7 +10,7 @@ const folder = temporaryFolder();
 let demo: Finished;
 beforeAll(async () => {
   demo = await patina(["demo", "--dir", folder.path("told"), "--once"]);
-}, 300_000);
+});
 afterAll(() => folder.remove());
 
 test("the demo reports what was cut, how far the sides drifted, and that all agree again", () => {

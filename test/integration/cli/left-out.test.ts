@@ -57,4 +57,4 @@ test("CT13: status and a metric count them, and patina left-out shows them and w
   });
   expect(await run("left-out", "discard", "9")).toMatchObject({ stdout: "1 entry discarded\n" });
   expect(await node.rows("SELECT * FROM patina_left_out")).toEqual([]);
-}, 120_000);
+});

@@ -1,4 +1,5 @@
 /** What the client makes of answers: rows as lists or objects, integers as numbers or bigints. */
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { objectsOf, PatinaClient } from "../../../runtime/client/client.ts";
 import { server } from "../http/served.ts";
@@ -19,7 +20,7 @@ describe("answers", () => {
     expect((await client.execute([insert, ["c", 3]], more)).version).toBe(3);
     expect(await client.query("SELECT v FROM kv WHERE k = ?", ["a"]).all()).toEqual([[1]]);
     expect(await client.query("SELECT v FROM kv WHERE k = :k", { ":k": "b" }).all()).toEqual([[2]]);
-    const options = { minVersion: first, timeout: 5 };
+    const options = { minVersion: first, timeout: 60 };
     expect(await client.query("SELECT count(*) FROM kv", [], options).all()).toEqual([[3]]);
     expect(await client.query("SELECT count(*) FROM kv", options).all()).toEqual([[3]]);
     const literal = "SELECT count(*) FROM kv WHERE k <> 'db:timeout'";
@@ -80,10 +81,10 @@ describe("answers", () => {
 
   test("a query that is given up rejects with the reason, at once", async () => {
     const client = await opened();
-    const began = performance.now();
     const signal = AbortSignal.abort(new Error("no longer needed"));
-    await expect(client.query("SELECT 1", { signal })).rejects.toThrow("no longer needed");
-    expect(performance.now() - began).toBeLessThan(1000);
+    // Before the next turn of the event loop, so without a request or a pause between retries.
+    const first = Promise.race([client.query("SELECT 1", { signal }), setImmediate()]);
+    await expect(first).rejects.toThrow("no longer needed");
     client.close();
   });
 });

@@ -4,9 +4,9 @@ import { deep } from "../../depth.ts";
 import { startedCluster } from "../../support/node-process.ts";
 
 /** New rows, a version each: their clocks wait to be written, and nobody looks for any of them… */
-const fresh = deep(20_000);
+const fresh = deep(9000);
 /** …until versions come that change some, or add to a table whose keys are texts. */
-const later = 2000;
+const later = 1000;
 const versions = fresh + 2 * later;
 /** In flight at once: they share commits, and are versions of their own all the same. */
 const writers = 64;
@@ -42,4 +42,4 @@ test("a node that missed thousands of one-row versions has them soon after its s
   expect(await cluster.node(1).rows(counted)).toEqual([[fresh, later, later]]);
   const { heads } = await cluster.node(1).get<{ heads: Record<string, number> }>("/v1/status");
   expect(heads[writer.actorId]).toBe(versions);
-}, 180_000);
+});

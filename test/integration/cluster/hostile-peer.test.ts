@@ -2,7 +2,6 @@
 import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { actorId, address } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
@@ -14,6 +13,7 @@ import { encodeCredentials } from "../../../runtime/security/credential-messages
 import { makeCredential } from "../../../runtime/security/credentials.ts";
 import { Signer } from "../../../runtime/security/signing.ts";
 import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import { createRng } from "../../../sim/rng.ts";
 
 /** `writeCluster` gives its clusters this number. */
 const clusterId = 0;
@@ -59,9 +59,10 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   const send = (channel: Channel, bytes: Uint8Array, reliable = true): void =>
     transport.send(to, channel, reliable, bytes);
 
+  const rng = createRng("garbage");
   for (const channel of ["swim", "gossip", "sync", "host"] as const) {
     for (let i = 0; i < 150; i++) {
-      const bytes = new Uint8Array(randomBytes(1 + ((i * 37) % 600)));
+      const bytes = Uint8Array.from({ length: 1 + ((i * 37) % 600) }, () => rng.below(256));
       // Some look like messages at first: a version, and any kind.
       if (i % 2 === 0) bytes.set([1, i % 80].slice(0, bytes.length));
       send(channel, bytes, channel !== "swim");
@@ -86,7 +87,6 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   await expect
     .poll(logAfterForgeries, { interval: 1000 })
     .toContain("rejected data without a valid signature");
-  await sleep(3500);
 
   const answer = await b.transact([["INSERT INTO kv VALUES ('after', '1')", []]], "?wait=1");
   expect(answer.version).toBe(1);
@@ -104,7 +104,7 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   };
   await expect.poll(shows, { timeout: 100_000, interval: 500 }).toEqual([[1]]);
   await transport.close(0);
-}, 180_000);
+});
 
 test("a node that signs does not take up a database that was written without signatures", async () => {
   const cluster = await plannedCluster({ nodes: 1 });

@@ -36,7 +36,7 @@ test("a seed that all name alone finds them again after an orderly restart, and 
   expect(await again.rows("SELECT v FROM kv WHERE k = 'meanwhile'")).toEqual([["1"]]);
   await again.transact([["INSERT INTO kv VALUES ('after', '1')", []]]);
   await cluster.agree();
-}, 180_000);
+});
 
 test("a node that every seed turns away is not ready, and says why", async () => {
   const cluster = await plannedCluster();
@@ -54,4 +54,4 @@ test("a node that every seed turns away is not ready, and says why", async () =>
   const { ready } = await stranger.get<{ ready: boolean }>("/v1/status");
   expect(ready).toBe(false);
   expect(await (await fetch(`${stranger.api}/metrics`)).text()).toMatch(/^patina_ready.* 0$/m);
-}, 180_000);
+});

@@ -44,4 +44,4 @@ test("of three buyers of each seat, one is told that it is theirs; while a node 
   const alone = new PatinaClient({ address: (await cluster.start(0)).api });
   await expect.poll(async () => (await alone.status()).ready).toBe(true);
   expect(await buy(alone, "buyer 0", names[1] as string)).toBe("undecided");
-}, 180_000);
+});

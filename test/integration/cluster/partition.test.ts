@@ -7,7 +7,8 @@ import { allIsWell, cutAndStorm } from "./under-load.ts";
 
 test("four nodes accept writes on both sides of a partition, and converge despite lost and delayed packets", async () => {
   const network = await UdpNetwork.open(4, "suite");
-  const cluster = await startedCluster({ nodes: 4, schema: loadSchema, network });
+  const settings = { "gossip.profile": "fast" };
+  const cluster = await startedCluster({ nodes: 4, schema: loadSchema, network, settings });
   await allIsWell(cluster, await cutAndStorm(cluster, network));
   expect(network.dropped).toBeGreaterThan(0);
 });

@@ -6,7 +6,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { createToken } from "../../../runtime/rights/token.ts";
 import type { NodePlan } from "../../../runtime/cluster/cluster-files.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
-import { kvSchema, plannedCluster, startedCluster } from "../../support/node-process.ts";
+import {
+  kvSchema,
+  plannedCluster,
+  startedCluster,
+  untilInProgress,
+} from "../../support/node-process.ts";
 
 const grown = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT);";
 const insert = JSON.stringify(["INSERT OR REPLACE INTO kv VALUES ('a', '1', 'x')"]);
@@ -148,11 +153,11 @@ test("full-text search that comes by a reload finds what was there, and what oth
     `${kvSchema} CREATE VIRTUAL TABLE kv_fts USING fts5(v, content='kv');`,
   );
   for (const node of [a, b]) expect((await node.post("/v1/reload", {})).status).toBe(200);
-  await expect.poll(() => b.rows(search), { timeout: 10_000 }).toEqual([["1"], ["2"]]);
+  await expect.poll(() => b.rows(search)).toEqual([["1"], ["2"]]);
   await a.transact(["DELETE FROM kv WHERE k = '1'", "INSERT INTO kv VALUES ('3', 'a fox')"]);
-  await expect.poll(() => b.rows(search), { timeout: 10_000 }).toEqual([["2"], ["3"]]);
+  await expect.poll(() => b.rows(search)).toEqual([["2"], ["3"]]);
   await b.transact(["UPDATE kv SET v = 'hen' WHERE k = '3'"]);
-  await expect.poll(() => a.rows(search), { timeout: 10_000 }).toEqual([["2"]]);
+  await expect.poll(() => a.rows(search)).toEqual([["2"]]);
 });
 
 test("a writer process that is started again keeps the schema of the last reload", async () => {
@@ -179,7 +184,7 @@ test("a write that waits for its turn is not done when its token is revoked mean
   const tokens = ["boss", "team"].map((name) => ({ name, ...createToken() }));
   const [boss, team] = tokens.map(({ token }) => ({ ...json, authorization: `Bearer ${token}` }));
   const cluster = await plannedCluster({ nodes: 1 });
-  const { configFile } = cluster.plans[0] as { configFile: string };
+  const { configFile, dbPath } = cluster.plans[0] as NodePlan;
   const text = readFileSync(configFile, "utf8");
   const withTokens = (names: readonly string[]): void => {
     const blocks = tokens
@@ -199,19 +204,21 @@ test("a write that waits for its turn is not done when its token is revoked mean
     });
     return { status: answer.status, text: await answer.text() };
   };
-  const long = (rows: number): string =>
-    `INSERT INTO kv SELECT 'long', max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT ${rows}) SELECT x FROM c)`;
-  const first = write(boss as object, long(4_000_000));
-  await new Promise((resolve) => setTimeout(resolve, 200));
-  // The first of them is with the store already, the others are not.
-  const late = [1, 2, 3].map(async (i) => {
-    await new Promise((resolve) => setTimeout(resolve, i * 50));
-    return write(team as object, `INSERT INTO kv VALUES ('late ${i}', 'x')`);
-  });
-  await new Promise((resolve) => setTimeout(resolve, 400));
+  // Another connection holds the write lock, so the first write waits in the writer process, and the others behind it.
+  const blocker = new Database(dbPath);
+  onTestFinished(() => void blocker.close());
+  blocker.exec("BEGIN IMMEDIATE");
+  const first = write(boss as object, "INSERT INTO kv VALUES ('first', 'x')");
+  await untilInProgress(node, 1, boss);
+  const late = [];
+  for (const i of [1, 2, 3]) {
+    late.push(write(team as object, `INSERT INTO kv VALUES ('late ${i}', 'x')`));
+    await untilInProgress(node, 1 + i, boss);
+  }
   withTokens(["boss"]);
   const reload = { method: "POST", headers: boss as Record<string, string>, body: "{}" };
   expect((await fetch(`${node.api}/v1/reload`, reload)).status).toBe(200);
+  blocker.exec("COMMIT");
   for (const { status } of await Promise.all(late)) expect(status).toBe(401);
   expect((await first).status).toBe(200);
   const answer = await fetch(`${node.api}/v1/queries`, {
@@ -219,7 +226,7 @@ test("a write that waits for its turn is not done when its token is revoked mean
     body: JSON.stringify("SELECT k FROM kv"),
   });
   const told = await answer.text();
-  expect(told).toContain('"long"');
+  expect(told).toContain('"first"');
   expect(told).not.toContain("late");
 });
 

@@ -183,7 +183,7 @@ describe("the client", () => {
       { timeout: 0 },
     );
     for await (const [i] of rows) if (i === 100) break;
-    while (node.openQueries > 0) await new Promise((resolve) => setTimeout(resolve, 5));
+    await expect.poll(() => node.openQueries).toBe(0);
     client.close();
   });
 

@@ -156,7 +156,7 @@ describe("rights of waiting and running requests", () => {
       socket.write(
         `POST ${path} HTTP/1.1\r\nhost: 127.0.0.1\r\nauthorization: ${authorization}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n${body.slice(0, 5)}`,
       );
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await expect.poll(() => served.api.bodiesArriving, { interval: 5 }).toBe(1);
       served.reloadTokens([other]);
       socket.write(body.slice(5));
       let told = "";

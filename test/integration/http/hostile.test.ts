@@ -4,19 +4,26 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { overHttp1, posted, type Served, server } from "./served.ts";
 
-/** Sends bytes as they are; what came back before the other side hung up or fell silent. */
-function raw({ address }: Served, bytes: Uint8Array | string, silenceMs = 50): Promise<string> {
+/**
+ * Sends bytes as they are, and returns what the server sends until it closes the connection.
+ * @param how "end" closes the client's side after the bytes, and waits only briefly for an answer.
+ */
+function raw(
+  { address }: Served,
+  bytes: Uint8Array | string,
+  how: "write" | "end" = "write",
+): Promise<string> {
   const [host, port] = address.split(":") as [string, string];
   return new Promise((resolve) => {
     const socket = connect(Number(port), host);
     let text = "";
-    socket.setTimeout(silenceMs, () => socket.destroy());
     socket.on("data", (part: Buffer) => {
       text += part.toString("latin1");
     });
     socket.on("error", () => {});
     socket.on("close", () => resolve(text));
-    socket.end(bytes);
+    if (how === "end") socket.setTimeout(50, () => socket.destroy());
+    socket[how](bytes);
   });
 }
 
@@ -87,7 +94,6 @@ describe("hostile input", () => {
       "expect",
       "transfer-encoding",
     );
-    let answered = 0;
     await fc.assert(
       fc.asyncProperty(
         fc.constantFrom(...paths),
@@ -98,14 +104,11 @@ describe("hostile input", () => {
           const body = JSON.stringify("SELECT 1");
           const request = `POST ${path}?timeout=${encodeURIComponent(query)}&${query.replace(/\s/g, "")} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n${header}: ${text}\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n${body}`;
           const answer = await raw(served, request);
-          if (answer === "") return;
-          answered++;
           expect(answer).toMatch(/^HTTP\/1\.1 (2|4|501)/);
         },
       ),
       { numRuns: 150 },
     );
-    expect(answered).toBeGreaterThan(100);
     await stillServes(served);
   });
 
@@ -121,7 +124,7 @@ describe("hostile input", () => {
     );
     await fc.assert(
       fc.asyncProperty(bytes, async (sent) => {
-        await raw(served, sent);
+        await raw(served, sent, "end");
       }),
       { numRuns: 60 },
     );
@@ -137,7 +140,7 @@ describe("hostile input", () => {
       Buffer.from([0x16, 0x03, 0x01, 0x02, 0x00, 0x01]),
     ];
     for (const bytes of wrong) {
-      const answer = await raw(served, bytes, 10_000);
+      const answer = await raw(served, bytes);
       expect(answer).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
       expect(JSON.parse(answer.slice(answer.indexOf("{")))).toMatchObject({ code: "bad_http" });
     }

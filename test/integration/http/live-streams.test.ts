@@ -113,8 +113,9 @@ describe("live streams", () => {
     const answer = overHttp1(served, posted("/v1/transactions", ["INSERT INTO kv VALUES (1, 1)"]));
     await until(() => begun);
     const late = connect(Number(served.address.split(":")[1]), "127.0.0.1");
-    late.write("GET /v1/status HTTP/1.1\r\nhost: 127.0.0.1\r\n");
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await new Promise((sent) => late.write("GET /v1/status HTTP/1.1\r\nhost: 127.0.0.1\r\n", sent));
+    // By the answer to a later connection the server has read those bytes.
+    await overHttp1(served, { path: "/livez" });
     const closed = served.api.close(10_000);
     expect(await stream.next()).toEqual({ error: expect.any(String), code: "shutting_down" });
     expect(await stream.next()).toBeNull();

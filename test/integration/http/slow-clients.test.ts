@@ -122,8 +122,7 @@ describe("bodies that are still arriving", () => {
     await until(() => served.api.bodiesArriving === 2);
     const refused = await overHttp1(served, third);
     expect([refused.status, refused.headers["retry-after"]]).toEqual([503, "1"]);
-    await new Promise((resolve) => setTimeout(resolve, 1_100));
-    expect((await overHttp1(served, third)).status).toBe(200);
+    await expect.poll(async () => (await overHttp1(served, third)).status).toBe(200);
     const told = await Promise.race([heard(first), heard(second)]);
     expect(told).toMatch(/^HTTP\/1\.1 408 /);
   });

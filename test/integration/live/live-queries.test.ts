@@ -80,7 +80,7 @@ test("LQ03: a subscription resumes after its process or the node was killed", as
   expect(await second.next()).toEqual({ change: ["insert", 2, ["b", "2"], 2] });
   expect(await second.next()).toEqual({ change: ["update", 1, ["a", "3"], 3] });
   second.leave();
-}, 120_000);
+});
 
 test("writes on another node reach subscribers", async () => {
   const cluster = await startedCluster({ nodes: 2 });
@@ -90,7 +90,7 @@ test("writes on another node reach subscribers", async () => {
   await write(cluster.node(0), "INSERT INTO kv VALUES ('a', '1')");
   expect(await there.next()).toEqual({ change: ["update", 1, [1], 1] });
   there.leave();
-}, 120_000);
+});
 
 test("LQ04: no client sees half of a transaction", async () => {
   const cluster = await startedCluster({
@@ -136,7 +136,7 @@ test("LQ04: no client sees half of a transaction", async () => {
   over.abort();
   await Promise.all(writers);
   expect(found).toEqual([new Set([4000]), new Set([4000])]);
-}, 120_000);
+});
 
 test("an endless query does not delay other subscriptions", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
@@ -163,4 +163,4 @@ test("an endless query does not delay other subscriptions", async () => {
   await write(node, "UPDATE kv SET v = '30' WHERE k = 'most'");
   endless.leave();
   other.leave();
-}, 120_000);
+});

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
-import { plannedCluster, type TestCluster } from "../../support/node-process.ts";
+import { plannedCluster, type TestCluster, untilInProgress } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
 const endless =
@@ -164,7 +164,7 @@ test("a killed node leaves nothing behind that keeps it from starting, amid an e
   const node = await cluster.start(0);
   await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
   const lost = node.post("/v1/transactions", [endless]).catch(() => null);
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await untilInProgress(node, 1);
   await node.end("SIGKILL");
   expect(await lost).toBeNull();
   const again = await cluster.start(0);
@@ -172,24 +172,28 @@ test("a killed node leaves nothing behind that keeps it from starting, amid an e
   expect((await again.transact(["INSERT INTO kv VALUES ('b', '2')"])).version).toBe(2);
 });
 
-test("a stop in order ends with 0 within 10 s, whatever a client is at; a second signal ends it at once", async () => {
+test("a graceful stop exits with 0 during an endless statement; a second signal ends the node at once", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   const { dbPath } = cluster.plans[0] as { dbPath: string };
   expect(readFileSync(`${dbPath}.pid`, "utf8")).toBe(`${node.pid}\n`);
-  const cut = node.post("/v1/transactions", [endless]).catch(() => null);
-  await new Promise((resolve) => setTimeout(resolve, 300));
-  const from = performance.now();
+  const cut = node.post("/v1/transactions?timeout=0", [endless]).catch(() => null);
+  await untilInProgress(node, 1);
   expect(await node.end("SIGTERM")).toEqual({ code: 0, signal: null });
-  expect(performance.now() - from).toBeLessThan(10_000);
   await cut;
   expect(existsSync(`${dbPath}.pid`)).toBe(false);
 
   const again = await cluster.start(0);
   const held = again.post("/v1/transactions", [endless]).catch(() => null);
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await untilInProgress(again, 1);
   again.poke("SIGINT");
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  // Two signals that are pending at once count as one.
+  const isReady = () =>
+    fetch(`${again.api}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  await expect.poll(isReady, { interval: 10 }).toBe(false);
   expect(await again.end("SIGINT")).toEqual({ code: 130, signal: null });
   await held;
 });

@@ -1,7 +1,7 @@
 /** Children of a node give way to it: what they do may take its time, an answer to a peer may not. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { Child } from "../../../runtime/process/child.ts";
 import type { StoreAnswer, StoreCommand } from "../../../runtime/writer/messages.ts";
 import { needsLinux, skipFor } from "../../support/needs.ts";
@@ -70,7 +70,7 @@ describe("a child", needsLinux, () => {
     async () => {
       const child = await answeringChild();
       const own = sessionNice("self");
-      await vi.waitFor(() => expect(sessionNice(child.pid)).toBe(Math.min(own + 5, 19)), 10_000);
+      await expect.poll(() => sessionNice(child.pid), { interval: 20 }).toBe(Math.min(own + 5, 19));
     },
   );
 });

@@ -23,7 +23,7 @@ test(
       most = Math.max(most, measureMemory(node.pid)?.bytes ?? 0);
     }, 20);
     const post = async (path: string, body: unknown): Promise<readonly [number, string]> => {
-      const answer = await node.post(`/v1/${path}?timeout=100`, body);
+      const answer = await node.post(`/v1/${path}?timeout=0`, body);
       return [answer.status, await answer.text()];
     };
     /** As clients do that are told to come again in a moment. */
@@ -39,8 +39,8 @@ test(
       400,
       expect.stringContaining("limits.memory"),
     ]);
-    // Many small rows take their time before they take memory.
-    const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 20000000) SELECT -x, 'some text' FROM c`;
+    // A transaction of many rows, none of which is large.
+    const many = `INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 500000) SELECT -x, hex(zeroblob(1000)) FROM c`;
     expect(await patiently("transactions", [many])).toEqual([
       400,
       expect.stringContaining("limits.memory"),

@@ -380,7 +380,7 @@ test("of readers with nothing to do all but one are ended soon, and the last one
     .toBeGreaterThan(1);
   expect(await asked).toEqual([1, 2, 3, 4].map(() => [[2_000_000]]));
   const restSince = performance.now();
-  await expect.poll(() => readers.size, { timeout: 5000 }).toBe(1);
+  await expect.poll(() => readers.size).toBe(1);
   await expect.poll(() => readers.size, { timeout: 30_000 }).toBe(0);
   expect(performance.now() - restSince).toBeGreaterThan(2000);
 });

@@ -47,7 +47,7 @@ test("checkpoints, backups, vacuums, long reads and locks of another program: ev
     expect(await node.rows("SELECT count(*) FROM kv")).toEqual([[6 * writes]]);
   }
   for (const i of [0, 1]) expect(cluster.log(i)).not.toMatch(/"level":"(error|fatal)"/);
-}, 240_000);
+});
 
 test("a write waits for another program's lock as long as its own timeout, and no process is ended for it", async () => {
   const cluster = await startedCluster({ nodes: 1, schema });
@@ -70,4 +70,4 @@ test("a write waits for another program's lock as long as its own timeout, and n
   expect(await node.rows("SELECT k FROM kv")).toEqual([["patient"]]);
   expect((await fetch(`${node.api}/readyz`)).status).toBe(200);
   expect(cluster.log(0)).not.toMatch(/restarted|"level":"(error|fatal)"/);
-}, 60_000);
+});

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { needs } from "../../support/needs.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -59,6 +59,6 @@ test("the manifest of the package is not left in the clone", needs("ps"), async 
   expect(JSON.parse(manifest())).not.toHaveProperty("scripts");
   npm.kill("SIGKILL");
   const own = readFileSync(join(root, "package.json"), "utf8");
-  await vi.waitFor(() => expect(manifest()).toBe(own), 20_000);
-  await vi.waitFor(() => expect(existsSync(at("npm-shrinkwrap.json"))).toBe(false), 20_000);
+  await expect.poll(() => manifest(), { interval: 20 }).toBe(own);
+  await expect.poll(() => existsSync(at("npm-shrinkwrap.json")), { interval: 20 }).toBe(false);
 });

@@ -92,7 +92,7 @@ beforeAll(async () => {
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(join(root, "node_modules", name), link);
   }
-}, 300_000);
+});
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("the package", () => {
@@ -106,7 +106,7 @@ describe("the package", () => {
       seed: "other",
       cluster: { agreed: true, acknowledged: 80, nodes: [{ rows: 80 }, { rows: 80 }] },
     });
-  }, 300_000);
+  });
 
   test("every command does its work", async () => {
     const at = (name: string): string => join(folder, "place", name);

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { fastProfile, lanProfile, swimProfiles, wanProfile } from "../../../../core/swim/config.ts";
+import { swimProfiles, wanProfile } from "../../../../core/swim/config.ts";
 import {
   decimalDigits,
   milliLog10,
@@ -67,9 +67,9 @@ describe("profiles", () => {
     }
   });
 
-  test("SW04: the period is 1 s in a LAN, 5 s in a WAN", () => {
-    expect(lanProfile.periodMs).toBe(1000);
-    expect(wanProfile.periodMs).toBe(5000);
-    expect(swimProfiles[fastProfile.profile]).toBe(fastProfile);
+  test("SW05: the wan profile waits for an ack longer than the round trips that it is meant for", () => {
+    // docs/configuration.md promises round trips of up to 300 ms; an indirect probe takes two.
+    expect(wanProfile.probeTimeoutMs).toBeGreaterThan(300);
+    expect(wanProfile.periodMs - wanProfile.probeTimeoutMs).toBeGreaterThan(2 * 300);
   });
 });

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { orOfRunningNode } from "../../../../runtime/cli/node/running-settings.ts";
 import { stoppedConfigOf } from "../../../../runtime/cli/node/restore-command.ts";
 import { needsLinux, skipFor } from "../../../support/needs.ts";
@@ -45,12 +45,12 @@ test("are those of its environment, unless two nodes have the file", needsLinux,
   const { file, run, found } = place();
   expect(found()).toBeUndefined();
   run("/one.db");
-  await vi.waitFor(() => expect(found()).toBe("/one.db"), 10_000);
+  await expect.poll(() => found(), { interval: 20 }).toBe("/one.db");
   // Restore and reseed are meant for a stopped node, not for this one.
   writeFileSync(file, '[db]\npath = "stopped.db"');
   expect(stoppedConfigOf({ config: file }).config.db.path).toMatch(/stopped\.db$/);
   run("/two.db");
-  await vi.waitFor(() => expect(found()).toBeUndefined(), 10_000);
+  await expect.poll(() => found(), { interval: 20 }).toBeUndefined();
 });
 
 test(

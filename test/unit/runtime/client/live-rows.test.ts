@@ -3,11 +3,14 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { LiveRows, OutOfStepError, type RowChange } from "../../../../runtime/client/live-rows.ts";
 import { ResultList } from "../../../../runtime/live/process/results/result-list.ts";
+import { createRng } from "../../../../sim/rng.ts";
 
 type Row = readonly unknown[];
 
 const rows = (): LiveRows<Row> =>
   new LiveRows(() => (cells) => JSON.parse(cells) as readonly unknown[]);
+
+const rng = createRng("live rows");
 
 /** A node's side: what it tells of one list after the other. */
 class Teller {
@@ -15,7 +18,7 @@ class Teller {
   #now: readonly Row[] = [];
 
   begin(live: LiveRows<Row>, now: readonly Row[]): void {
-    this.#list = new ResultList([], Math.floor(Math.random() * 5));
+    this.#list = new ResultList([], rng.below(5));
     this.#list.replace(
       now.map((row) => JSON.stringify(row)),
       true,

@@ -100,8 +100,10 @@ describe("a statement", () => {
 
   test("text of digits in a column of numbers", () => {
     for (const digits of ["9", "0"]) {
-      const text = digits.repeat(1_000_000);
-      expect(workMs(() => void textToNumber(text))).toBeLessThan(150);
+      expectLinear(
+        (length) => digits.repeat(length * 10),
+        (text) => void textToNumber(text),
+      );
     }
   });
 

@@ -38,8 +38,6 @@ function systemd(env: NodeJS.ProcessEnv): Told {
   return { env: whole, manager, said };
 }
 
-const long = { timeout: 10_000 };
-
 describe("under systemd with Type=notify", needsUnix, () => {
   test("reports ready, reloading and stopping, in order", async () => {
     const { env, manager, said } = systemd({});
@@ -54,7 +52,7 @@ describe("under systemd with Type=notify", needsUnix, () => {
       () => manager.stopping(),
     ].entries()) {
       tell();
-      await vi.waitFor(() => expect(said()).toEqual(expected.slice(0, i + 1)), long);
+      await expect.poll(() => said(), { interval: 20 }).toEqual(expected.slice(0, i + 1));
     }
     // Nobody else is to speak for the node.
     expect(env).not.toHaveProperty("NOTIFY_SOCKET");
@@ -71,7 +69,9 @@ describe("under systemd with Type=notify", needsUnix, () => {
       manager.alive();
     }
     now.mockRestore();
-    await vi.waitFor(() => expect(said()).toEqual(Array(3).fill("/run/here WATCHDOG=1")), long);
+    await expect
+      .poll(() => said(), { interval: 20 })
+      .toEqual(Array(3).fill("/run/here WATCHDOG=1"));
   });
 
   test("sends no watchdog pings when the watchdog is for another process", () => {
@@ -83,7 +83,7 @@ describe("under systemd with Type=notify", needsUnix, () => {
     const complain = vi.fn();
     const manager = serviceManager({ PATH: "/nowhere", NOTIFY_SOCKET: "/run/here" }, complain);
     manager.ready("at 1");
-    await vi.waitFor(() => expect(complain).toHaveBeenCalledOnce(), long);
+    await expect.poll(() => complain, { interval: 20 }).toHaveBeenCalledOnce();
     manager.stopping();
     expect(complain.mock.calls[0]?.[0]).toMatch(/systemd-notify/);
   });

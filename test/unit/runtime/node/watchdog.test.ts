@@ -42,13 +42,15 @@ function watched(restart: boolean): {
 
 test("a stuck writer process is logged once, and again when it recovers", async () => {
   const state = watched(false);
-  await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(2));
+  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(2);
   state.busyMs = 100;
-  await vi.waitFor(() => expect(state.lines).toEqual(["the writer process is not responding"]));
+  await expect
+    .poll(() => state.lines, { interval: 20 })
+    .toEqual(["the writer process is not responding"]);
   const told = state.alive();
-  await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(told + 2));
+  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(told + 2);
   state.busyMs = 0;
-  await vi.waitFor(() => expect(state.lines).toHaveLength(2));
+  await expect.poll(() => state.lines, { interval: 20 }).toHaveLength(2);
   expect(state.lines[1]).toBe("the writer process is responding again");
   expect(state.gaveUp).toEqual([]);
   state.stop();
@@ -56,9 +58,9 @@ test("a stuck writer process is logged once, and again when it recovers", async 
 
 test("an unresponsive network thread stops the node if so configured", async () => {
   const state = watched(true);
-  await vi.waitFor(() => expect(state.alive()).toBeGreaterThan(0));
+  await expect.poll(() => state.alive(), { interval: 20 }).toBeGreaterThan(0);
   state.hangs = true;
-  await vi.waitFor(() => expect(state.gaveUp).toEqual(["the network thread"]));
+  await expect.poll(() => state.gaveUp, { interval: 20 }).toEqual(["the network thread"]);
   const told = state.alive();
   await new Promise((resolve) => setTimeout(resolve, 60));
   expect(state.alive()).toBe(told);

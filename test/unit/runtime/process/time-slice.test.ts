@@ -1,12 +1,13 @@
 /** Work that can wait leaves the event loop time for other clients. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TaskQueue, TimeSlice } from "../../../../runtime/process/time-slice.ts";
 
-function workFor(ms: number): void {
-  const until = performance.now() + ms;
-  while (performance.now() < until);
-}
+/** The clock advances only by the work that a test does. */
+beforeEach(() => void vi.useFakeTimers({ toFake: ["performance"] }));
+afterEach(() => void vi.useRealTimers());
+
+const workFor = (ms: number): void => void vi.advanceTimersByTime(ms);
 
 test("a long backlog runs over many turns, in order", async () => {
   const queue = new TaskQueue();

@@ -1,5 +1,5 @@
 /** What was signed under an authority that has been replaced stays, and nothing is added to it behind its author's back. */
-import { beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { encodePush } from "../../../../core/wire/gossip-messages.ts";
 import { encodeCredentials } from "../../../../runtime/security/credential-messages.ts";
@@ -40,7 +40,7 @@ describe("after the authority was replaced", () => {
     const here = hostOf(now);
     const messages = alice.write(30).reverse().map(push);
     here.sealing.message(peer, "gossip", messages[0] as Uint8Array);
-    await vi.waitFor(() => expect(here.sent).toHaveLength(1));
+    await expect.poll(() => here.sent, { interval: 20 }).toHaveLength(1);
     there.sealing.hostMessage(other, here.sent[0]?.bytes as Uint8Array);
     here.sealing.hostMessage(peer, there.sent[0]?.bytes as Uint8Array);
     await here.settled();
@@ -89,7 +89,7 @@ describe("after the authority was replaced", () => {
     const host = hostOf(now);
     const [first, second] = mallory.write(2) as [Chunk, Chunk];
     host.sealing.message(peer, "gossip", push(first));
-    await vi.waitFor(() => expect(host.sent).toHaveLength(1));
+    await expect.poll(() => host.sent, { interval: 20 }).toHaveLength(1);
     host.sealing.hostMessage(peer, encodeCredentials([mallory.credential.bytes]));
     await host.settled();
     host.clock.ms += 600_000;

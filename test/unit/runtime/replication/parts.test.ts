@@ -85,7 +85,7 @@ describe("timers", () => {
     timers.add(nowMs, 1, 20);
     timers.add(nowMs, 2, 10);
     timers.add(nowMs, 3, 10);
-    await vi.waitFor(() => expect(fired).toEqual([2, 3, 1]));
+    await expect.poll(() => fired, { interval: 20 }).toEqual([2, 3, 1]);
     expect(late).toHaveBeenCalled();
     timers.add(performance.now(), 4, 5);
     timers.stop();
@@ -104,7 +104,7 @@ describe("timers", () => {
     );
     timers.add(performance.now(), 1, 0);
     timers.add(performance.now(), 2, 1);
-    await vi.waitFor(() => expect(fired).toContain(2));
+    await expect.poll(() => fired, { interval: 20 }).toContain(2);
     timers.stop();
   });
 });

@@ -1,5 +1,5 @@
 /** Bootstrap names are looked up until they are known, and again while the node is alone. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { SeedWatch } from "../../../../runtime/replication/thread/peers/seed-watch.ts";
 
@@ -45,9 +45,9 @@ test("a name that is not known at the start is looked up until it is", async () 
   const state = watched(["seed:1", "10.0.0.2:1"]);
   await state.watch.start();
   expect(state.told).toEqual([["10.0.0.2:1"]]);
-  await vi.waitFor(() => expect(state.lookups).toBeGreaterThan(2));
+  await expect.poll(() => state.lookups, { interval: 20 }).toBeGreaterThan(2);
   state.names.set("seed", ["10.0.0.3", "10.0.0.1", "10.0.0.4"]);
-  await vi.waitFor(() => expect(state.told).toHaveLength(2));
+  await expect.poll(() => state.told, { interval: 20 }).toHaveLength(2);
   expect(state.told[1]).toEqual(["10.0.0.2:1", "10.0.0.3:1", "10.0.0.4:1"]);
   expect(state.failing).toEqual(["seed:1 ENOTFOUND", "seed:1 known"]);
 });
@@ -57,13 +57,13 @@ test("names are resolved again while the node is alone, but not once it has peer
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
   state.names.set("seed", ["10.0.0.5"]);
-  await vi.waitFor(() => expect(state.told).toEqual([["10.0.0.3:1"], ["10.0.0.5:1"]]));
+  await expect.poll(() => state.told, { interval: 20 }).toEqual([["10.0.0.3:1"], ["10.0.0.5:1"]]);
   state.alone = false;
   const { lookups } = state;
   await new Promise((resolve) => setTimeout(resolve, 100));
   expect(state.lookups).toBeLessThanOrEqual(lookups + 1);
   state.alone = true;
-  await vi.waitFor(() => expect(state.lookups).toBeGreaterThan(lookups + 2));
+  await expect.poll(() => state.lookups, { interval: 20 }).toBeGreaterThan(lookups + 2);
   expect(state.told).toHaveLength(2);
 });
 
@@ -72,10 +72,10 @@ test("addresses stay seeds while their name does not resolve, also with peers", 
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
   state.names.clear();
-  await vi.waitFor(() => expect(state.failing).toHaveLength(1));
+  await expect.poll(() => state.failing, { interval: 20 }).toHaveLength(1);
   state.alone = false;
   state.names.set("seed", ["10.0.0.6"]);
-  await vi.waitFor(() => expect(state.told).toEqual([["10.0.0.3:1"], ["10.0.0.6:1"]]));
+  await expect.poll(() => state.told, { interval: 20 }).toEqual([["10.0.0.3:1"], ["10.0.0.6:1"]]);
 });
 
 test("nothing is resolved without names, and a stopped watch reports nothing", async () => {
@@ -99,6 +99,6 @@ test("a name that a member advertises replaces its addresses as seed; the node's
   expect(state.told).toEqual([["10.0.0.3:1", "10.0.0.4:1", "10.0.0.5:1"]]);
   state.known.add("seed:1");
   state.alone = false;
-  await vi.waitFor(() => expect(state.told).toHaveLength(2));
+  await expect.poll(() => state.told, { interval: 20 }).toHaveLength(2);
   expect(state.told[1]).toEqual(["10.0.0.5:1", "seed:1"]);
 });

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { decodeMessage } from "../../../../core/wire/envelope.ts";
 import { encodePrune, encodePush } from "../../../../core/wire/gossip-messages.ts";
@@ -213,7 +213,7 @@ describe("keys", () => {
     const there = host([alice]);
     const messages = [...alice.write(3).map(push), encodePrune()];
     for (const bytes of messages) here.sealing.message(peer, "gossip", bytes);
-    await vi.waitFor(() => expect(here.sent).toHaveLength(1));
+    await expect.poll(() => here.sent, { interval: 20 }).toHaveLength(1);
     expect(here.delivered).toEqual([]);
     expect(there.sealing.hostMessage(other, (here.sent[0] as { bytes: Uint8Array }).bytes)).toBe(
       true,
@@ -240,7 +240,7 @@ describe("keys", () => {
     expect(rejected).toHaveLength(2);
     // Another may know it.
     sealing.message(other, "gossip", push(alice.write(1)[0] as Chunk));
-    await vi.waitFor(() => expect(sent).toHaveLength(2));
+    await expect.poll(() => sent, { interval: 20 }).toHaveLength(2);
     sealing.hostMessage(other, encodeCredentials([alice.credential.bytes]));
     await settled();
     expect(delivered).toHaveLength(1);

@@ -1,5 +1,5 @@
 /** A host's end of signing, with what comes out of it. */
-import { expect, vi } from "vitest";
+import { expect } from "vitest";
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import type { Peer } from "../../../../runtime/transport/transport.ts";
 import { Signing } from "../../../../runtime/replication/thread/signatures/signing.ts";
@@ -48,7 +48,7 @@ export function hostOf(fleet: Fleet, options: HostOptions = {}) {
     send: (to, bytes) => sent.push({ to, bytes }),
     save: (_, credential) => saved.push(credential),
   });
-  const settled = () => vi.waitFor(() => expect(sealing.stats().waiting).toBe(0), 5000);
+  const settled = () => expect.poll(() => sealing.stats().waiting, { interval: 20 }).toBe(0);
   return {
     sealing,
     delivered,

@@ -63,11 +63,12 @@ test("on a busy machine more short packets wait for one acknowledgement, and lon
   );
   for (let i = 0; i < 40; i++) contention.late(50);
   const ack = new AckDelay(contention);
+  const beganMs = performance.now();
   for (let i = 0; i < 7; i++) {
     ack.received(100);
     expect(ack.mayWait(true)).toBe(true);
   }
-  expect(ack.dueMs).toBeGreaterThan(performance.now() + 30);
+  expect(ack.dueMs).toBeGreaterThan(beganMs + 30);
   // Peers have been told how long it may take.
   expect(ack.dueMs).toBeLessThan(performance.now() + announcedDelayMs);
   ack.received(100);

@@ -99,7 +99,7 @@ describe("a connection that fell back to TCP", () => {
     await until("all came", () => all.every(({ heard }) => heard.length === whole));
     expect(all.flatMap(({ unreachable }) => unreachable)).toEqual([]);
     expect(sum(({ connections }) => connections)).toBe(links);
-  }, 90_000);
+  });
 
   test("is tried again ever less often where UDP does not pass", async () => {
     const world = new World();

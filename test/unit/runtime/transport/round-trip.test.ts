@@ -40,12 +40,13 @@ describe("on a connection of short packets to a node that could send long ones",
     const pipe = accepted as unknown as QuicPipe;
     expect(pipe.rttMs).toBeGreaterThan(50);
     proxy.delayMs = 0;
+    const beganMs = performance.now();
     for (let i = 0; i < 60; i++) {
       for (const end of [dialled, pipe]) end.datagram(Buffer.from([1, i]));
       await pause(50);
     }
-    // It came to 2,600 ms.
-    expect(pipe.rttMs).toBeLessThan(600);
+    // The fault made it nearly the age of the connection.
+    expect(pipe.rttMs).toBeLessThan((performance.now() - beganMs) / 4);
     expect(pipe.packetBytes).toBe(1452);
   });
 });
@@ -65,25 +66,28 @@ test("a lost last packet is sent again at once where QUIC's round trip is far to
   onTestFinished(() => member.close());
   await until("it is let in", () => accepted !== null);
   const pipe = accepted as unknown as QuicPipe;
-  const startMs = performance.now();
-  while ((pipe.rttMs ?? 0) < 2500) {
+  for (let sent = 0; (pipe.rttMs ?? 0) < 2500; sent++) {
     member.connection.dgramSend(Buffer.from([1]));
     member.flush();
     pipe.datagram(Buffer.from([1]));
     await pause(50);
-    expect(performance.now() - startMs).toBeLessThan(30_000);
+    expect(sent).toBeLessThan(600);
   }
   await pause(100);
-  const looks = setInterval(() => there.look(), 1000);
+  let looked = 0;
+  const looks = setInterval(() => {
+    looked++;
+    there.look();
+  }, 1000);
   onTestFinished(() => clearInterval(looks));
   member.losing = true;
   pipe.write(gossipLane, Buffer.from("the last"));
   await until("it got lost", () => member.lost > 0);
   member.losing = false;
-  const sinceMs = performance.now();
+  looked = 0;
   await until("it came", () => member.read(gossipStream).endsWith("the last"));
   // QUIC's own timer is longer than its round trip, which is more than 2.5 s.
-  expect(performance.now() - sinceMs).toBeLessThan(3000);
+  expect(looked).toBeLessThanOrEqual(2);
 });
 
 test("a dialling node's id tells how long its packets will be, or a little less", () => {

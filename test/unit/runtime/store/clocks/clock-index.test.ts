@@ -80,5 +80,5 @@ describe("clocks that wait", () => {
     for (let i = 0; i < n; i++) overlay.put({ rowKey: i, cell: i } as never);
     for (const i of [0, 9, n - 1]) expect(overlay.get(i)?.rowKey).toBe(i);
     expect(overlay.get(n)).toBeUndefined();
-  }, 10_000);
+  });
 });

@@ -278,5 +278,5 @@ describe("clocks under rowids", () => {
       }),
       { numRuns: deep(50) },
     );
-  }, 60_000);
+  });
 });
