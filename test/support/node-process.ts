@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import Database from "better-sqlite3";
 import { expect, onTestFinished } from "vitest";
 import {
   type ClusterPlan,
@@ -24,17 +25,22 @@ export interface TestClusterOptions {
 
 export const kvSchema = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);";
 
-/** Waits until the node has `count` requests in progress, not counting the one that asks. */
-export async function untilInProgress(
-  node: NodeProcess,
-  count: number,
-  headers: Record<string, string> = {},
-): Promise<void> {
-  const inProgress = async (): Promise<number> => {
-    const text = await (await fetch(`${node.api}/metrics`, { headers })).text();
-    return Number(/^patina_http_requests_in_flight\S* (\d+)/m.exec(text)?.[1]);
+/** Waits until a transaction is running: another connection cannot get the database's write lock. */
+export async function untilWriting(dbPath: string): Promise<void> {
+  const db = new Database(dbPath, { timeout: 0 });
+  const tryLock = (): unknown => {
+    try {
+      db.exec("BEGIN IMMEDIATE; ROLLBACK");
+      return "free";
+    } catch (error) {
+      return (error as { code?: string }).code;
+    }
   };
-  await expect.poll(inProgress, { interval: 20 }).toBe(count);
+  try {
+    await expect.poll(tryLock, { interval: 20 }).toBe("SQLITE_BUSY");
+  } finally {
+    db.close();
+  }
 }
 
 export class TestCluster {

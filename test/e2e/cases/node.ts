@@ -67,7 +67,7 @@ export function nodeCases(here: Here): void {
       await Promise.all(writes);
       await page.keyboard.press("End");
       await eventually(() => page.locator(".data-summary").textContent()).toMatch(
-        /^Every node holds .* Told by n0, n1, n2/,
+        /^Every node holds .* Reported by n0, n1, n2/,
       );
       await page.getByRole("button", { name: "only differing" }).click();
       await eventually(() => page.locator(".grid-body .grid-line:not([hidden])").count()).toBe(3);

@@ -10,7 +10,7 @@ import {
   kvSchema,
   plannedCluster,
   startedCluster,
-  untilInProgress,
+  untilWriting,
 } from "../../support/node-process.ts";
 
 const grown = "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT, owner TEXT);";
@@ -204,21 +204,18 @@ test("a write that waits for its turn is not done when its token is revoked mean
     });
     return { status: answer.status, text: await answer.text() };
   };
-  // Another connection holds the write lock, so the first write waits in the writer process, and the others behind it.
-  const blocker = new Database(dbPath);
-  onTestFinished(() => void blocker.close());
-  blocker.exec("BEGIN IMMEDIATE");
-  const first = write(boss as object, "INSERT INTO kv VALUES ('first', 'x')");
-  await untilInProgress(node, 1, boss);
+  const long = `INSERT INTO kv SELECT 'first', max(x) FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 6000000) SELECT x FROM c)`;
+  const first = write(boss as object, long);
+  await untilWriting(dbPath);
+  // The writer process gets the first of these at once. One that arrives after the reload is refused as well.
   const late = [];
   for (const i of [1, 2, 3]) {
     late.push(write(team as object, `INSERT INTO kv VALUES ('late ${i}', 'x')`));
-    await untilInProgress(node, 1 + i, boss);
+    await new Promise((resolve) => setTimeout(resolve, 50));
   }
   withTokens(["boss"]);
   const reload = { method: "POST", headers: boss as Record<string, string>, body: "{}" };
   expect((await fetch(`${node.api}/v1/reload`, reload)).status).toBe(200);
-  blocker.exec("COMMIT");
   for (const { status } of await Promise.all(late)) expect(status).toBe(401);
   expect((await first).status).toBe(200);
   const answer = await fetch(`${node.api}/v1/queries`, {

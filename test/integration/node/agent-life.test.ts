@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
-import { plannedCluster, type TestCluster, untilInProgress } from "../../support/node-process.ts";
+import { plannedCluster, type TestCluster, untilWriting } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
 const endless =
@@ -164,7 +164,7 @@ test("a killed node leaves nothing behind that keeps it from starting, amid an e
   const node = await cluster.start(0);
   await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
   const lost = node.post("/v1/transactions", [endless]).catch(() => null);
-  await untilInProgress(node, 1);
+  await untilWriting(cluster.plans[0]?.dbPath as string);
   await node.end("SIGKILL");
   expect(await lost).toBeNull();
   const again = await cluster.start(0);
@@ -178,14 +178,14 @@ test("a graceful stop exits with 0 during an endless statement; a second signal 
   const { dbPath } = cluster.plans[0] as { dbPath: string };
   expect(readFileSync(`${dbPath}.pid`, "utf8")).toBe(`${node.pid}\n`);
   const cut = node.post("/v1/transactions?timeout=0", [endless]).catch(() => null);
-  await untilInProgress(node, 1);
+  await untilWriting(dbPath);
   expect(await node.end("SIGTERM")).toEqual({ code: 0, signal: null });
   await cut;
   expect(existsSync(`${dbPath}.pid`)).toBe(false);
 
   const again = await cluster.start(0);
   const held = again.post("/v1/transactions", [endless]).catch(() => null);
-  await untilInProgress(again, 1);
+  await untilWriting(dbPath);
   again.poke("SIGINT");
   // Two signals that are pending at once count as one.
   const isReady = () =>
