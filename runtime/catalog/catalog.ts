@@ -12,6 +12,7 @@ import {
 import { CheckRunner } from "./checks/check-runner.ts";
 import { ProbeThread } from "./checks/probe-thread.ts";
 import { readDefinitions } from "./definitions/files.ts";
+import { KeeperHost } from "./own/keeper-host.ts";
 import { Registry, type StoredRegistration } from "./own/registry.ts";
 import type { NodeRecord } from "./records.ts";
 import { CatalogState } from "./state/catalog-state.ts";
@@ -22,7 +23,7 @@ import { commit, WriteBehind } from "./write-behind.ts";
 
 export interface CatalogOptions {
   readonly config: CatalogConfig;
-  readonly node: Pick<NodeService, "transact" | "onChange" | "members" | "onMember">;
+  readonly node: Pick<NodeService, "transact" | "onChange" | "members" | "onMember" | "unready">;
   /** The database. */
   readonly path: string;
   /** This node: its id in hex, and the address that peers dial. */
@@ -32,6 +33,7 @@ export interface CatalogOptions {
 
 /** In place of an address: the table still has the members of the last run. */
 const allMembers = "*";
+const readyPollMs = 100;
 
 export class Catalog {
   readonly config: CatalogConfig;
@@ -47,10 +49,16 @@ export class Catalog {
   /** Copies the members into the local table `catalog_members`, for the view `catalog_health`. */
   readonly #members: WriteBehind<string>;
   readonly #unsubscribe: () => void;
+  readonly #log: Logger;
+  /** Null until the node is ready. */
+  #keeper: KeeperHost | null = null;
+  /** Null while the keeper is not waited for. */
+  #readyPoll: NodeJS.Timeout | null = null;
 
   private constructor({ config, node, path, self, log }: CatalogOptions) {
     this.config = config;
     this.node = node;
+    this.#log = log;
     this.reader = new TableReader(path);
     this.registry = new Registry({ self: recordOf(self, config), node, state: this.state, log });
     this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
@@ -99,7 +107,8 @@ export class Catalog {
     );
     this.loadFiles(this.config);
     this.checks.start();
-    registry.rewriteNode();
+    this.#readyPoll = setInterval(() => void this.#startKeeper(), readyPollMs).unref();
+    await this.#startKeeper();
   }
 
   /** Registers what the definition files say now. @returns whether that changed anything @throws ConfigError */
@@ -124,6 +133,7 @@ export class Catalog {
 
   /** Resolves when all registrations so far are committed and show in `state`. @throws ServiceError */
   async settled(): Promise<void> {
+    if (this.#keeper === null) await this.#startKeeper();
     await this.registry.written();
     await this.#follower.settled();
   }
@@ -134,7 +144,35 @@ export class Catalog {
     await this.#follower.settled();
   }
 
+  /** Only a node that has caught up knows whether its name is free. */
+  async #startKeeper(): Promise<void> {
+    if (this.node.unready !== null) return;
+    await this.#follower.settled();
+    if (this.#readyPoll === null || this.#follower.failure !== null) return;
+    this.#stopPolling();
+    const { node, state, registry, reader } = this;
+    this.#keeper = new KeeperHost({
+      node,
+      state,
+      registry,
+      reader,
+      reapAfterMs: this.config.reapAfterMinutes * 60_000,
+      write: async (statements) => {
+        await registry.written();
+        await this.write(statements);
+      },
+      log: this.#log,
+    });
+  }
+
+  #stopPolling(): void {
+    clearInterval(this.#readyPoll ?? undefined);
+    this.#readyPoll = null;
+  }
+
   close(): void {
+    this.#stopPolling();
+    this.#keeper?.close();
     this.#unsubscribe();
     this.#members.close();
     this.checks.close();

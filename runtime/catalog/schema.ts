@@ -68,6 +68,11 @@ CREATE TABLE catalog_removals (
   PRIMARY KEY (node, registration)
 ) STRICT;
 
+CREATE TABLE catalog_absences (
+  node    TEXT NOT NULL PRIMARY KEY,
+  away_ms INTEGER NOT NULL DEFAULT 0
+) STRICT;
+
 CREATE TABLE catalog_members /* patina: local */ (
   addr  TEXT NOT NULL PRIMARY KEY,
   name  TEXT NOT NULL,

@@ -121,3 +121,30 @@ export function dropNode(node: string): Statement[] {
     ...removeNode(node),
   ];
 }
+
+/** Deletes what the node registered, and keeps what SQL wrote. The removals that the triggers leave are deleted again. */
+export function reapNode(node: string): Statement[] {
+  return [
+    ...["catalog_checks", "catalog_instances"].flatMap((table) => [
+      sql(`UPDATE ${table} SET registration = '-' WHERE node = ? AND registration <> ''`, node),
+      sql(`DELETE FROM ${table} WHERE node = ? AND registration = '-'`, node),
+    ]),
+    dropRemovals(node, "-"),
+    sql("DELETE FROM catalog_nodes WHERE name = ? AND member IS NOT NULL", node),
+  ];
+}
+
+/** @param registration all of the node's if absent */
+export function dropRemovals(node: string, registration?: string): Statement {
+  return registration === undefined
+    ? sql("DELETE FROM catalog_removals WHERE node = ?", node)
+    : sql("DELETE FROM catalog_removals WHERE node = ? AND registration = ?", node, registration);
+}
+
+export function putAbsence(node: string, awayMs: number): Statement {
+  return upsert("catalog_absences", "node", { node, away_ms: awayMs });
+}
+
+export function dropAbsence(node: string): Statement {
+  return sql("DELETE FROM catalog_absences WHERE node = ?", node);
+}

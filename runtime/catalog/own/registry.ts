@@ -4,9 +4,17 @@
  * local table `catalog_registrations` and to the replicated tables in one transaction.
  */
 import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { Entry } from "../../../core/catalog/view.ts";
 import type { Logger } from "../../observe/logger.ts";
 import { type NodeService, ServiceError, type Statement } from "../../service/node-service.ts";
-import type { InstanceDefinition, NodeRecord, Status } from "../records.ts";
+import type {
+  CheckRecord,
+  InstanceDefinition,
+  InstanceRecord,
+  NodeRecord,
+  Status,
+} from "../records.ts";
 import type { CatalogState } from "../state/catalog-state.ts";
 import { dropCheck, dropInstance, putCheck, putInstance, putNode } from "../statements.ts";
 import { WriteBehind } from "../write-behind.ts";
@@ -61,7 +69,9 @@ export class Registry {
   readonly #checksOf = new Map<string, Set<string>>();
   readonly #removed = new Map<Key, Registered<unknown>>();
   readonly #listeners = new Set<(kind: Kind, id: string) => void>();
-  /** Why this node may not write under its name; null if it may. */
+  /** While this node may not write under its name: the rows to write when it may. */
+  #held: Set<Key> | null = new Set(["node"]);
+  /** Why registrations are refused; null if they are not. */
   conflict: string | null = null;
 
   constructor({ self, node, state, log }: RegistryOptions) {
@@ -204,6 +214,36 @@ export class Registry {
     this.#writes.mark(`${kind}:${id}`);
   }
 
+  /** While it holds, changes go to the local table only. It holds at first. */
+  hold(holds: boolean): void {
+    if (holds) this.#held ??= new Set();
+    else {
+      for (const key of this.#held ?? []) this.#writes.mark(key);
+      this.#held = null;
+    }
+  }
+
+  /** The ids of an instance's checks; with "", of the node's. */
+  checksOf(instance: string): Iterable<string> {
+    return this.#checksOf.get(instance) ?? [];
+  }
+
+  /** Compares a registration with its row in the catalogue. */
+  compare(kind: Kind, id: string): Entry {
+    const shown = this.#state.nodes.get(this.self.name);
+    const row = (kind === "instance" ? shown?.instances : shown?.checks)?.get(id);
+    const own = kind === "instance" ? this.#instanceRecord(id) : this.#checkRecord(id);
+    return {
+      own: own?.registration ?? null,
+      row: row?.registration ?? null,
+      isCurrent: own === undefined ? row === undefined : agrees(row, own),
+    };
+  }
+
+  isNodeCurrent(): boolean {
+    return agrees(this.#state.nodes.get(this.self.name)?.record, this.self);
+  }
+
   rewriteNode(): void {
     this.#writes.mark("node");
   }
@@ -257,7 +297,8 @@ export class Registry {
   }
 
   #statements(key: Key): Statement[] {
-    if (key === "node") return this.conflict === null ? [putNode(this.self)] : [];
+    this.#held?.add(key);
+    if (key === "node") return this.#held === null ? [putNode(this.self)] : [];
     const kind = key.startsWith("check:") ? "check" : "instance";
     const id = key.slice(kind.length + 1);
     const entry = this.#entries(kind).get(id) ?? this.#removed.get(key);
@@ -278,33 +319,44 @@ export class Registry {
               JSON.stringify(entry.definition),
             ],
           };
-    if (this.conflict !== null) return [local];
-    return [
-      local,
-      ...(kind === "check" ? this.#checkStatements(id) : this.#instanceStatements(id)),
-    ];
+    if (this.#held !== null) return [local];
+    const { name } = this.self;
+    if (kind === "check") {
+      const check = this.#checkRecord(id);
+      return [local, ...(check === undefined ? dropCheck(name, id) : [putCheck(check)])];
+    }
+    const instance = this.#instanceRecord(id);
+    return [local, ...(instance === undefined ? dropInstance(name, id) : [putInstance(instance)])];
   }
 
-  #instanceStatements(id: string): Statement[] {
+  #instanceRecord(id: string): InstanceRecord | undefined {
     const node = this.self.name;
     const own = this.#instances.get(id);
-    if (own === undefined) return dropInstance(node, id);
+    if (own === undefined) return undefined;
     const { definition, registration } = own;
     const shown = definition.tagOverride
       ? this.#state.nodes.get(node)?.instances.get(id)
       : undefined;
-    return [
-      putInstance({ ...definition, tags: shown?.tags ?? definition.tags, node, registration }),
-    ];
+    return { ...definition, tags: shown?.tags ?? definition.tags, node, registration };
   }
 
-  #checkStatements(id: string): Statement[] {
-    const node = this.self.name;
+  #checkRecord(id: string): CheckRecord | undefined {
     const own = this.#checks.get(id);
-    if (own === undefined) return dropCheck(node, id);
+    if (own === undefined) return undefined;
     const { definition, registration, status, output } = own;
-    return [
-      putCheck({ ...definition, type: definition.probe.type, node, status, output, registration }),
-    ];
+    const { instance, name, notes, probe } = definition;
+    const node = this.self.name;
+    return { node, id, instance, name, type: probe.type, status, output, notes, registration };
   }
+}
+
+/** Whether the row has the record's values. A check's output is written only with its status, so it may be older. */
+function agrees(row: object | null | undefined, record: object): boolean {
+  if (row === null || row === undefined) return false;
+  // Through JSON, as the row went: that drops prototypes and undefined values.
+  const values: object = JSON.parse(JSON.stringify(record));
+  return Object.entries(values).every(
+    ([column, value]) =>
+      column === "output" || !(column in row) || isDeepStrictEqual(Reflect.get(row, column), value),
+  );
 }

@@ -3,6 +3,7 @@
  * with the view `catalog_health`. `table-follower.ts` keeps it current.
  */
 import { isDeepStrictEqual } from "node:util";
+import { presenceOf } from "../../../core/catalog/view.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
 import {
   type CheckRecord,
@@ -23,6 +24,8 @@ export interface NodeEntry {
   readonly record: Indexed<NodeRecord> | null;
   /** Whether its member is alive or suspect. A machine that runs no Patina node is always up. */
   readonly isUp: boolean;
+  /** How many of its instances and checks have a registration. */
+  readonly registered: number;
   readonly instances: ReadonlyMap<string, Instance>;
   readonly checks: ReadonlyMap<string, Check>;
   /** By instance id; the node's own checks are under "". */
@@ -56,6 +59,7 @@ export interface CatalogChange {
 interface MutableEntry extends NodeEntry {
   record: Indexed<NodeRecord> | null;
   isUp: boolean;
+  registered: number;
   readonly instances: Map<string, Instance>;
   readonly checks: Map<string, Check>;
   readonly checksOf: Map<string, readonly Check[]>;
@@ -201,8 +205,7 @@ export class CatalogState {
 
   #isUp(node: NodeRecord | null): boolean {
     if (node === null || node.member === null) return node !== null;
-    const member = this.#members.get(node.member);
-    return member?.name === node.name && (member.state === "alive" || member.state === "suspect");
+    return presenceOf(node.name, this.#members.get(node.member)) === "up";
   }
 
   #nodeChanged(entry: MutableEntry): void {
@@ -224,11 +227,13 @@ export class CatalogState {
 
   #list(entry: MutableEntry, instance: Instance): void {
     entry.instances.set(instance.id, instance);
+    entry.registered += registeredIn([instance]);
     this.#changedService(instance).instances.add(instance);
   }
 
   #unlist(entry: MutableEntry, instance: Instance): void {
     entry.instances.delete(instance.id);
+    entry.registered -= registeredIn([instance]);
     const { instances } = this.#changedService(instance);
     instances.delete(instance);
     if (instances.size === 0) this.#services.delete(instance.service.toLowerCase());
@@ -240,6 +245,7 @@ export class CatalogState {
     const after = records.map((record) => this.#indexed(record, entry.checks.get(record.id)));
     if (after.length === before.length && after.every((check, i) => check === before[i]))
       return false;
+    entry.registered += registeredIn(after) - registeredIn(before);
     // A check that has moved to another instance is already listed there.
     for (const check of before)
       if (entry.checks.get(check.id) === check) entry.checks.delete(check.id);
@@ -264,6 +270,7 @@ export class CatalogState {
         name,
         record: null,
         isUp: false,
+        registered: 0,
         instances: new Map(),
         checks: new Map(),
         checksOf: new Map(),
@@ -276,6 +283,10 @@ export class CatalogState {
   #dropIfEmpty({ name, record, instances, checksOf }: MutableEntry): void {
     if (record === null && instances.size + checksOf.size === 0) this.#nodes.delete(name);
   }
+}
+
+function registeredIn(rows: readonly { readonly registration: string }[]): number {
+  return rows.filter(({ registration }) => registration !== "").length;
 }
 
 function compare(a: string, b: string): number {
