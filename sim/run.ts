@@ -437,7 +437,7 @@ export class Run {
     const why = whyNotIdle(mark, after, live, isOwn ? anyLevel : idleLevels[this.scenario.profile]);
     this.#mark = after;
     if (why === null && isCalm(this.world)) {
-      this.#quietWindows++;
+      this.#quietWindows = this.#awaitsCatalog() ? 0 : this.#quietWindows + 1;
       if (this.#quietWindows >= 2) this.#finish(true);
       return;
     }
@@ -454,6 +454,12 @@ export class Run {
       );
     }
     this.#finish(isCalm(this.world));
+  }
+
+  /** The catalogue's machine starts when its node is ready. That takes a minute if versions died with a peer (RD01). */
+  #awaitsCatalog(): boolean {
+    if (this.scenario.catalog === undefined || this.#kernel.nowUs >= this.#deadlineUs) return false;
+    return this.world.nodes.some(({ live, waits }) => live && waits?.isReady !== true);
   }
 
   #finish(calm: boolean): void {

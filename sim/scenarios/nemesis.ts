@@ -93,6 +93,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
       durationMs: 16_000,
       ...troubled,
       profile: "fast",
+      expect: { convergeWithinMs: 120_000 },
       catalog: { reapAfterMs: 1000, ratePerSec: 4 },
       faults: [
         { kind: "join", atMs: 5000, name: "n0" },
