@@ -19,7 +19,7 @@ const listed = ({ state }: Catalog): string[] =>
     .listed("web")
     .map(
       ({ instance: { node, id, port }, checks }) =>
-        `${node}/${id}:${port} ${checks.map((one) => one.id)}`,
+        `${node}/${id}:${port} ${checks.map((one) => one.id).join()}`,
     );
 
 async function withWeb(source: "api" | "file" = "api") {
