@@ -11,7 +11,7 @@ test("CA09: under the nemesis no living instance is lost, and no removed one ret
   }
 });
 
-test.each([2462, 4821, 6172, 8274])(
+test.each([2462, 4821, 6172, 8274, 9614])(
   "CA09: seed sweep/%i: a node that waits for a dead peer's versions enters itself once it is ready",
   (n) => expect(runScenario(scenario, { seed: `sweep/${n}` }).violations).toEqual([]),
 );
