@@ -4,6 +4,12 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** Begun last, one of them would run on alone. Those that wait much stand beside those that compute. */
 const longest = [
   "test/e2e/visualizer",
+  "test/integration/sim/stores",
+  "test/integration/cluster/nemesis",
+  "test/property/thresholds",
+  "test/contract/sqlite-store",
+  "test/integration/cluster/partition",
+  "test/integration/cluster/collection",
   "test/integration/cluster/chaos",
   "test/integration/cluster/machine-image",
   "test/integration/packaging/package",
@@ -20,7 +26,6 @@ const longest = [
   "test/integration/client/failover",
   "test/integration/cli/sweep",
   "test/integration/node/disk-full",
-  "test/integration/sim/stores",
   "test/integration/node/power-cut",
   "test/integration/cli/sim",
   "test/integration/store/store-faults",

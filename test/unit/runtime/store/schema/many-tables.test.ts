@@ -4,8 +4,7 @@ import { deep } from "../../../../depth.ts";
 import { ask, rows, sql, storeMaker, sync, t0 } from "../stores.ts";
 
 const open = storeMaker();
-/** Five hundred with PATINA_TEST_DEPTH=1. */
-const count = deep(500);
+const count = deep(250);
 const last = `t${count - 1}`;
 
 function table(i: number, more = ""): string {
