@@ -17,9 +17,11 @@ const refused: unknown = await client.query("SELEC").catch((error: unknown) => e
 seen.push(refused instanceof PatinaError ? refused.code : "another error");
 const alone = new PatinaClient({ address: nowhere, retries: 0 });
 seen.push(await alone.status().catch((error: PatinaError) => error.code));
-const signal = AbortSignal.timeout(50);
+const stop = new AbortController();
+const { signal } = stop;
 const waiting = client.subscribe("SELECT k FROM kv", { signal })[Symbol.asyncIterator]();
 await waiting.next();
+setTimeout(() => stop.abort(new DOMException("too late", "TimeoutError")), 0);
 seen.push(await waiting.next().catch((error: Error) => error.name));
 client.close();
 
