@@ -53,8 +53,9 @@ export const catalogMutants: readonly Mutant[] = [
     name: "catalog-no-successor",
     find: "this.#vacancy.timer = null;",
     replace: "",
-    fault: "a machine never gets the name of a dead one",
+    fault: "a machine gets the name of a dead one only when that is reaped",
     ...owner,
+    sim: [],
   },
   {
     name: "catalog-removals-are-reaped",

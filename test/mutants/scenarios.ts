@@ -258,7 +258,8 @@ export const scenarioNames: readonly string[] = [
 export function mutantScenario(name: string, seed = "1"): Scenario {
   if (name === randomSchemas.name) return drawScenario(seed);
   const builtIn = builtIns.find((one) => one.name === name);
-  const written = json[name] ?? builtIn?.build(builtIn.nodes);
+  const written =
+    json[name] ?? (builtIn && { nodes: builtIn.nodes, ...builtIn.build(builtIn.nodes) });
   if (written === undefined) throw new Error(`no scenario ${name} for mutants`);
   const parsed = parseScenario({ name, ...written }, name);
   if (!parsed.ok) throw new Error(parsed.error);

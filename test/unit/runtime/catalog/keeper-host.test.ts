@@ -1,6 +1,8 @@
-import { afterEach, expect, test, vi } from "vitest";
+import { writeFileSync } from "node:fs";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import type { Catalog } from "../../../../runtime/catalog/catalog.ts";
 import { dropNode, reapNode } from "../../../../runtime/catalog/statements.ts";
+import { temporaryFolder } from "../../../support/patina-process.ts";
 import {
   instance,
   member,
@@ -22,9 +24,9 @@ const listed = ({ state }: Catalog): string[] =>
         `${node}/${id}:${port} ${checks.map((one) => one.id).join()}`,
     );
 
-async function withWeb(source: "api" | "file" = "api") {
+async function withWeb() {
   const small = await smallCatalog();
-  small.catalog.registry.register(web, source);
+  small.catalog.registry.register(web, "api");
   await small.catalog.settled();
   return small;
 }
@@ -49,17 +51,22 @@ test("CA02: a node restores rows that were reaped or changed, and deletes a pred
 });
 
 test("CA03: an instance from a file stays removed, and returns with its check when it is defined anew", async () => {
-  const { catalog, sql, reopen } = await withWeb("file");
+  const folder = temporaryFolder();
+  onTestFinished(() => folder.remove());
+  const file = folder.path("web.json");
+  const define = (port: number) => {
+    const service = { id: "web1", name: "web", port, check: { ttl: "1h" } };
+    writeFileSync(file, JSON.stringify({ service }));
+  };
+  define(80);
+  const { catalog, sql, reopen } = await smallCatalog([`catalog.definition_paths=${file}`]);
+  expect(listed(catalog)).toEqual(["n0/web1:80 service:web1"]);
   await sql("DELETE FROM catalog_instances");
   await expect.poll(() => catalog.registry.instances.size).toBe(0);
   await catalog.settled();
-  const again = await reopen();
-  again.registry.registerFiles(web);
-  await again.settled();
-  expect(listed(again)).toEqual([]);
-  again.registry.registerFiles({ ...web, instances: [instance("web1", { port: 81 })] });
-  await again.settled();
-  expect(listed(again)).toEqual(["n0/web1:81 alive"]);
+  expect(listed(await reopen())).toEqual([]);
+  define(81);
+  expect(listed(await reopen())).toEqual(["n0/web1:81 service:web1"]);
 });
 
 test("CA04: a node whose name is in use refuses registrations, and takes over when the holder dies", async () => {
