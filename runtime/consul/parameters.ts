@@ -1,4 +1,5 @@
 /** Query parameters. One that a route does not know is refused, because ignoring it could give a wrong answer. */
+import { parseDuration } from "../catalog/definitions/fields.ts";
 import { booleanOf } from "./filter/compile-filter.ts";
 import { needsConsensus, Refusal } from "./reply.ts";
 import type { Route } from "./route.ts";
@@ -62,16 +63,4 @@ export function blockingOf(given: URLSearchParams): Blocking {
   if (waitMs === null)
     throw new Refusal(400, `invalid wait "${wait}": use a duration with a unit, such as 30s`);
   return { index: Number(index), waitMs: waitMs > 0 ? Math.min(waitMs, maxWaitMs) : usualWaitMs };
-}
-
-const unitMs = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
-/** Go's form, such as "1m30s", in ms; null if it is not one. */
-function parseDuration(text: string): number | null {
-  let [ms, length] = [0, 0];
-  for (const [part, count, unit] of text.matchAll(/(\d+(?:\.\d*)?|\.\d+)([nuµm]?s|m|h)/gy)) {
-    ms += Number(count) * unitMs[unit as keyof typeof unitMs];
-    length += part.length;
-  }
-  return length === text.length || text === "0" ? ms : null;
 }

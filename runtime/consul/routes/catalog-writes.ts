@@ -1,182 +1,134 @@
 /** Writes to any node's entries: machines that run no Patina node, and removals. */
-import * as v from "valibot";
 import type { Catalog } from "../../catalog/catalog.ts";
-import type { CheckRecord, InstanceRecord, NodeRecord } from "../../catalog/records.ts";
+import { Fields } from "../../catalog/definitions/fields.ts";
+import { instanceOf } from "../../catalog/definitions/parse.ts";
+import {
+  type CheckRecord,
+  type InstanceRecord,
+  isStatus,
+  type Meta,
+  type NodeRecord,
+} from "../../catalog/records.ts";
 import { requireWrite } from "../../catalog/rights.ts";
 import * as statements from "../../catalog/statements.ts";
 import type { Statement } from "../../service/node-service.ts";
-import { fields, ignored, parseBody, text } from "../body.ts";
+import { jsonOf } from "../body.ts";
 import { checkDatacenter } from "../parameters.ts";
 import { done, Refusal, type Reply, succeeded } from "../reply.ts";
 import type { Call, CallRoute } from "../route.ts";
 import { serfHealthId } from "../shapes.ts";
 
-const name = v.pipe(v.string(), v.nonEmpty("is empty"));
-const whole = v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), 0);
-const strings = v.optional(v.record(v.string(), v.string()), {});
-/** Go's client sends these fields with their zero values. */
-const unset = (why: string) => v.optional(v.pipe(v.unknown(), v.check(isZero, why)));
-const noMesh = unset("Patina has no service mesh");
-const noTenancy = unset("Patina has no peerings, partitions or namespaces");
-const tenancy = { Namespace: noTenancy, Partition: noTenancy, PeerName: noTenancy };
-const ofAnswers = { CreateIndex: ignored, ModifyIndex: ignored, Datacenter: text };
-
-function isZero(value: unknown, depth = 0): boolean {
-  if (typeof value !== "object" || value === null) return !value || value === "0s";
-  return depth < 4 && Object.values(value).every((inner) => isZero(inner, depth + 1));
+/** Refuses unknown fields. Clients send back what they have read, so the fields of answers are known. */
+function finish(fields: Fields, ...ignored: readonly string[]): void {
+  for (const name of ["create_index", "modify_index", "datacenter", ...ignored]) fields.value(name);
+  fields.unsupported(["namespace", "partition", "peer_name"], "Patina has one namespace");
+  fields.finish();
 }
 
-const service = fields({
-  ID: text,
-  Service: name,
-  Tags: v.optional(v.array(v.string()), []),
-  Address: v.pipe(text, v.notValues(["0.0.0.0", "::", "[::]"], "is not the address of a host")),
-  Port: whole,
-  Meta: strings,
-  TaggedAddresses: v.optional(v.record(v.string(), fields({ Address: text, Port: whole })), {}),
-  Weights: v.optional(fields({ Passing: whole, Warning: whole }), {}),
-  EnableTagOverride: v.optional(v.boolean(), false),
-  Kind: noMesh,
-  Proxy: noMesh,
-  Connect: noMesh,
-  SocketPath: noMesh,
-  ContentHash: ignored,
-  ...tenancy,
-  ...ofAnswers,
-});
+function requestOf({ catalog, body }: Call): { fields: Fields; node: string } {
+  const fields = new Fields(jsonOf(body), "request");
+  checkDatacenter(fields.text("datacenter"), catalog.config.datacenter);
+  return { fields, node: fields.text("node") || fields.fail("Node is required") };
+}
 
-const check = fields({
-  Node: text,
-  CheckID: text,
-  Name: text,
-  Status: v.optional(v.picklist(["", "passing", "warning", "critical"]), ""),
-  Notes: text,
-  Output: text,
-  ServiceID: text,
-  Type: text,
-  Definition: unset("no node would run this check; use agent/check/register"),
-  ServiceName: ignored,
-  ServiceTags: ignored,
-  ExposedPort: noMesh,
-  Interval: ignored,
-  Timeout: ignored,
-  ...tenancy,
-  ...ofAnswers,
-});
-
-const ofRequest = {
-  Node: name,
-  Address: text,
-  Datacenter: text,
-  WriteRequest: ignored,
-  ...tenancy,
-};
-
-const registration = fields({
-  ...ofRequest,
-  ID: text,
-  TaggedAddresses: strings,
-  NodeMeta: strings,
-  SkipNodeUpdate: v.optional(v.boolean(), false),
-  Service: v.optional(service),
-  Check: v.optional(check),
-  Checks: v.optional(v.array(check), []),
-});
-type Registration = v.InferOutput<typeof registration>;
-
-const deregistration = fields({ ...ofRequest, ServiceID: text, CheckID: text });
+function stringsOf(fields: Fields, name: string): Meta {
+  return fields.table(name, "a table of strings", (one) => (typeof one === "string" ? one : null));
+}
 
 /** Null if the node's row stays as it is. A Patina node writes its own. */
-function nodeOf({ state }: Catalog, given: Registration): NodeRecord | null {
-  const before = state.nodes.get(given.Node)?.record;
-  if (before && (given.SkipNodeUpdate || before.member !== null)) return null;
-  if (given.Address === "") throw new Refusal(400, "Address: is missing");
-  return {
-    name: given.Node,
-    id: given.ID,
-    address: given.Address,
+function nodeRecord({ state }: Catalog, name: string, fields: Fields): NodeRecord | null {
+  const before = state.nodes.get(name)?.record;
+  const node = {
+    name,
+    id: fields.text("id"),
+    address: fields.text("address"),
     region: before?.region ?? "",
-    meta: given.NodeMeta,
-    taggedAddresses: given.TaggedAddresses,
+    meta: stringsOf(fields, "node_meta"),
+    taggedAddresses: stringsOf(fields, "tagged_addresses"),
     member: null,
   };
+  const skips = fields.flag("skip_node_update");
+  if (before && (skips || before.member !== null)) return null;
+  return node.address === "" ? fields.fail("Address is required") : node;
 }
 
-function instanceOf({ state }: Catalog, { Node, Service }: Registration): InstanceRecord | null {
-  if (Service === undefined) return null;
-  const id = Service.ID || Service.Service;
-  const { Passing, Warning } = Service.Weights;
-  return {
-    node: Node,
-    id,
-    service: Service.Service,
-    tags: Service.Tags,
-    address: Service.Address,
-    port: Service.Port,
-    meta: Service.Meta,
-    taggedAddresses: Service.TaggedAddresses,
-    weights: Passing === 0 ? { passing: 1, warning: 1 } : { passing: Passing, warning: Warning },
-    tagOverride: Service.EnableTagOverride,
-    registration: state.nodes.get(Node)?.instances.get(id)?.registration ?? "",
-  };
+function instanceRecord({ state }: Catalog, node: string, fields: Fields): InstanceRecord {
+  const instance = instanceOf(fields);
+  finish(fields, "content_hash");
+  const registration = state.nodes.get(node)?.instances.get(instance.id)?.registration ?? "";
+  return { ...instance, node, registration };
 }
 
-function checksOf({ state }: Catalog, given: Registration, added?: string): CheckRecord[] {
-  const entry = state.nodes.get(given.Node);
-  return [given.Check ?? [], given.Checks].flat().map((one) => {
-    const [id, instance] = [one.CheckID || one.Name, one.ServiceID];
-    if (id === "") throw new Refusal(400, "a check needs a CheckID or a Name");
-    if (one.Node !== "" && one.Node !== given.Node)
-      throw new Refusal(400, `check ${id} names the node ${one.Node}, not ${given.Node}`);
-    if (id === serfHealthId && entry?.record?.member)
-      throw new Refusal(400, `${id} follows the liveness of ${given.Node}, and cannot be set`);
-    if (instance !== "" && instance !== added && !entry?.instances.has(instance))
-      throw new Refusal(400, `check ${id}: no such service instance on ${given.Node}: ${instance}`);
-    return {
-      node: given.Node,
-      id,
-      instance,
-      name: one.Name,
-      type: one.Type,
-      status: one.Status || "critical",
-      output: one.Output,
-      notes: one.Notes,
-      registration: entry?.checks.get(id)?.registration ?? "",
-    };
-  });
+/** @param added the instances of the same request */
+function checkRecord(
+  { state }: Catalog,
+  node: string,
+  fields: Fields,
+  added: readonly InstanceRecord[],
+): CheckRecord {
+  for (const definition of fields.objects("definition"))
+    definition.unsupported(
+      ["http", "tcp", "udp", "grpc"],
+      "no node would run it; use agent/check/register",
+    );
+  const entry = state.nodes.get(node);
+  const [name, instance] = [fields.text("name"), fields.text("service_id")];
+  const id = fields.text("check_id") || name || fields.fail("CheckID or Name is required");
+  const status = fields.text("status") || "critical";
+  if (!isStatus(status)) fields.fail('Status must be "passing", "warning" or "critical"');
+  if (!["", node].includes(fields.text("node"))) fields.fail(`Node must be ${node}`);
+  if (id === serfHealthId && entry?.record?.member)
+    fields.fail(`${id} follows the liveness of ${node}, and cannot be set`);
+  if (
+    instance !== "" &&
+    !entry?.instances.has(instance) &&
+    !added.some((one) => one.id === instance)
+  )
+    fields.fail(`no such service instance on ${node}: ${instance}`);
+  const [type, output, notes] = [fields.text("type"), fields.text("output"), fields.text("notes")];
+  finish(fields, "service_name", "service_tags", "exposed_port", "interval", "timeout");
+  const registration = entry?.checks.get(id)?.registration ?? "";
+  return { node, id, instance, name, type, status, output, notes, registration };
 }
 
-async function register({ catalog, principal, body }: Call): Promise<Reply> {
-  const given = parseBody(registration, body);
-  checkDatacenter(given.Datacenter, catalog.config.datacenter);
-  const [node, instance] = [nodeOf(catalog, given), instanceOf(catalog, given)];
-  const checks = checksOf(catalog, given, instance?.id);
-  if (node !== null || (instance === null && checks.length === 0))
+async function register(call: Call): Promise<Reply> {
+  const { catalog, principal } = call;
+  const { fields, node } = requestOf(call);
+  const record = nodeRecord(catalog, node, fields);
+  const instances = fields.objects("service").map((one) => instanceRecord(catalog, node, one));
+  const checks = [...fields.objects("check"), ...fields.objects("checks", "check")].map((one) =>
+    checkRecord(catalog, node, one, instances),
+  );
+  finish(fields, "write_request", "locality");
+  if (record !== null || instances.length + checks.length === 0)
     requireWrite(principal, "catalog_nodes");
-  if (instance !== null) requireWrite(principal, "catalog_instances");
+  if (instances.length > 0) requireWrite(principal, "catalog_instances");
   if (checks.length > 0) requireWrite(principal, "catalog_checks");
   await catalog.write([
-    ...(node === null ? [] : [statements.putNode(node)]),
-    ...(instance === null ? [] : [statements.putInstance(instance)]),
+    ...(record === null ? [] : [statements.putNode(record)]),
+    ...instances.map(statements.putInstance),
     ...checks.map(statements.putCheck),
   ]);
   return succeeded;
 }
 
-async function deregister({ catalog, principal, body }: Call): Promise<Reply> {
-  const { Node: node, ServiceID, CheckID, Datacenter } = parseBody(deregistration, body);
-  checkDatacenter(Datacenter, catalog.config.datacenter);
+async function deregister(call: Call): Promise<Reply> {
+  const { catalog, principal } = call;
+  const { fields, node } = requestOf(call);
+  const [instance, check] = [fields.text("service_id"), fields.text("check_id")];
+  // Without this, a misspelt ServiceID would remove the whole node.
+  finish(fields, "write_request", "address");
   const { registry } = catalog;
   const isOwn = node === registry.self.name;
   requireWrite(principal, "catalog_checks", "catalog_removals");
   let removal: Statement[];
-  if (ServiceID !== "") {
+  if (instance !== "") {
     requireWrite(principal, "catalog_instances");
-    if (isOwn) registry.deregister("instance", ServiceID, true);
-    removal = [statements.removeInstance(node, ServiceID)];
-  } else if (CheckID !== "") {
-    if (isOwn) registry.deregister("check", CheckID, true);
-    removal = [statements.removeCheck(node, CheckID)];
+    if (isOwn) registry.deregister("instance", instance, true);
+    removal = [statements.removeInstance(node, instance)];
+  } else if (check !== "") {
+    if (isOwn) registry.deregister("check", check, true);
+    removal = [statements.removeCheck(node, check)];
   } else {
     requireWrite(principal, "catalog_instances", "catalog_nodes");
     for (const id of isOwn ? registry.instances.keys() : [])

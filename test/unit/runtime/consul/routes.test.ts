@@ -134,12 +134,12 @@ test("what Patina cannot do is refused with the reason, and stores nothing", asy
     ["GET catalog/nodes?wait=5", 400, "invalid wait"],
     ["GET catalog/nodes?stale&consistent", 400, "exclude"],
     ["PUT catalog/register", 400, "not JSON", "{"],
-    ["PUT catalog/register", 400, "Node: is missing", {}],
-    ["PUT catalog/register", 400, "unknown field Servce", { ...node, Servce: {} }],
+    ["PUT catalog/register", 400, "Node is required", {}],
+    ["PUT catalog/register", 400, 'unknown field "Servce"', { ...node, Servce: {} }],
     [
       "PUT catalog/register",
       400,
-      "Service.Port",
+      "Port must be",
       { ...node, Service: { Service: "a", Port: "1" } },
     ],
     [
@@ -149,7 +149,7 @@ test("what Patina cannot do is refused with the reason, and stores nothing", asy
       { ...node, Check: { Name: "c", ServiceID: "a" } },
     ],
     ["PUT catalog/register", 400, "would run", { ...node, Check: { Definition: { TCP: "a:1" } } }],
-    ["PUT catalog/deregister", 400, "unknown field Service", { Node: "n0", Service: "a" }],
+    ["PUT catalog/deregister", 400, 'unknown field "Service"', { Node: "n0", Service: "a" }],
   ];
   for (const [line, status, why, body] of cases) {
     const answer = await send(...(line.split(" ") as [string, string]), body);

@@ -1,0 +1,55 @@
+/** Real programs for one test, on loopback, with none of the user's settings. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished } from "vitest";
+import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { consulAt } from "../../support/small-consul.ts";
+
+export async function freeAddress(): Promise<string> {
+  return `127.0.0.1:${(await freePorts(1))[0]}`;
+}
+
+/** A folder that programs run in. */
+export function workshop(env: Readonly<Record<string, string>> = {}) {
+  const cwd = mkdtempSync(join(tmpdir(), "patina-consul-"));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const own = { PATH: process.env["PATH"], HOME: cwd, CHECKPOINT_DISABLE: "1" };
+  const options = { cwd, env: { ...own, ...env } };
+  return {
+    path: (name: string) => join(cwd, name),
+    write: (name: string, text: string) => writeFileSync(join(cwd, name), text),
+    run: async (program: string, ...args: string[]) =>
+      (await promisify(execFile)(program, args, options)).stdout.trim(),
+    /** It runs until the test ends. @returns what it has printed so far */
+    start: (program: string, ...args: string[]): (() => string) => {
+      const child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+      const exited = once(child, "exit");
+      let printed = "";
+      for (const stream of [child.stdout, child.stderr])
+        stream.on("data", (chunk) => (printed += String(chunk)));
+      onTestFinished(async () => {
+        child.kill("SIGKILL");
+        await exited;
+      });
+      return () => printed;
+    },
+  };
+}
+
+/** One Consul server, with the node name n0. */
+export async function realConsul() {
+  const [http, serf, server] = await freePorts(3);
+  const ports = `http = ${http} serf_lan = ${serf} server = ${server} dns = -1 serf_wan = -1 grpc = -1`;
+  workshop().start(
+    "consul",
+    ..."agent -dev -node n0 -bind 127.0.0.1 -log-level warn -hcl".split(" "),
+    `disable_update_check = true ports { ${ports} }`,
+  );
+  const api = consulAt(`127.0.0.1:${http}`);
+  await expect.poll(async () => (await api.get("health/node/n0")).text).toContain("serfHealth");
+  return api;
+}
