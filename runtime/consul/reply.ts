@@ -19,11 +19,9 @@ export class Refusal extends Error {
   }
 }
 
+/** Short, because the npm client shows a reason only if it has fewer than 80 characters. */
 export function needsConsensus(what: string): Refusal {
-  return new Refusal(
-    501,
-    `${what} needs consensus, and Patina has no leader: two nodes could both say yes. Keep locks and elections in a system that has one`,
-  );
+  return new Refusal(501, `${what} needs consensus, and Patina has no leader to decide it`);
 }
 
 function reply(status: number, type: string, body: Buffer): Reply {

@@ -127,10 +127,14 @@ export const healthFields: Fields = {
 };
 
 export function healthJson({ node, isUp, instance, checks }: Listed, datacenter: string) {
+  // Consul's order: the node's checks, then the instance's, each by id.
+  const all = [...serfHealth(node, isUp), ...checks].sort(
+    (a, b) => a.instance.length - b.instance.length || (a.id < b.id ? -1 : 1),
+  );
   return {
     Node: nodeJson(node, datacenter),
     Service: serviceJson(instance),
-    Checks: [...serfHealth(node, isUp), ...checks].map((check) => checkJson(check, instance)),
+    Checks: all.map((check) => checkJson(check, instance)),
   };
 }
 

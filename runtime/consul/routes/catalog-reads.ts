@@ -131,11 +131,13 @@ function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => bool
 /** An item for each name and for each of its tags, so that another instance with the same tags changes nothing. */
 function services(asked: Asked): Query {
   const [find, matches] = [listingOf(asked), filterOf(asked, shapes.flatFields)];
+  const hasFilter = asked.parameters.has("filter");
+  const { datacenter } = asked.catalog.config;
   return {
     ...ofAll(asked),
     items: (row) => {
       const listed = find(row);
-      if (listed === null || !matches(shapes.flatJson(listed, asked.catalog.config.datacenter)))
+      if (listed === null || (hasFilter && !matches(shapes.flatJson(listed, datacenter))))
         return [];
       const { service, tags } = listed.instance;
       const name = { order: service, json: "", owner: service };

@@ -3,18 +3,18 @@ import Consul from "consul";
 import { expect, onTestFinished, test } from "vitest";
 import { smallConsul, token } from "../../../support/small-consul.ts";
 
-async function client(secret = "app") {
+async function client() {
   const small = await smallConsul();
   small.setTokens(token("app", ["*"], ["catalog_instances", "catalog_checks", "catalog_keys"]));
   const [host, port] = small.address.split(":") as [string, string];
-  const consul = new Consul({ host, port: Number(port), defaults: { token: secret } });
+  const consul = new Consul({ host, port: Number(port), defaults: { token: "app" } });
   onTestFinished(() => consul.destroy());
   return consul;
 }
 
 test("the npm client registers, sends heartbeats, watches and deregisters", async () => {
   const consul = await client();
-  const options = { service: "web", passing: true, stale: true };
+  const options = { service: "web", passing: "true", stale: "1" };
   const watch = consul.watch({ method: consul.health.service, options });
   onTestFinished(() => watch.end());
   const next = async () => (await once(watch, "change"))[0] as unknown;
@@ -37,7 +37,7 @@ test("the npm client reads and writes keys, and is refused a lock", async () => 
   expect(await consul.kv.set("a/b", "one")).toBe(true);
   expect(await consul.kv.get("a/b")).toMatchObject({ Value: "one" });
   expect(await consul.kv.keys("a")).toEqual(["a/b"]);
-  await expect(consul.kv.set("a/b", "two", { cas: 0 })).rejects.toThrow("consensus");
+  await expect(consul.kv.set({ key: "a/b", value: "two", cas: 0 })).rejects.toThrow("consensus");
   await expect(consul.session.create({})).rejects.toThrow("consensus");
   await consul.kv.del({ key: "a", recurse: true });
   expect(await consul.kv.get("a/b")).toBeUndefined();
@@ -46,9 +46,11 @@ test("the npm client reads and writes keys, and is refused a lock", async () => 
 test("a check that calls an address needs a right of its own", async () => {
   const consul = await client();
   const check = { name: "open", tcp: "127.0.0.1:0", interval: "1h", timeout: "1s" };
-  await expect(consul.agent.service.register({ name: "web", check })).rejects.toThrow(
-    "may not write catalog_registrations",
+  const body = expect.stringContaining("may not write catalog_registrations");
+  const refused = { statusCode: 403, response: { body } };
+  await expect(consul.agent.service.register({ name: "web", check })).rejects.toMatchObject(
+    refused,
   );
-  await expect(consul.agent.check.register(check)).rejects.toThrow("Permission denied");
+  await expect(consul.agent.check.register(check)).rejects.toMatchObject(refused);
   expect(await consul.agent.service.list()).toEqual({});
 });
