@@ -187,7 +187,8 @@ function nodeWithServices(asked: Asked, form: "object" | "list"): Query {
     reply: ([node, ...rest]) => {
       if (node?.order !== `${asked.name}\0`)
         return jsonReply(form === "list" ? '{"Node":null,"Services":null}' : "null");
-      const all = form === "list" ? `[${joined(rest)}]` : `{${joined(rest)}}`;
+      const list = rest.length === 0 ? "null" : `[${joined(rest)}]`;
+      const all = form === "list" ? list : `{${joined(rest)}}`;
       return jsonReply(`{"Node":${node.json},"Services":${all}}`);
     },
   };

@@ -127,6 +127,13 @@ test("what Patina cannot do is refused with the reason, and stores nothing", asy
     ["GET health/service/web?pasing", 400, "takes filter, node-meta, near, tag, passing"],
     ["GET health/service/web?passing=maybe", 400, "invalid passing"],
     ["GET health/service/web?filter=a==b&filter=c==d", 400, "more than once"],
+    [
+      "PUT agent/service/register",
+      400,
+      "only in the files",
+      { Name: "a", Check: { Args: ["true"], Interval: "1s" } },
+    ],
+    ["PUT agent/check/pass/none", 404, "no such check"],
     ["GET health/service/web?filter=Name==a", 500, "no such selector"],
     ["GET catalog/nodes?ns=a", 400, "namespaces"],
     ["GET catalog/nodes?dc=dc2", 500, "this cluster is dc1"],
