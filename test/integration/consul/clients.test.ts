@@ -14,7 +14,7 @@ async function setUp() {
   api.setTokens(token("secret", ["*"], ["*"]));
   const backend = createServer((_, response) => response.end("up 1\n")).listen(0, "127.0.0.1");
   await once(backend, "listening");
-  onTestFinished(() => void backend.close().closeAllConnections());
+  onTestFinished(() => backend.close().closeAllConnections());
   const { port } = backend.address() as AddressInfo;
   const put = async (path: string, body?: unknown) =>
     expect((await api.put(path, body, { "x-consul-token": "secret" })).status).toBe(200);

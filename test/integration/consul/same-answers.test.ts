@@ -56,8 +56,8 @@ const filters = [
 ];
 
 const reads = [
-  ...["", "?passing", "?passing=false", "?passing=x", "?tag=blue", "?tag=v1&tag=v2", "?dc=dc2"],
-  ...["?node-meta=rack:r1", "?near=none", "?wait=1", "?index=x", "?stale&consistent", "?ns=a"],
+  ..." ?passing ?passing=false ?passing=x ?tag=blue ?tag=v1&tag=v2 ?dc=dc2".split(" "),
+  ..."?node-meta=rack:r1 ?near=none ?wait=1 ?index=x ?stale&consistent ?ns=a".split(" "),
   ...filters.map((filter) => `?filter=${encodeURIComponent(filter)}`),
 ]
   .map((query) => `health/service/web${query}`)

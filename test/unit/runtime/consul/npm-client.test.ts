@@ -15,7 +15,7 @@ async function client() {
 test("the npm client registers, sends heartbeats, watches and deregisters", async () => {
   const consul = await client();
   const options = { service: "web", passing: "true", stale: "1" };
-  const watch = consul.watch({ method: consul.health.service, options });
+  const watch = consul.watch({ method: consul.health.service.bind(consul.health), options });
   onTestFinished(() => watch.end());
   const next = async () => (await once(watch, "change"))[0] as unknown;
   expect(await next()).toEqual([]);
