@@ -20,8 +20,7 @@ export const runOptionKeys = Object.keys({
 } satisfies Record<keyof RunOptions, true>);
 
 /**
- *
- * @param isStrict false accepts unknown keys that do not look like typos: programs written for
+ * @param isStrict if false, accepts unknown keys that do not look like typos: programs written for
  * earlier releases may pass an object that also holds options of their own
  * @throws ScenarioError
  */

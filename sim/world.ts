@@ -607,7 +607,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   /** Rereads a store's summary, as a real host does periodically, and passes it to the replica. */
   lookedOver(node: SimNode): void {
-    assert(node.store !== null, "a store that is open is looked over");
+    assert(node.store !== null, "only an open store can be inspected");
     const summary = node.store.summary();
     this.#updateSummary(node, summary);
     node.signal({ type: "committed", chunks: [], summary });

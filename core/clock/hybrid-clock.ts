@@ -98,7 +98,10 @@ export class HybridClock {
     const floor = compareHlc(overwritten, this.#far) > 0 ? overwritten : this.#far;
     const stamp = nextFar(floor);
     if (stamp.ms > maxMs) return null;
-    assert(compareHlc(stamp, overwritten) > 0, "a stamp is later than what it overwrites");
+    assert(
+      compareHlc(stamp, overwritten) > 0,
+      "a new stamp is later than the stamp that it overwrites",
+    );
     assert(stamp.counter >= farCounter, "a stamp above a far cell has a far counter");
     this.#far = stamp;
     return stamp;

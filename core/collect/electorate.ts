@@ -65,7 +65,7 @@ export class Electorate {
     for (const address of known) this.#meet(address);
   }
 
-  /** Call when the state of another member changes. @param aliveCount of the others, after the change */
+  /** Call when the state of another member changes. @param aliveCount how many others are alive after the change */
   memberChanged(
     now: Now,
     { about: address, state, nodeId }: MemberNotice,
@@ -203,7 +203,7 @@ export class Electorate {
 
   /**
    * Whether more than half of the voters are present, or half of them including the one with the first address.
-   * @param members of the last round, if there was one. @param missed the absent voters if there was none
+   * @param members the last round's members, if there was a round. @param missed the absent voters if there was none
    */
   #isMajority(
     now: Now,

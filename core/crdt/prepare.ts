@@ -21,7 +21,7 @@ export const maxCausalLength = 2 ** 48;
 const none: never[] = [];
 
 /**
- * @param tables by table id.
+ * @param tables the tables, keyed by table id.
  * @param gone ids of dropped tables.
  * @returns the resolved change, or why it cannot be applied here yet; null if its table was dropped.
  * @throws WireError

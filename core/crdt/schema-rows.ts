@@ -77,7 +77,7 @@ export function knownKey(kind: string, id: string): string {
   return `${kind === "local" ? "table" : kind} ${id}`;
 }
 
-/** Distinguishes a local table from a replicated one of the same id. @param id as for `knownKey` */
+/** Distinguishes a local table from a replicated one of the same id. @param id the id that `knownKey` takes */
 export function localKey(kind: string, id: string): string {
   return `local ${knownKey(kind, id)}`;
 }

@@ -118,7 +118,7 @@ function formerIn(tokens: readonly Token[]): string | null {
 /**
  * Adds a `patina: was` comment to the table and to each column whose id differs from its name. The rest of the text is
  * unchanged.
- * @param ids by declared column name; the key null stands for the table
+ * @param ids the ids, keyed by declared column name; the key null stands for the table
  */
 export function withIds(sql: string, ids: ReadonlyMap<string | null, string>): string {
   const { head, parts } = cut(tokenize(sql));

@@ -9,7 +9,7 @@ import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** Inserts a row that never existed before. @param values of all data columns. */
+/** Inserts a row that never existed before. @param values one value for each data column. */
 export function addWholeRow(
   rules: TableRules,
   key: readonly Value[],
@@ -47,7 +47,10 @@ export function removeWholeRow(
   by.retain();
 }
 
-/** Deletes a live row of any causal length. @param origins by cell; null for a cell that was never written. */
+/**
+ * Deletes a live row of any causal length.
+ * @param origins the origin of each cell; null for a cell that was never written.
+ */
 export function removeRow(
   rules: TableRules,
   key: readonly Value[],

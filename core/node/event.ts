@@ -219,7 +219,7 @@ export type Notice =
       readonly plane: Plane;
       readonly why: string;
     }
-  /** Something from a newer release was skipped. */
+  /** A message kind or field that only a newer release knows was skipped. */
   | { readonly type: "unknown"; readonly from: Address; readonly what: "kind" | "field" }
   /** A queue or buffer was full and dropped `count` items; sync repairs the loss. */
   | { readonly type: "overflow"; readonly queue: string; readonly count: number }

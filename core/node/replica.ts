@@ -182,7 +182,7 @@ export class Replica {
   }
 
   /**
-   * The store has another schema now. @param schema as in the options
+   * The store has another schema now. @param schema the new schema, in the form that the options use
    * @param quarantined versions still wait for a schema that knows them
    */
   schemaChanged(schema: string, quarantined: boolean): void {

@@ -296,7 +296,7 @@ export class Roster {
     const entry = this.entryAt(slot);
     assert(
       entry >= 0 && slot !== this.selfSlot,
-      "a forgotten member is known and is not this node",
+      "only a known member other than this node can be forgotten",
     );
     this.#count(slot, -1);
     this.#known--;

@@ -95,7 +95,7 @@ export class Inbox {
    */
   take(chunk: Chunk, via: Via): boolean {
     if (this.#failing) return false;
-    assert(chunk.index < chunk.count, "a chunk index is within its version's count");
+    assert(chunk.index < chunk.count, "a chunk's index is less than its version's chunk count");
     const bytes = chunk.payload.length;
     const full = this.#bytes + bytes > maxInboxBytes && this.size > 0;
     if (full || this.size >= maxInboxChunks || !this.#mark(chunk)) {

@@ -306,7 +306,7 @@ export class Repair {
 
   #end(now: Now): void {
     const session = this.#session;
-    assert(session !== null, "the repair being ended is in progress");
+    assert(session !== null, "only a repair in progress can be ended");
     this.#session = null;
     const { repairIntervalMs, repairIntervalMaxMs } = this.#config;
     if (session.mended > 0) this.#intervalMs = repairIntervalMs;

@@ -70,7 +70,7 @@ export class LiveMerge {
   /**
    * Takes a complete line, without its newline.
    * @throws LiveError
-   * @param nowUs of the reader's clock, which never goes back.
+   * @param nowUs the time on the reader's clock, which never goes back.
    */
   take(source: number, text: string, nowUs: number): void {
     const connection = this.#open[source];

@@ -63,7 +63,7 @@ export type HostMessage =
       readonly digest: Uint8Array;
     };
 
-/** 3 and 4 are `credentialKinds`. */
+/** Message kinds on the wire. The numbers 3 and 4 are used by `credentialKinds`. */
 const hostKinds = {
   askApplied: 1,
   applied: 2,

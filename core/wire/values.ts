@@ -33,7 +33,7 @@ export function writeValue(w: Writer, value: Value): void {
       w.string(value);
       return;
     case "bigint":
-      assert(!isSafe(value), "an integer that is safe is a number");
+      assert(!isSafe(value), "a safe integer is represented as a number");
       w.u8(valueTags.long);
       w.i64(value);
       return;

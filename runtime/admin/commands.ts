@@ -39,7 +39,8 @@ const notHere: Readonly<Record<string, string>> = {
   "Cluster SetId": "set gossip.cluster_id in the configuration and restart the node",
   "Sync ReconcileGaps": "gaps are computed from the stored versions, so they need no reconciling",
   "Sync CheckBookieConsistency": "use patina doctor",
-  "Sync ProcessBufferedChanges": "a version is applied as soon as its last part arrives",
+  "Sync ProcessBufferedChanges":
+    "not needed: Patina applies a version as soon as its last part arrives",
   "Log Set": "set log.level in the configuration and reload",
   "Log Reset": "set log.level in the configuration and reload",
   "Plumtree Stats": "the counters are at /metrics of the HTTP API",

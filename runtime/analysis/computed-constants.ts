@@ -13,7 +13,7 @@ const textFunctions = new Set(
 const maxLength = 256;
 let scratch: Database.Database | null = null;
 
-/** Yields each register with the constant computed into it. @param variables by number, from 0. */
+/** Yields each register with the constant computed into it. @param variables the bound values, indexed from 0. */
 export function* computedConstants(
   program: Program,
   variables: readonly unknown[],

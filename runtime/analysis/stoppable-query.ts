@@ -37,7 +37,7 @@ export function isStoppable(program: Program, check: string): boolean {
   });
 }
 
-/** `p1` of a call has a bit for each constant argument. */
+/** Whether a function call may be slow. SQLite sets a bit in the call's `p1` for each constant argument. */
 function mayBeSlow(call: Instruction): boolean {
   return ((slowUnlessConstant.get(functionOf(call) ?? "") ?? 0) & ~call.p1) !== 0;
 }

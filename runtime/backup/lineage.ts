@@ -27,7 +27,7 @@ export function beginsAnew(newer: Lineage, older: Lineage): boolean {
   if (now === undefined || newer.node.id === older.node.id) return false;
   if (newer.cluster.reseedId !== older.cluster.reseedId) return false;
   if (before === undefined) return now.length === 0;
-  // A full sample says nothing about larger hashes.
+  // A sample keeps only the smallest hashes. If it is full, larger ones may have been cut off, so skip them.
   const covered = before.filter((one) => now.length < sampleSize || one <= (now.at(-1) as string));
   return covered.length > 0 && !covered.some((one) => now.includes(one));
 }

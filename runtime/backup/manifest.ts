@@ -89,7 +89,7 @@ export async function readHead(target: Target, name: string): Promise<Head> {
   return headIn(target, name, all);
 }
 
-/** @param bytes as stored. @throws BackupError */
+/** @param bytes the stored bytes. @throws BackupError */
 export async function readManifest(target: Target, name: string, bytes: number): Promise<Manifest> {
   const all = await target.read("backups", name, 0, bytes);
   const head = headIn(target, name, all);

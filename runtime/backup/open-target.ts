@@ -12,7 +12,7 @@ export interface TargetOptions {
 }
 
 /**
- * @param credentialsFile for S3, in the format of `~/.aws/credentials`; null: use the environment.
+ * @param credentialsFile S3 credentials in the format of `~/.aws/credentials`; null: use the environment.
  * @throws BackupError
  */
 export async function openTarget(

@@ -29,7 +29,7 @@ export interface S3Credentials {
   readonly sessionToken?: string;
 }
 
-/** @param credentialsFile in the format of `~/.aws/credentials`; null: use the environment. @throws BackupError */
+/** @param credentialsFile a file in the format of `~/.aws/credentials`; null: use the environment. @throws BackupError */
 export function s3Place(
   target: string,
   env: NodeJS.ProcessEnv,

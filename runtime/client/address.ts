@@ -29,7 +29,7 @@ export function baseUrlOf(given: string): URL {
   return url;
 }
 
-/** @param path of the API, with its query string. */
+/** @param path an API path, with its query string. */
 export function urlOf(node: URL, path: string): URL {
   return new URL(`.${path}`, node);
 }

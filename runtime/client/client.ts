@@ -283,7 +283,7 @@ export class PatinaClient {
 
   /**
    * Applies this schema to the whole cluster.
-   * @param plan from `planSchema`: apply only if neither the schema nor the files have changed since.
+   * @param plan a result of `planSchema`: apply only if neither the schema nor the files have changed since.
    * @param allowDestructive allows what the plan lists in `loses` and `rewrites`.
    * @returns the changes, one line each.
    */

@@ -48,7 +48,7 @@ const bindReasons: Readonly<Record<string, string>> = {
   ENOTFOUND: "no such host",
 };
 
-/** @param error of a socket that could not be bound. */
+/** @param error the error from binding a socket. */
 export function bindReason(error: unknown): string {
   const { code = "", message } = error as NodeJS.ErrnoException;
   return bindReasons[code] ?? message;

@@ -41,7 +41,7 @@ export class ServerTls {
   /**
    * Starts TLS, on a new connection or after a plaintext request for it. Remove the socket's `data` listeners first, and
    * discard no input: plaintext that followed the request must be refused, or it could pass for encrypted input.
-   * @param protocols for ALPN. @returns null if the handshake fails or times out; the connection is then closed.
+   * @param protocols the ALPN names. @returns null if the handshake fails or times out; the connection is then closed.
    */
   secure(socket: Socket, timeoutMs: number, protocols?: string[]): Promise<TLSSocket | null> {
     if (socket.destroyed) return Promise.resolve(null);

@@ -164,7 +164,7 @@ export class NodeMetrics {
       status.unready === null ? 1 : 0,
     );
     this.#set("patina_uptime_seconds", "Time since the node started.", status.uptimeSeconds);
-    this.#set("patina_gaps", "Versions that are known to exist and missing here.", status.gaps);
+    this.#set("patina_gaps", "Known versions that this node has not received.", status.gaps);
     this.#set("patina_apply_queue", "Received changes that wait to be applied.", status.queueSize);
     this.#set(
       "patina_propagation_lag_p99_seconds",
@@ -217,7 +217,7 @@ export class NodeMetrics {
     );
     const behind = this.#labelled(
       "patina_peer_versions_behind",
-      "Versions of an author that are known to exist and not applied here yet.",
+      "Known versions of an author that this node has not applied yet.",
       ["actor"],
     );
     for (const { actorId: actor, p50, p99, versionsBehind } of lag) {

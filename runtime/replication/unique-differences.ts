@@ -21,7 +21,7 @@ export function sharedStatements(all: readonly string[]): string[] {
     .map(({ sql }) => sql);
 }
 
-/** Compares the tables that both nodes have. @param here from `sharedStatements`, as is `there` */
+/** Compares the tables that both nodes have. @param here a result of `sharedStatements`, like `there` */
 export function uniqueDifferences(
   here: readonly string[],
   there: readonly string[],

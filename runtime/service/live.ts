@@ -147,7 +147,7 @@ export interface LiveQueries {
   find(id: string): Promise<LiveRequest | null>;
   /**
    * Reports which rows of a table are written.
-   * @param table in lower case
+   * @param table a lower-case table name
    * @param from only updates after this one; null: from now on
    */
   watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription>;

@@ -371,7 +371,7 @@ export interface NodeService {
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**
    * Waits until this many peers have applied this node's version (`all`: every member alive or suspect).
-   * @param author from `TransactResult`. If set, only members of the region count.
+   * @param author the author in `TransactResult`. If set, only members of the region count.
    */
   waitPeers(
     version: number,

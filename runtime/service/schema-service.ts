@@ -42,7 +42,7 @@ export async function reportOf(
   };
 }
 
-/** @param names in lower case */
+/** @param names lower-case names */
 export function namesAny(sql: string, names: ReadonlySet<string>): boolean {
   try {
     return tokenize(sql).some((token) => "name" in token && names.has(foldCase(token.name)));

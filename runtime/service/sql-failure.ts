@@ -19,7 +19,7 @@ export function changedNothing(): OpError {
   );
 }
 
-/** @param error as SQLite or the store threw it, with SQLite's name for it in `code`. */
+/** @param error an error from SQLite or the store, with SQLite's error name in `code`. */
 export function sqlFailure(error: {
   readonly code?: unknown;
   readonly message?: string;

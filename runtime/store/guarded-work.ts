@@ -17,7 +17,7 @@ export class GuardedWork {
   readonly #reshape: (change: () => boolean) => void;
   #broken: StoreError | null = null;
 
-  /** @param path for messages. @param reshape changes tables, as `TableChanges` does. */
+  /** @param path the path to use in error messages. @param reshape changes tables, as `TableChanges` does. */
   constructor(
     path: string,
     engine: Engine,

@@ -72,11 +72,11 @@ export class ConnectionArbitration {
         this.#refuse(session, "duplicate", "a connection already exists");
         return;
       }
-      old.abort(closeCodes.duplicate, "a newer connection takes its place");
+      old.abort(closeCodes.duplicate, "replaced by a newer connection");
     }
     if (peer.dial !== null) {
       if (compareIds(self.address, who.address) < 0) {
-        peer.held?.session.abort(closeCodes.duplicate, "a newer connection takes its place");
+        peer.held?.session.abort(closeCodes.duplicate, "replaced by a newer connection");
         peer.held = { session, who };
         // A peer that has just started never got the first packets of this node's dial.
         peer.dial.retry(session.startedMs);
@@ -150,7 +150,7 @@ export class ConnectionArbitration {
       this.#resolveCrossedDials(peer, old, session, who);
       return;
     }
-    old?.abort(closeCodes.duplicate, "a newer connection takes its place");
+    old?.abort(closeCodes.duplicate, "replaced by a newer connection");
     this.#begin(peer, session, who);
   }
 

@@ -25,7 +25,7 @@ export class ConnectionMigration {
   readonly #quic: Carrier | null;
   readonly #events: Pick<TransportEvents, "udp">;
 
-  /** @param carriers in the order of preference */
+  /** @param carriers the carriers, most preferred first */
   constructor(
     owner: DialOwner,
     carriers: readonly Carrier[],

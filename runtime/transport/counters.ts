@@ -67,7 +67,7 @@ export class TransportCounters {
   }
 }
 
-/** @param carriers in the order of preference */
+/** @param carriers the carriers, most preferred first */
 export function transportStats(
   peers: Iterable<PeerState>,
   carriers: readonly Carrier[],

@@ -43,7 +43,7 @@ export interface WorkerReaders {
 /** The limit for `auto`. Each worker takes about 50 MB. */
 const maxAutoWorkers = 32;
 
-/** @param workers as configured. @param cores available to the node. */
+/** @param workers the configured value. @param cores how many cores the node may use. */
 export function maxWorkers(workers: ApiConfig["workers"], cores: number): number {
   if (workers !== "auto") return workers;
   // Reserve one core for the main process and the store. With two cores there is none to spare.

@@ -97,7 +97,7 @@ export class NoLostWrite implements Check {
       this.#context.report(
         "no-lost-write",
         null,
-        `${this.lost} acknowledged transactions are held by nobody: ${example}`,
+        `${this.lost} acknowledged transactions are held by no node: ${example}`,
       );
     }
   }

@@ -59,15 +59,15 @@ export function whyNotIdle(
     Math.max(1, liveNodes);
   const swim = rate(after.bytes, before.bytes, [0]);
   if (swim > level.swimBytes) {
-    return `membership takes ${Math.round(swim)} bytes/s a node; idle is at most ${level.swimBytes}`;
+    return `membership takes ${Math.round(swim)} bytes/s per node; the limit for an idle node is ${level.swimBytes}`;
   }
   const messages = rate(after.messages, before.messages, [0]);
   if (messages > level.swimMessages) {
-    return `membership sends ${Math.round(messages)} messages/s a node; idle is at most ${level.swimMessages}`;
+    return `membership sends ${Math.round(messages)} messages/s per node; the limit for an idle node is ${level.swimMessages}`;
   }
   const data = rate(after.bytes, before.bytes, [1, 2]);
   if (data > level.dataBytes) {
-    return `broadcast and sync take ${Math.round(data)} bytes/s a node; idle is at most ${level.dataBytes}`;
+    return `broadcast and sync take ${Math.round(data)} bytes/s per node; the limit for an idle node is ${level.dataBytes}`;
   }
   return null;
 }

@@ -49,7 +49,7 @@ export class WaitsCheck implements Check {
     this.#startedUs.set(node, this.#context.kernel.nowUs);
   }
 
-  /** A report already in transit when the node started describes what its sender held earlier. */
+  /** Handles reports sent before the receiver started: they show the sender's versions at that earlier time. */
   received({ from, to, sentUs, plane }: Packet): void {
     if (this.#atStart.size === 0 || plane !== planeIndex.sync) return;
     const { nodes } = this.#context;

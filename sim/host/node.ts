@@ -187,7 +187,7 @@ export class SimNode extends Host {
   }
 
   crash(fate: DiskFate): void {
-    assert(this.up, "a node that is up crashes");
+    assert(this.up, "only a running node can crash");
     this.life = "crashed";
     this.leaving = false;
     this.#stop();

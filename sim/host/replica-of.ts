@@ -34,7 +34,7 @@ export function replicaOf(
 
 /** Migrates a running node's store to its changed schema files. */
 export function migrate({ store, replica, schema }: SimNode, wallMs: number): void {
-  assert(store !== null && replica !== null, "a running node reads its schema anew");
+  assert(store !== null && replica !== null, "only a running node can reload its schema");
   store.migrate(wallMs, schema);
   tellSchema(replica, store);
 }

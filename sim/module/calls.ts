@@ -238,7 +238,7 @@ export function readOptions(given: unknown, op: Call["op"], path: string): Call[
   const { actor, version } = (minVersion ?? {}) as Partial<Success>;
   const isWritten = typeof actor === "string" && (version === null || Number.isInteger(version));
   if (minVersion !== undefined && !isWritten) {
-    throw new ScenarioError(at(path, "minVersion"), "must be the answer of a write that is ok");
+    throw new ScenarioError(at(path, "minVersion"), "must be the result of a successful write");
   }
   return { ...o };
 }

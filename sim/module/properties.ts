@@ -96,7 +96,7 @@ export class Properties {
     if (typeof result === "boolean" || typeof result === "string") return result;
     throw new ScenarioError(
       "",
-      `must return true, false or a text that says what is wrong, not ${show(result)}`,
+      `must return true, false or a string that describes the failure, not ${show(result)}`,
     );
   }
 }

@@ -8,8 +8,7 @@ import { defineScenario, isScenarioKey } from "./parse.ts";
 import type { Scenario, ScenarioFile } from "./scenario.ts";
 
 /**
- *
- * @param isStrict false accepts what earlier releases ran even though a file may not contain it: a
+ * @param isStrict if false, accepts what earlier releases ran even though a file may not contain it: a
  * complete scenario with extra keys, or with values beyond a file's limits, such as a fault after a
  * shortened `durationMs`
  * @throws ScenarioError

@@ -96,7 +96,7 @@ class MemoryDisk implements Disk {
   }
 
   crash(disk: "kept" | "torn" | "lost"): void {
-    assert(this.#open, "a crash hits a disk that is open");
+    assert(this.#open, "only an open disk can crash");
     this.#open = false;
     if (disk === "lost") this.#contents = null;
     if (disk === "torn") this.#torn = true;

@@ -305,7 +305,7 @@ export class MemoryState {
       const begin = at === 0 ? from : keyBytes((rows[at] as Row).keyText);
       digests.push({ from: begin, rows: sum.rows, hash: sum.hex() });
     }
-    assert(digests.length <= parts, "there are no more parts than asked for");
+    assert(digests.length <= parts, "the number of parts does not exceed the number requested");
     return digests;
   }
 

@@ -98,7 +98,7 @@ export class MemoryStore implements Store {
   #statements: readonly string[];
   #followed = 0;
   #schemaDigest: string | null = null;
-  /** The logs with versions that a power loss would take. */
+  /** The logs that hold unsynced versions, which a power failure would lose. */
   readonly #unsafe: VersionLog[] = [];
   #collection: Collection = nothingCollected;
   readonly #inserts: MemoryInserts = new Map();
@@ -177,7 +177,7 @@ export class MemoryStore implements Store {
     const chunks = [found, changed].flatMap((ops, i) => {
       const changes = ops.map(changeOfOp);
       const stamp = this.#clock.tick(wallMs, i === 0 ? null : latestIn(this.#state, changes));
-      assert(stamp !== null, "there is a stamp left for a change of the schema");
+      assert(stamp !== null, "a stamp is available for the schema change");
       const version = { actor: this.actor, version: this.#own.head + 1 + i };
       const hlc = i === 0 ? copyStamp(stamp) : stamp;
       const payloads = encodeChunks(changes, targetChunkBytes);
@@ -280,7 +280,7 @@ export class MemoryStore implements Store {
     const inserts = changes.flatMap(({ change }) => (this.#state.begins(change) ? change : []));
     this.#noteInserts(actor, version, inserts);
     for (const { change } of changes) {
-      assert(this.#state.merge(change, stored) > 0, "what is written locally wins");
+      assert(this.#state.merge(change, stored) > 0, "a local write wins over the stored value");
     }
     this.#keep(stored);
     return chunks;

@@ -101,7 +101,7 @@ function previousHeld(log: VersionLog, from: number, next: number): number {
   for (const version of log.partials.keys()) {
     if (version < next && version > previous) previous = version;
   }
-  assert(previous < next, "the search for versions goes down");
+  assert(previous < next, "the search for versions proceeds in descending order");
   return previous;
 }
 

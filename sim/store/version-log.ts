@@ -80,7 +80,7 @@ export class VersionLog {
 
   /** Drops the content of a version that is fully overwritten, unless that was done before. */
   shrink(stored: StoredVersion): void {
-    assert(stored.log === this && stored.live === 0, "what is dropped is overwritten");
+    assert(stored.log === this && stored.live === 0, "only overwritten versions are dropped");
     if (this.versions.delete(stored.version)) this.overwritten.add(stored.version);
   }
 

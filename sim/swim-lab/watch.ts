@@ -55,7 +55,7 @@ export class Watch {
     if (notice.type !== "member") return;
     const about = this.#lab.indexOf(notice.about);
     const { nodeId, epoch, incarnation, state } = notice;
-    if (about === node) this.#fail("self", node, "a node tells of itself as of another");
+    if (about === node) this.#fail("self", node, "a node reported itself as another member");
     const held = views.get(about);
     if (held !== undefined) this.#compare(node, about, held, notice);
     views.set(about, { nodeId, epoch, incarnation, state });

@@ -8,7 +8,7 @@ import { afterDamage } from "../../store/file/store-error.ts";
 
 /**
  * Works on a temporary copy, because opening a store upgrades it and gives it a new actor.
- * @param name for messages. @throws StoreOpenError
+ * @param name the name to use in error messages. @throws StoreOpenError
  */
 export function checkRows(backup: string, name: string): void {
   const path = `${backup}-check`;

@@ -16,7 +16,7 @@ export function simYoungMiB(nodes: number): number {
   return nodes <= fewNodes ? youngMiB.few : youngMiB.many;
 }
 
-/** V8 flags for a separate simulation process. @param nodes as in `simYoungMiB` */
+/** V8 flags for a separate simulation process. @param nodes passed to `simYoungMiB` */
 export function simEngineOptions(nodes: number): readonly string[] {
   const size = simYoungMiB(nodes);
   return ["--single-threaded-gc", `--min-semi-space-size=${size}`, `--max-semi-space-size=${size}`];

@@ -18,7 +18,7 @@ const maxBodyBytes = 65_536;
 const noQuery = {};
 
 /**
- * @param routes by path; only POST routes that any valid token may use.
+ * @param routes the handlers, keyed by path; only POST routes that any valid token may use.
  * @param otherwise receives all other requests, untouched.
  */
 export function fastPath(

@@ -42,7 +42,7 @@ export function bytesOf(lines: readonly Line[], { framing, chunked }: Form): Buf
   return Buffer.from(chunked ? inChunks(texts) : texts.join(""));
 }
 
-/** @param id of the subscription. */
+/** @param id the subscription's id. */
 export function linesOf(event: LiveEvent, id: string): Line[] {
   switch (event.type) {
     case "columns":

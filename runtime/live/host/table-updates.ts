@@ -49,7 +49,7 @@ export class TableUpdates {
   }
 
   /**
-   * @param name in lower case.
+   * @param name a lower-case name.
    * @throws ServiceError if there is no such table, or the updates after `from` are no longer kept.
    */
   watch(name: string, from: number | null, sink: UpdateSink): LiveSubscription {
@@ -204,6 +204,6 @@ function reshaped(name: string): ServiceError {
 
 function noTable(name: string): ServiceError {
   return new ServiceError("sql", `table not found in schema: ${name}`, {
-    hint: "views, virtual tables and internal tables have no updates",
+    hint: "updates are not available for views, virtual tables or internal tables",
   });
 }

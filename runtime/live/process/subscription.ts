@@ -88,7 +88,7 @@ export function isOpenTo({ shown }: Subscription, { mayRead }: LiveStart): boole
   return mayRead === undefined || shown.every((table) => holds(mayRead, table));
 }
 
-/** Its entry in the list of subscriptions. @param nowMs from `performance.now`. */
+/** Its entry in the list of subscriptions. @param nowMs the value of `performance.now`. */
 export function infoOf(
   { id, hash, query, listeners, lastChange, staleMs, running, cost }: Subscription,
   nowMs: number,

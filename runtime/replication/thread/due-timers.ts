@@ -23,7 +23,7 @@ export class DueTimers {
     return this.#heap.size;
   }
 
-  /** @param nowMs from `performance.now()` */
+  /** @param nowMs the value of `performance.now()` */
   add(nowMs: number, token: number, delayMs: number): void {
     this.#heap.push(nowMs + delayMs, token);
     this.#arm(nowMs);

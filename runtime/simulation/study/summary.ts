@@ -31,7 +31,7 @@ export interface StudyEstimate {
   readonly mean: number;
 }
 
-/** @param given in any order; a shard has only some */
+/** @param given the results, in any order; a shard has only some */
 export function summed(design: StudyDesign, given: readonly StudyRow[]): StudyData {
   const { vary, runs, columns, measures } = design;
   const rows = given.toSorted((a, b) => (a["run"] as number) - (b["run"] as number));

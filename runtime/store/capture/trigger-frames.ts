@@ -32,7 +32,7 @@ export class TriggerFrames {
     });
   }
 
-  /** Call before each statement. @param changes as `Frame.changes` */
+  /** Call before each statement. @param changes see `Frame.changes` */
   begin(changes: string | null): void {
     this.#stack.length = 0;
     this.#changes = changes;

@@ -141,7 +141,7 @@ export function restoreBackup(from: string, to: string, look: BackupValidator = 
 /**
  * Verifies the complete database `partial`, marks it as a backup and renames it to `to`, which must be on the same
  * disk. Deletes `partial` on failure.
- * @param name for messages.
+ * @param name the name to use in error messages.
  * @throws StoreOpenError
  */
 export function placeBackup(
@@ -232,7 +232,7 @@ function connect(path: string, options: { readonly readonly: boolean }): Db {
   }
 }
 
-/** @param name for messages. @throws StoreOpenError, or a SQLite error */
+/** @param name the name to use in error messages. @throws StoreOpenError, or a SQLite error */
 function check(path: string, name: string): Candidate {
   if (statSync(path).size === 0)
     throw new StoreOpenError(`${name} is empty (0 bytes); ${useAnother}`);

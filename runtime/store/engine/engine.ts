@@ -184,7 +184,7 @@ export class Engine {
 
   /**
    * Passes a received stamp to the clock.
-   * @param isOwn as in `HybridClock.observe`
+   * @param isOwn see `HybridClock.observe`
    * @returns whether the stamp is from the far future.
    */
   observe(wallMs: number, stamp: Hlc, isOwn = false): boolean {
@@ -336,7 +336,7 @@ export class Engine {
 
   /**
    * Finishes a transaction's merging, and returns its changes for the log row about to be written.
-   * @param inserted as in `RedoRecord`
+   * @param inserted see `RedoRecord`
    */
   settle(inserted: readonly number[] | null = null): Settled {
     const live = this.origins.settle();

@@ -21,7 +21,7 @@ export interface AsideStatement {
   readonly insert: InsertConflict | null;
 }
 
-/** @param tokens of `sql`, without directives. @returns null if the statement cannot affect aside rows. */
+/** @param tokens the tokens of `sql`, without directives. @returns null if the statement cannot affect aside rows. */
 export function asideStatement(
   sql: string,
   tokens: readonly Token[],

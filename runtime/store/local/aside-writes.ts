@@ -395,7 +395,7 @@ class Following {
     return found as Raw | undefined;
   }
 
-  /** @param into as in `ExpectTriggers`. */
+  /** @param into see `ExpectTriggers`. */
   #run(sql: string, values: Raw, into: string | null = null): void {
     this.#statement.expectTriggers(into);
     this.#engine.statements.get(sql).run([...values]);

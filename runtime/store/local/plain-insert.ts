@@ -21,7 +21,7 @@ export interface InsertForm {
   readonly count: number;
 }
 
-/** @param tokens of the whole statement. @returns null for a statement of any other form. */
+/** @param tokens all tokens of the statement. @returns null for a statement of any other form. */
 export function insertFormOf(tokens: readonly Token[]): InsertForm | null {
   const table = tokens[2];
   if (!isWord(tokens[0], "INSERT") || !isWord(tokens[1], "INTO") || table?.kind !== "name") {

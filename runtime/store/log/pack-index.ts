@@ -25,7 +25,7 @@ export class PackEntry {
   readonly #marks: Float64Array;
   #marked = 0;
 
-  /** @param what for messages. @throws CorruptionError */
+  /** @param what the name to use in error messages. @throws CorruptionError */
   constructor(first: number, last: number, head: Uint8Array, what: string) {
     this.first = first;
     this.last = last;

@@ -62,7 +62,7 @@ export class PackedLog {
     if (seal !== null) this.#content.raw(seal);
   }
 
-  /** Reloads the queue from the file. @param packed as stored in `patina_state`. */
+  /** Reloads the queue from the file. @param packed the value stored in `patina_state`. */
   load(packed: number): void {
     this.#packed = packed;
     this.#forgetHeads();

@@ -64,7 +64,7 @@ export function isWholePlain(sum: number, bytes: Uint8Array, head: ChunkHead): b
   return isIntact(sum, bytes, head) && compressionOf(sum) === plain;
 }
 
-/** @param what for the message. @throws CorruptionError */
+/** @param what the name to use in the error message. @throws CorruptionError */
 export function loadPayload(
   sum: number,
   bytes: Uint8Array,

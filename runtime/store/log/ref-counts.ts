@@ -232,7 +232,7 @@ function encodeWide(codes: Float64Array, bytes: Uint8Array, size: number, width:
   }
 }
 
-/** @param codes to fill. @throws CorruptionError */
+/** @param codes receives the codes. @throws CorruptionError */
 function decodeBlock(bytes: Uint8Array, codes = new Float64Array(idsPerBlock)): Float64Array {
   // In a damaged file the column may hold anything.
   const width = bytes instanceof Uint8Array ? (bytes[0] ?? 0) : 0;

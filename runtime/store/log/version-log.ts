@@ -382,7 +382,7 @@ export function headOf(
   return { author, version, index, count, ms, counter, seal: seal ?? null };
 }
 
-/** @param seal as read from a column. */
+/** @param seal the raw column value. */
 export function withSeal(chunk: Chunk, seal: Uint8Array | null): Chunk {
   if (seal === null) return chunk;
   return { ...chunk, seal: new Uint8Array(seal.buffer, seal.byteOffset, seal.byteLength) };

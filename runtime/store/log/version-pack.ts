@@ -31,7 +31,7 @@ const flags = { follows: 1, sealed: 2, gap: 4, leaps: 8, zero: 16, sized: 32 };
 
 const writer = new Writer(4096);
 
-/** @param versions in id order, which is also content order. @param contentSize of the whole pack. */
+/** @param versions sorted by id, which is also content order. @param contentSize the pack's total content size. */
 export function encodeHead(versions: readonly PackedVersion[], contentSize: number): Uint8Array {
   const head = new HeadWriter(contentSize, versions.length);
   for (const { id, actor, version, ms, counter, at, size, sealSize } of versions) {
@@ -49,7 +49,7 @@ export class HeadWriter {
   #size = 0;
   #end = 0;
 
-  /** @param contentSize of the whole pack. @param count of its versions. */
+  /** @param contentSize the pack's total content size. @param count its number of versions. */
   constructor(contentSize: number, count: number) {
     writer.reset();
     writer.varint(contentSize);
@@ -123,7 +123,7 @@ export class HeadReader implements PackedVersion {
   size = 0;
   sealSize = 0;
 
-  /** @param what for the message. @throws CorruptionError */
+  /** @param what the name to use in the error message. @throws CorruptionError */
   constructor(head: Uint8Array, what: string) {
     // In a damaged file the column may hold anything.
     if (!(head instanceof Uint8Array)) throw new CorruptionError(`the list of ${what} is damaged`);

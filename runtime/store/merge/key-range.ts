@@ -110,7 +110,7 @@ export class KeyRange {
     return all.slice(0, this.#batchRows).map(({ clock }) => clock);
   }
 
-  /** Keys and their clocks, in order. @param names of the key columns. @param begin values for `where`. */
+  /** Keys and their clocks, in order. @param names the key columns' names. @param begin values for `where`. */
   #select(
     names: readonly string[],
     from: string,

@@ -123,7 +123,7 @@ export class RowBatch {
 
   /**
    * The loaded row of this key, as an object to merge into.
-   * @param causalLength of the change to be merged; omit it if there is none
+   * @param causalLength that of the incoming change; omit it if there is none
    */
   row(key: readonly Value[], keyText: string, causalLength = Infinity): Row {
     const held = this.#held(key, keyText);

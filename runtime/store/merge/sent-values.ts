@@ -24,7 +24,7 @@ export class SentValues {
   readonly #rules: TableRules;
   readonly #pages = new Map<number, Page>();
 
-  /** @param rules of the table whose rows are requested, in key order */
+  /** @param rules the merge rules of the table whose rows are requested in key order */
   constructor(engine: Engine, rules: TableRules) {
     this.#engine = engine;
     this.#rules = rules;

@@ -162,7 +162,7 @@ function restOf(actor: ActorId, from: number, version: number, left: ChunkRanges
 }
 
 function rangesFrom(ranges: ChunkRanges, { index, count }: Chunk): ChunkRanges {
-  assert(index < count, "a chunk index is within its version's count");
+  assert(index < count, "a chunk's index is less than its version's chunk count");
   const rest: [number, number][] = [];
   for (const [low, high] of ranges) {
     const last = Math.min(high, count - 1);

@@ -53,7 +53,7 @@ export function keepConverted(
   for (const payload of encodeChunks(changes, targetChunkBytes)) insert.run(payload);
 }
 
-/** Writes the saved values that the cells still hold in converted form. @param tables as they are after the undo */
+/** Writes the saved values that the cells still hold in converted form. @param tables their definitions after the undo */
 export function restoreConverted(
   engine: Engine,
   writer: CopyWriter,

@@ -326,7 +326,7 @@ export class SchemaChanges {
     return this.#store.merge(() => releaseQuarantined(engine, wallMs, true));
   }
 
-  /** @param ops of `opOfCanary` */
+  /** @param ops results of `opOfCanary` */
   orderCanaries(wallMs: number, ops: readonly Op[]): CommitOutcome {
     this.#store.guard(() => {
       this.#cluster.makeTable((sources, how) => this.#tables.apply(sources, how));

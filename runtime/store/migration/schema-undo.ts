@@ -349,7 +349,9 @@ export class UndoRecords {
 
   /**
    * Copies back what a change dropped. Rows inserted since get the defaults.
-   * @param parts of the record @param steps including the undo @param tables their definitions after it
+   * @param parts the record's parts
+   * @param steps the steps, including the undo
+   * @param tables the table definitions after the undo
    */
   copyBack(
     writer: Pick<CopyWriter, "copy">,

@@ -30,7 +30,7 @@ export function formerDefinition(rows: readonly SchemaRow[], id: string): string
   return schemaFromRows(own).objects[0]?.sql ?? null;
 }
 
-/** @param rules of the former table @param rows as `sender` had them */
+/** @param rules the former table's merge rules @param rows the rows that `sender` had */
 export function strandedChanges(
   engine: Engine,
   target: Target,

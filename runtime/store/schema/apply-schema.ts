@@ -73,7 +73,7 @@ export interface LocalUndo {
   shelfFor(object: SchemaObject): string | undefined;
   /**
    * The saved data that an undo restores to this table: first the rows, then further columns for them.
-   * @param stored as it is now
+   * @param stored the current definition
    */
   savedFor(object: SchemaObject, stored: SchemaObject | undefined): readonly SavedLocal[];
   /** Whether an undo gave this column its id. */

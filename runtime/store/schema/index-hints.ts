@@ -27,7 +27,7 @@ const fractionWords = ["subsec", "subsecond"];
 /**
  * The error for an index, CHECK or generated column that reads the current time; null if none does. SQLite would accept
  * it and then reject every row.
- * @param tokens of CREATE INDEX or CREATE TABLE.
+ * @param tokens the tokens of CREATE INDEX or CREATE TABLE.
  */
 export function asksForTime(kind: "index" | "table", tokens: readonly Token[]): string | null {
   if (kind === "index") {

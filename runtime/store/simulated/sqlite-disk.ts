@@ -371,7 +371,7 @@ export class SqliteDisk {
   }
 
   crash(disk: "kept" | "torn" | "lost"): void {
-    assert(this.#store !== null, "a crash hits a disk that is open");
+    assert(this.#store !== null, "only an open disk can crash");
     this.#safe = this.#store.safe;
     this.#schema = this.#store.schema;
     this.#epoch = this.#store.epoch;

@@ -37,12 +37,12 @@ const tellingOf = new Set([
   "table_xinfo",
 ]);
 
-/** Whether the pragma is read-only. @param name in lower case. @param argument whether it has one. */
+/** Whether the pragma is read-only. @param name a lower-case name. @param argument whether it has one. */
 export function pragmaTells(name: string, argument: boolean): boolean {
   return (argument ? tellingOf : telling).has(name);
 }
 
-/** Whether the pragma's result depends on the rows of tables, and not only on the schema. @param name in lower case. */
+/** Whether the pragma's result depends on table rows, not only on the schema. @param name a lower-case name. */
 export function pragmaTellsOfRows(name: string): boolean {
   return /^(?:data_version|freelist_count|page_count|(?:foreign_key|integrity|quick)_check)$/.test(
     name,

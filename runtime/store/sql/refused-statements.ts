@@ -33,13 +33,13 @@ const refused: Readonly<Record<string, { readonly hint: string; readonly writes:
 };
 const writeVerbs = new Set(["INSERT", "UPDATE", "DELETE", "REPLACE", "SAVEPOINT", "RELEASE"]);
 
-/** ROLLBACK TO a savepoint is allowed, so callers must rule that out first. @param verb in upper case. */
+/** ROLLBACK TO a savepoint is allowed, so callers must rule that out first. @param verb an upper-case keyword. */
 export function refusalOf(verb: string): StatementRefusal | null {
   const hint = refused[verb]?.hint;
   return hint === undefined ? null : { why: `${verb} is not allowed`, hint };
 }
 
-/** Whether a statement that begins with this keyword is certainly not read-only. @param verb in upper case. */
+/** Whether a statement that begins with this keyword is certainly not read-only. @param verb an upper-case keyword. */
 export function isWriteVerb(verb: string): boolean {
   return writeVerbs.has(verb) || refused[verb]?.writes === true;
 }

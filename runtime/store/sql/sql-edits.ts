@@ -7,7 +7,7 @@ export interface Edit {
   readonly text: string;
 }
 
-/** @param edits in order. */
+/** @param edits sorted by position. */
 export function edited(sql: string, edits: readonly Edit[]): string {
   let [text, from] = ["", 0];
   for (const edit of edits) {

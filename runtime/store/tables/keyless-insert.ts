@@ -41,7 +41,7 @@ export interface AskingStatement {
   readonly table: KeyedTable;
 }
 
-/** @param tokens of `sql`, without directives. @returns null if the statement needs no generated key. */
+/** @param tokens the tokens of `sql`, without directives. @returns null if the statement needs no generated key. */
 export function askForKey(
   sql: string,
   tokens: readonly Token[],

@@ -18,7 +18,7 @@ export function rowNameSql(keys: readonly string[]): string {
     .join(" || ',' || ");
 }
 
-/** @param aside the quoted name of the aside table. @param key as SQL parameters. */
+/** @param aside the quoted name of the aside table. @param key the key's SQL parameters. */
 export function keepReason(
   statements: StatementCache,
   plan: TablePlan,

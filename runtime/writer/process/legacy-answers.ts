@@ -46,7 +46,7 @@ export class LegacyAnswers {
     return result.type === "committed" ? { ...result, version: row.version } : result;
   }
 
-  /** @param key as stored with the outcome of its group */
+  /** @param key the key stored with the outcome of its group */
   hadNoVersion(key: string): void {
     this.#db.prepare("UPDATE patina_answer SET version = NULL WHERE key = ?").run(key);
   }

@@ -64,7 +64,7 @@ export function fitSnapshot(snapshot: string, schema: readonly SchemaSource[]): 
 /**
  * @param snapshot a complete backup; the file is consumed
  * @param signing null if versions are not signed
- * @param region as configured; for a database that has no regional tables yet
+ * @param region the configured region, used for a database that has no regional tables yet
  * @throws StoreOpenError, CertificateError
  */
 export function installSnapshot(

@@ -98,7 +98,7 @@ class Losses {
   }
 }
 
-const violation = expect.stringContaining("acknowledged transactions are held by nobody");
+const violation = expect.stringContaining("acknowledged transactions are held by no node");
 
 test("SI18: a write that nobody holds at the end is found", () => {
   expect(new Losses([]).dies("kept", [holds(actorA, 2)]).end()).toEqual([1, 0, violation]);

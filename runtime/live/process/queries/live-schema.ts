@@ -28,7 +28,7 @@ export interface LiveTable {
 /** `hidden` of a generated column that is not stored, in `pragma_table_xinfo`. */
 const virtualColumn = 2;
 
-/** @param table as SQLite reports it among what a query reads. */
+/** @param table the name by which SQLite reports a table that a query reads. */
 export function describesSchema(table: string): boolean {
   return table === "sqlite_schema" || table.startsWith("pragma_");
 }
@@ -56,13 +56,13 @@ export class LiveSchema {
     return schemaDigest(this.#statements);
   }
 
-  /** Whether the schema has a table of this name, which then hides SQLite's. @param name in lower case. */
+  /** Whether the schema has a table of this name, which then hides SQLite's. @param name a lower-case name. */
   has(name: string): boolean {
     const kind = this.#objects.get(name)?.kind;
     return kind === "table" || kind === "virtual";
   }
 
-  /** @param name in lower case. @returns null if there is no such table, or it is virtual. */
+  /** @param name a lower-case name. @returns null if there is no such table, or it is virtual. */
   table(name: string): LiveTable | null {
     let table = this.#tables.get(name);
     if (table === undefined) this.#tables.set(name, (table = this.#readTable(name)));
@@ -98,7 +98,7 @@ export class LiveSchema {
 
   /**
    * The tables whose changes require a re-run of a query; null for any table.
-   * @param reads as SQLite reports them; null if unknown.
+   * @param reads the tables that SQLite reports as read; null if unknown.
    */
   sources(reads: readonly string[] | null): ReadonlySet<string> | null {
     if (reads === null) return null;

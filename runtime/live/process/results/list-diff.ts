@@ -61,7 +61,7 @@ function longestRun(from: Int32Array): Uint8Array {
  */
 class Slots {
   readonly #tree: Int32Array;
-  /** The slot of each current row, and the old slot of each row that moves. */
+  /** `#now` holds the slot of each current row; `#before` the old slot of each row that moves. */
   readonly #now: Int32Array;
   readonly #before: Int32Array;
   readonly #stays: Uint8Array;

@@ -11,7 +11,7 @@ export class CostMeter {
     this.#ms += ms;
   }
 
-  /** @param runningMs of work that has not finished yet. */
+  /** @param runningMs the time spent so far on unfinished work. */
   part(runningMs = 0): number {
     this.#roll();
     const pastMs = performance.now() - this.#beganMs;

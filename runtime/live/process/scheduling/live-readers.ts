@@ -59,7 +59,7 @@ interface Lane {
 export class LiveReaders {
   readonly #lanes: Readonly<Record<"scans" | "quick" | "slow", Lane>>;
 
-  /** @param readers for each lane; the slow one gets twice as many. */
+  /** @param readers the number of readers per lane; the slow one gets twice as many. */
   constructor(path: string, readers: number) {
     const lane = (slots: number, options: Partial<ReaderPoolOptions>): Lane => {
       const usual = { path, maxReaders: readers, idleMs: 60_000, lastIdleMs: 300_000 };

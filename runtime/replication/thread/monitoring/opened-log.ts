@@ -73,7 +73,7 @@ const reasons: Readonly<Record<string, string>> = {
   "lost commits": "the machine stopped abruptly, and this node may have lost its last commits",
 };
 
-/** @param why as the store or the protocol names it */
+/** @param why the reason given by the store or the protocol */
 export function freshAuthorReason(why: string): string {
   return reasons[why] ?? why;
 }

@@ -69,7 +69,7 @@ export class PeerQuestions {
     return answers.get(peer)?.statements ?? null;
   }
 
-  /** @param names of tables and views, in lower case */
+  /** @param names lower-case names of tables and views */
   async askLive(peers: readonly Address[], names: readonly string[]): Promise<LiveAnswers> {
     if (peers.length === 0 || names.length === 0) return { queries: [], silent: [] };
     const answers = await this.#ask("live", peers, (id) => ({ kind: "askLive", id, names }));

@@ -10,7 +10,7 @@ import { tell, type TransferHost, windowBytes } from "./transfer.ts";
 export interface ReceiverHost extends TransferHost {
   /** Reports progress in readable form. */
   readonly progress: (what: string) => void;
-  /** Called when the snapshot is complete in this file. @param digest in hex, according to the sender */
+  /** Called when the snapshot is complete in this file. @param digest the sender's checksum, in hex */
   readonly taken: (from: Address, path: string, digest: string) => void;
 }
 
