@@ -108,7 +108,7 @@ class Watcher {
   }
 }
 
-test("CR26: every changed row is told, in the order of the commits", () => {
+test("CR26: every changed row is reported, in commit order", () => {
   const runs = deep(12);
   let changed = 0;
   for (let i = 1; i <= runs; i++) {

@@ -40,7 +40,7 @@ describe("random histories", () => {
     );
   });
 
-  test("CR22: a table's digest kept change by change is that of its rows counted anew", () => {
+  test("CR22: a table's incremental digest equals one computed from its rows", () => {
     fc.assert(
       fc.property(anyHistory(2, 40), (steps) => {
         const history = new History(make, 2);

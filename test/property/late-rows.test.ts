@@ -105,7 +105,7 @@ class Cluster {
   }
 }
 
-test("SC11: what others write to a table until they hear that it began anew counts as if it had come before", () => {
+test("SC11: writes made before a node learns that a table was recreated count as earlier writes", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...afters),

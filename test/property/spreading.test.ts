@@ -109,7 +109,7 @@ function askedTwice(cluster: Cluster): string[] {
   return twice;
 }
 
-test("GO17: what broadcast loses, grafts and sync bring, over random losses and cuts", () => {
+test("GO17: grafts and sync deliver the versions that broadcast loses, under random losses and cuts", () => {
   fc.assert(
     fc.property(
       fc.record({

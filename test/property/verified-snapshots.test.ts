@@ -11,7 +11,7 @@ import { anyThresholds } from "./arbitraries.ts";
 
 const unchecked = (): Promise<null> => Promise.resolve(null);
 
-test("CT10: the versions that are left tell the rows that there are, and no other", async () => {
+test("CT10: the remaining versions produce exactly the existing rows", async () => {
   const part = fc.tuple(anyHistory(3, 25), fc.nat({ max: 30 }));
   await fc.assert(
     fc.asyncProperty(

@@ -58,7 +58,7 @@ export function sourceCases(here: Here): void {
 
     pageTest(
       here,
-      "a file cut short or damaged opens up to where it is whole, and says so",
+      "a file cut short or damaged opens up to the cut, and says so",
       page,
       async (one, world) => {
         const path = join(world.folder, "damaged.ndjson");

@@ -53,7 +53,7 @@ describe("answers", () => {
     client.close();
   });
 
-  test("a name that two columns have is told, and lets the query go", async () => {
+  test("a duplicate column name is reported, and the query is released", async () => {
     const served = await start();
     const client = new PatinaClient({ address: served.address });
     const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, i";

@@ -133,7 +133,7 @@ export interface ServiceChecks {
     expect(types("--bigint", file).stdout).toContain("  id: bigint;\n  name: string;\n");
   });
 
-  test("what it writes is TypeScript, whatever names tables have", () => {
+  test("the output is valid TypeScript for any table name", () => {
     const names = ["a-b", "a_b", "1st", "*/", "Größe", "class"];
     const schema = names.map(
       (name) => `CREATE TABLE "${name}" ("${name}" TEXT PRIMARY KEY NOT NULL);`,

@@ -71,7 +71,7 @@ describe.each([
     expect(() => new PatinaClient({ address: [] })).toThrow("no address");
   });
 
-  test("whatever is cut, a transaction runs once, or its error tells that it may have", async () => {
+  test("wherever the connection is cut, a transaction runs once, or its error says that it may have run", async () => {
     let failures = 0;
     const cuts = fc.array(fc.record({ at: fc.nat(1), after: fc.nat(400), away: fc.nat(9) }), {
       minLength: 10,

@@ -104,7 +104,7 @@ test("a body that ends is taken up again, and a query that is ended again and ag
   expect(asked).toHaveLength(5);
 });
 
-test("what is no node is told from one", async () => {
+test("a server that is not a node is detected", async () => {
   const page: Answer = (response) => response.end("<html>\n<body>It works!</body>\n</html>\n");
   const { rows, client } = await play(page, page, page, page);
   const told = {

@@ -35,7 +35,7 @@ describe("components that show one query", () => {
     again();
   });
 
-  test("are told why there are no rows, and ask again later", async () => {
+  test("receive the error, and retry later", async () => {
     const { address } = await start();
     const client = new PatinaClient({ address });
     const sql = "SELECT w FROM kv";

@@ -52,7 +52,7 @@ async function play(): Promise<Played> {
   return played;
 }
 
-test("keys of rows come as they are written, and what may have been missed is told", async () => {
+test("keys arrive as rows are written, and possibly missed updates are reported", async () => {
   const node = await play();
   const updates = node.client.updates("a b");
   const next = async () => (await updates.next()).value;
@@ -89,7 +89,7 @@ test("keys of rows come as they are written, and what may have been missed is to
   await expect(last).rejects.toMatchObject({ code: "forbidden" });
 });
 
-test("a table that there is not is refused, and a signal ends it", async () => {
+test("an unknown table is refused, and a signal ends the stream", async () => {
   const { client } = await play();
   await expect(client.updates("nothing").next()).rejects.toMatchObject({ status: 404 });
   const leaving = new AbortController();
@@ -103,7 +103,7 @@ test("a table that there is not is refused, and a signal ends it", async () => {
 describe("a node", () => {
   const start = server();
 
-  test("tells every write, also those that came while the line was cut", async () => {
+  test("reports every write, including those made while disconnected", async () => {
     const node = await CutNode.open(await start());
     const client = new PatinaClient({ address: node.address });
     const updates = client.updates("kv");

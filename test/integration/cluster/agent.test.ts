@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { plannedCluster, startedCluster } from "../../support/node-process.ts";
 
 describe("a cluster of three", () => {
-  test("what one node commits is on all, and what a killed node missed comes when it is back", async () => {
+  test("a commit reaches all nodes, and a killed node catches up after its restart", async () => {
     const cluster = await startedCluster();
     const [a, b] = [cluster.node(0), cluster.node(1)];
     const first = await a.transact([["INSERT INTO kv VALUES (?, ?)", ["a", "1"]]], "?wait=all");

@@ -71,7 +71,7 @@ async function keyAndBack(one: NodeProcess, two: NodeProcess, three: NodeProcess
     await expect.poll(keyOn(node), { timeout: 20_000 }).toEqual([["a", "k"]]);
 }
 
-test("SC11: what a node wrote before it heard of another key is there under that key, once the two meet", async () => {
+test("SC11: rows written before a node learned of a new primary key appear under that key after sync", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const none = join(cluster.dir, "none.sql");
   writeFileSync(none, "");

@@ -83,7 +83,7 @@ test("AU04: the image of a machine goes on as a fresh author, and no answered wr
   expect(cluster.log(2) + cluster.log(3)).toMatch(/continues under a new id.*(cop|original)/);
 }, 400_000);
 
-test("AU01: a copy that only the others can tell from the original is found out at once", async () => {
+test("AU01: a copy that only its peers can recognize is detected at once", async () => {
   const cluster = await started({ plaintext: true });
   await cluster.node(2).end("SIGTERM");
   const [original, copy] = [planOf(cluster, 2), planOf(cluster, 3)];

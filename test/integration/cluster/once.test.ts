@@ -22,7 +22,7 @@ async function buy(client: PatinaClient, buyer: string, seat: string, waitTimeou
   return "no seat";
 }
 
-test("of three buyers of each seat, one is told that it is theirs; while a node is away nobody is, even after a restart", async () => {
+test("one of three buyers gets each seat; none does while a node is away, even after a restart", async () => {
   const cluster = await startedCluster();
   const clients = cluster.nodes.map(({ api }) => new PatinaClient({ address: api }));
   const first = clients[0] as PatinaClient;

@@ -80,7 +80,7 @@ test("under load, new certificates on all nodes cost no connection and no write"
   expect(await shaken()).toEqual(before);
 });
 
-test("what keeps a node from taking new certificates over is told by the command", async () => {
+test("the command reports why a node cannot load new certificates", async () => {
   const cluster = await startedCluster({ nodes: 1 });
   const [plan] = cluster.plans;
   if (plan === undefined) throw new Error("there is a plan a node");

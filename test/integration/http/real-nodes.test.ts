@@ -8,7 +8,7 @@ const endless =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, printf('%1000d', i) FROM n";
 
 describe("real nodes", () => {
-  test("what one node commits is read at another, waited for on either side, and seen in both traces", async () => {
+  test("a commit is readable on another node, can be awaited on either, and appears in both traces", async () => {
     const cluster = await startedCluster({ nodes: 2 });
     const [a, b] = [cluster.node(0), cluster.node(1)];
     const traces = await Promise.all(

@@ -300,7 +300,7 @@ describe("rights", () => {
     }
   });
 
-  test("what the inspecting build of SQLite does not understand needs rights for everything", async () => {
+  test("a statement that the inspecting build of SQLite cannot parse needs all rights", async () => {
     const served = await start();
     const limited = "DELETE FROM public WHERE id = 7 LIMIT 1";
     expect((await run(served, "/v1/transactions", limited, writer.secret)).status).toBe(403);

@@ -60,7 +60,7 @@ describe("the admin socket", () => {
     await expect.poll(() => statSync(path, { throwIfNoEntry: false })).toBeUndefined();
   });
 
-  test("tells uncloud the state of every other member and its round trip", async () => {
+  test("reports each other member's state and round-trip time to uncloud", async () => {
     const { path, node } = await served();
     const self = { ...ann, actorId: smallActor, addr: "127.0.0.1:8787" };
     const down = { ...bob, state: "down" as const };

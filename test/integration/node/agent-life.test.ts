@@ -56,7 +56,7 @@ test("a node that cannot start says why in one line, with an exit code of its ow
   expect([schema.exitCode, schema.message]).toEqual([7, expect.stringContaining("schema.sql:1: ")]);
 });
 
-test("a reload takes over schema, tokens and log level, and what is wrong changes nothing", async () => {
+test("a reload applies schema, tokens and log level, and an invalid one changes nothing", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   const { configFile } = cluster.plans[0] as { configFile: string };
@@ -98,7 +98,7 @@ test("a node that starts on a copy of a running node's files leaves that node al
   expect(cluster.log(0)).not.toContain("the writer process exited");
 });
 
-test("what runs under an idempotency key runs once, killed or not", async () => {
+test("a transaction with an idempotency key runs once, even across a kill", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   let node = await cluster.start(0);
   const send = (body: string): Promise<Response> =>
@@ -129,7 +129,7 @@ test("what runs under an idempotency key runs once, killed or not", async () => 
   expect(await node.rows("SELECT count(*) FROM kv")).toEqual([[1]]);
 });
 
-test("a backup of a running node is a new node's beginning", async () => {
+test("a new node starts from a backup of a running node", async () => {
   const cluster = await plannedCluster({ nodes: 2 });
   const node = await cluster.start(0);
   await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);
@@ -159,7 +159,7 @@ test("a backup of a running node is a new node's beginning", async () => {
   expect(await second.rows("SELECT k FROM kv ORDER BY k")).toEqual([["a"], ["b"]]);
 });
 
-test("a killed node leaves nothing behind that keeps it from starting, amid an endless statement too", async () => {
+test("a killed node restarts, even if it was running an endless statement", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const node = await cluster.start(0);
   await node.transact(["INSERT INTO kv VALUES ('a', '1')"]);

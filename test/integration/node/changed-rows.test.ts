@@ -60,7 +60,7 @@ async function write({ node }: Agent, ...sql: readonly string[]): Promise<number
   return done.version;
 }
 
-test("rows of commits are told before the answer, those of merges on the peer, and both in order", async () => {
+test("changed rows are reported in order: before a commit's answer, and on the peer after a merge", async () => {
   const [a, b] = (await agents()) as [Agent, Agent];
   const [atA, atB] = [await listen(a), await listen(b)];
   await write(

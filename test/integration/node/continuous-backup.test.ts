@@ -60,7 +60,7 @@ test("a node keeps backups in a folder by itself, and a new one begins with the 
   expect(await second.rows("SELECT count(*) FROM kv")).toEqual([[rows]]);
 });
 
-test("a place that fails is told in the log and the metrics, and tried again", async () => {
+test("a failing backup target is reported in the log and the metrics, and retried", async () => {
   const cluster = await plannedCluster({ nodes: 1 });
   const folder = join(cluster.dir, "not-there");
   await cluster.start(0, ["--set", `backup.target=${folder}`]);

@@ -73,7 +73,7 @@ test("a query past its time is cut off, and those behind it are answered", async
   expect(readers.kills).toBe(1);
 });
 
-test("the plan of a write is told, and nothing is written", async () => {
+test("explaining a write returns its plan and writes nothing", async () => {
   const readers = pool(1);
   const writes = ["UPDATE t SET v = 'w' WHERE k = 7", "DELETE FROM t WHERE k = 7"];
   for (const sql of writes) {
@@ -192,7 +192,7 @@ test.each([
   expect(await all(pool(1), sql)).toBe(code);
 });
 
-test("what was found before a query fails midway is told before the failure", async () => {
+test("a query that fails midway sends its earlier rows before the error", async () => {
   const readers = pool(1);
   const sql = "SELECT abs(v) FROM (SELECT 1 AS v UNION ALL SELECT -9223372036854775808)";
   const { columns, batches } = await readers.query({ sql, parameters: [], timeoutMs: null });
@@ -203,7 +203,7 @@ test("what was found before a query fails midway is told before the failure", as
   expect(await all(readers, "SELECT 1")).toEqual([[1]]);
 });
 
-test("pragmas that only tell something are answered, again after the schema was read", async () => {
+test("read-only pragmas are answered, also after the schema was read", async () => {
   const { path, readers } = poolAt(1);
   const near = new InlineReader(path);
   onTestFinished(() => near.close());
@@ -347,7 +347,7 @@ test("short queries of one turn read from one snapshot, and see what was committ
   expect(read()).toEqual([["after an error"]]);
 });
 
-test("what may take long, is much, or is wrong is left to reader processes", () => {
+test("slow, large and invalid queries go to reader processes", () => {
   const near = new InlineReader(poolAt(1).path);
   onTestFinished(() => near.close());
   const asks = (sql: string): unknown => near.query({ sql, parameters: [] });

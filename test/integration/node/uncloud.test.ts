@@ -12,7 +12,7 @@ import { json, jsonType, lines, overHttp2, type Served, server } from "../http/s
 const versions = '{"query":"SELECT site_id, db_version FROM crsql_db_versions","params":null}';
 const gaps = '{"query":"SELECT actor_id, start, end FROM __corro_bookkeeping_gaps","params":null}';
 
-test("every node tells the last version of each author, as 16 bytes and a number, and no gap", async () => {
+test("every node reports the last version of each author, as 16 bytes and a number, and no gap", async () => {
   const { token, hash } = createToken();
   const few = createToken();
   const cluster = await plannedCluster({ nodes: 2 });
@@ -128,7 +128,7 @@ describe("the store of uncloud", () => {
     ]);
   const upsert = `[{"query":"\\n\\t\\tINSERT INTO containers (id, container, machine_id, sync_status, updated_at)\\n\\t\\tVALUES (?, ?, ?, ?, datetime('now'))\\n\\t\\tON CONFLICT (id) DO UPDATE SET container   = excluded.container,\\n\\t\\t\\t\\t\\t\\t\\t\\t\\t   machine_id  = excluded.machine_id\\n\\t\\tWHERE containers.container != excluded.container\\n\\t\\t  OR containers.machine_id != excluded.machine_id","params":["c1","{}","m1","synced"]}]`;
 
-  test("is told of machines in their order and of containers whose machine is there, and goes on from zero or later", async () => {
+  test("receives machines in order and containers whose machine exists, and resumes from zero or later", async () => {
     const served = await start();
     const write = async (body: string): Promise<unknown> => {
       const path = "/v1/transactions";

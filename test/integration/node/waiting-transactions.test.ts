@@ -75,7 +75,7 @@ async function outcome(
   return told.type === "failed" ? told.error.code : told.type;
 }
 
-test("what waits is done before it closes; what comes later is refused; nothing is said to have failed", async () => {
+test("closing finishes queued transactions, refuses later ones, and reports no failure", async () => {
   const opened = await open();
   const { client, transactions } = opened;
   const before = Array.from({ length: 20 }, () => client.call({ type: "info" }, "upkeep"));

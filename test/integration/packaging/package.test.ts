@@ -221,7 +221,7 @@ describe("the package", () => {
     expect(stdout).toBe("http://127.0.0.1:8080\n");
   });
 
-  test("an older Node.js is told what is wrong", async () => {
+  test("an older Node.js gets a clear error", async () => {
     const file = join(installed, "package.json");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace('">=24.10"', '">=99.1"'));
@@ -235,7 +235,7 @@ describe("the package", () => {
     expect(readFileSync(page, "utf8")).toContain("# Getting started");
   });
 
-  test("what its pages link to is in it", () => {
+  test("contains every file that its pages link to", () => {
     const docs = join(installed, "docs");
     const files = readdirSync(docs, { recursive: true, encoding: "utf8" });
     const pages = files.filter((name) => name.endsWith(".md"));

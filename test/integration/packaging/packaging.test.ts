@@ -129,7 +129,7 @@ describe("the unit", () => {
     expect(unit).toMatch(/^RefreshOnReload=credentials$/m);
   });
 
-  test("looks after the same files as a shell that reads the configuration of the documentation", () => {
+  test("uses the same files as a shell that reads the documented configuration", () => {
     const page = readFileSync(join(folder, "../docs/operations.md"), "utf8");
     const place = mkdtempSync(join(tmpdir(), "patina-unit-"));
     onTestFinished(() => rmSync(place, { recursive: true }));

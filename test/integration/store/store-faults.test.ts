@@ -40,7 +40,7 @@ function filled(steps: number): void {
 }
 
 describe("a process that is killed", () => {
-  test("BK31: loses nothing that it told, and leaves a store that fits together", async () => {
+  test("BK31: loses no acknowledged write, and leaves a consistent store", async () => {
     const kills = new Kills(path);
     let held = 0;
     for (let i = 0; i < deep(25); i++) {

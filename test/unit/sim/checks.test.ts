@@ -100,11 +100,11 @@ class Losses {
 
 const violation = expect.stringContaining("acknowledged transactions are held by no node");
 
-test("SI18: a write that nobody holds at the end is found", () => {
+test("SI18: a write that no node holds at the end is a violation", () => {
   expect(new Losses([]).dies("kept", [holds(actorA, 2)]).end()).toEqual([1, 0, violation]);
 });
 
-test("SI18: what was torn or lost with the only disk that held it is counted, and no violation", () => {
+test("SI18: a write lost with the only disk that held it is counted, but is not a violation", () => {
   expect(new Losses([]).dies("torn", [holds(actorA, 2)]).end()).toEqual([0, 1, ""]);
   expect(new Losses([]).dies("lost", []).end()).toEqual([0, 3, ""]);
 });
@@ -119,20 +119,20 @@ test("SI18: a lost disk does not excuse what another node held then and lost lat
   expect(losses.end()).toEqual([3, 0, violation]);
 });
 
-test("SI18: what others keep is not lost, whatever becomes of the disk of its author", () => {
+test("SI18: a write that other nodes hold survives the loss of its author's disk", () => {
   expect(new Losses([holds(actorA, 3)]).dies("lost", []).end()).toEqual([0, 0, ""]);
 });
 
-test("SI18: what a node took with it when it left is on its disk still", () => {
+test("SI18: writes on the disk of a node that left do not count as lost", () => {
   expect(new Losses([]).dies("left", []).end()).toEqual([0, 0, ""]);
 });
 
-test("SI18: a restart alone makes nothing safe: power lost after it excuses what no checkpoint saved", () => {
+test("SI18: a restart is not a checkpoint: a later power failure may still lose unsynced writes", () => {
   const losses = new Losses([]).dies("kept", [holds(actorA, 3)]).dies("torn", [holds(actorA, 2)]);
   expect(losses.end()).toEqual([0, 1, ""]);
 });
 
-test("SI18: what came from others since the checkpoint goes with a torn disk too", () => {
+test("SI18: a torn disk also loses versions received since the checkpoint", () => {
   const losses = new Losses([holds(actorA, 3)]);
   const { check, one, zero } = losses;
   check.checkpointed(one.node);
@@ -178,7 +178,7 @@ test.each([
   expect(reports[0]).toMatch(/^whole-versions 0: row /);
 });
 
-test("SI19: what the versions held merge to passes, as does damage that was done on purpose", () => {
+test("SI19: rows that match the merged versions pass, and so does injected damage", () => {
   expect(judge(2, [["x", "new", null as unknown as string]])).toEqual([]);
   const context = new FakeContext();
   context.rotted = true;
@@ -187,7 +187,7 @@ test("SI19: what the versions held merge to passes, as does damage that was done
   expect(context.reports).toEqual([]);
 });
 
-test("SI19: equal holdings and rows with another hash are found", () => {
+test("SI19: equal versions and rows with different hashes are a violation", () => {
   const context = new FakeContext();
   context.nodes.push(
     fakeNode(0, { store: fakeStore({ hash: "a" }) }),
@@ -237,7 +237,7 @@ test.each([
   else expect(reports.join()).toContain(found);
 });
 
-test("SI20: a write that goes back to an older life is found", () => {
+test("SI20: a write with an older causal length is a violation", () => {
   const reborn = version(actorA, 1, 100, [{ k: "x", cl: 3, cells: { v: "1" } }]);
   const reports = commitAfter(
     reborn,
@@ -246,7 +246,7 @@ test("SI20: a write that goes back to an older life is found", () => {
   expect(reports.join()).toContain("causal length 1 over 3");
 });
 
-test("SI20: two deletes of one life in the wrong order are found", () => {
+test("SI20: two deletes with the same causal length in the wrong order are a violation", () => {
   const dead = version(actorA, 1, 100, [{ k: "x", cl: 2 }]);
   const reports = commitAfter(dead, version(actorB, 1, 50, [{ k: "x", cl: 2 }]));
   expect(reports.join()).toContain("overwrites");
@@ -262,7 +262,7 @@ test("SI20: a later stamp passes, and so does another column and another row", (
   expect(commitAfter(narrow, other)).toEqual([]);
 });
 
-test("SI21: books that differ from the store are found", () => {
+test("SI21: version bookkeeping that differs from the store is a violation", () => {
   const books = (booked: ReturnType<typeof holds>): string[] => {
     const context = new FakeContext();
     const store = fakeStore({ holdings: [holds(actorA, 5, [2, 3])] });
@@ -302,7 +302,7 @@ test("SI22: a version number that is committed twice is found", () => {
   expect(context.reports.join()).toContain("version 1 of aaaaaaaa is used again");
 });
 
-test("SI22: content other than what was committed under a number is found when it is stored", () => {
+test("SI22: storing other content under a committed version number is a violation", () => {
   const context = new FakeContext();
   const check = new VersionReuse(context);
   const [chunk] = version(actorA, 1, 1, [{ k: "x", cl: 1 }]) as [Chunk];

@@ -51,7 +51,7 @@ test("SI35, CT06, CT12: the nodes of a branch return one by one, and no row retu
   expect(written).toBeGreaterThan(0);
 });
 
-test("CT10, SY25: who was given a snapshot that lacks rows differs from the others, and takes another", () => {
+test("CT10, SY25: a node whose snapshot lacks rows diverges, and fetches another snapshot", () => {
   const hostile = { kind: "hostile", atMs: 3000, toMs: 14_000, node: 1, ratePerSec: 1 };
   const faults = [...json.faults, hostile];
   const parsed = parseScenario(

@@ -37,7 +37,7 @@ test("SI16: the default workload never converges faster than a message travels",
   }
 });
 
-test("SI16: a write to a regional table takes its time too", () => {
+test("SI16: writes to a regional table count toward the time to converge", () => {
   const schema = ["CREATE TABLE kv /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY)"];
   expect(run({ schema, workload: [write] }).convergedAfterMs).toBeGreaterThan(100);
 });
@@ -56,7 +56,7 @@ test("SI16: a rebuild from a snapshot counts as time to converge", () => {
   expect(convergedAfterMs).toBeGreaterThan(200);
 });
 
-test("SI16: equal data has its hash and its time while member lists differ", () => {
+test("SI16: data convergence reports its hash and time even while member lists differ", () => {
   const calm = run({ workload: [write] });
   const result = run({
     durationMs: 20_000,

@@ -33,7 +33,7 @@ test("SI34: a node that joins with an image has the data, and is known by anothe
   expect(run.result()).toMatchObject({ ok: true, violations: [] });
 });
 
-test("SI34: says of which node a disk is the copy", () => {
+test("SI34: names the node that a disk was copied from", () => {
   const join = { kind: "join", atMs: 1, unnoticed: true };
   expect(parseScenario({ nodes: 2, durationMs: 10, faults: [join] }, "x")).toMatchObject({
     ok: false,
@@ -62,7 +62,7 @@ test("AU01, AU03, AU04: random faults around images lose no write and use no num
   }
 });
 
-test("AU05: what two copies wrote under the same numbers, cut off from each other, is soon everywhere", () => {
+test("AU05: writes of two partitioned copies under the same version numbers reach every node", () => {
   const join = { kind: "join", atMs: 3000, copyOf: 1, unnoticed: true };
   const groups = [
     [0, 1],

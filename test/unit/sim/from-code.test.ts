@@ -130,7 +130,7 @@ describe("a scenario that was not parsed", () => {
     expect(() => run({ ...scenario, ...more })).toThrow(said);
   });
 
-  test("runs as in earlier releases with keys of one's own, or a fault after its end", () => {
+  test("runs as in earlier releases with extra keys, or a fault after its end", () => {
     const late = defineScenario({ ...small, faults: [{ kind: "crash", atMs: 400, node: 0 }] });
     const options = { seed: 1, experiment: "a" };
     const shorter = { ...late, durationMs: 100, experiment: "a" };

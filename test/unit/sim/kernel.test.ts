@@ -47,7 +47,7 @@ test("SI02: time is whole microseconds, and stops at the limit given", () => {
   expect(() => kernel.schedule(Number.NaN, 1, 0, 0, 0, null)).toThrow("finite time");
 });
 
-test("SI02: time passes without an event only where none would come before or with it", () => {
+test("SI02: the clock skips ahead only if no event is due by then", () => {
   const kernel = new Kernel();
   kernel.schedule(10, 1, 0, 0, 0, null);
   kernel.schedule(50, 1, 0, 0, 0, null);

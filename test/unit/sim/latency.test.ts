@@ -34,7 +34,7 @@ test("SI04: a long tail whose ends are equal is a constant", () => {
   expect(new Set(sorted)).toEqual(new Set([3000]));
 });
 
-test("SI04: a round trip round the world is 4 ms and a millisecond for each 75 km", () => {
+test("SI04: a worldwide round trip takes 4 ms plus 1 ms per 75 km", () => {
   const regions = ["lhr", "syd"].map(regionIndex);
   const model = createLatencyModel({ geo: "world" }, (n) => regions[n] as number);
   const km = regionKilometres(regions[0] as number, regions[1] as number);
@@ -47,7 +47,7 @@ test("SI04: a round trip round the world is 4 ms and a millisecond for each 75 k
   expect(sorted.at(-1) as number).toBeLessThan(model.typicalUs(0, 1) * 1.06);
 });
 
-test("SI04: distances are those of a sphere: symmetric, within half its girth, and never around a corner", () => {
+test("SI04: distances are symmetric, at most half the circumference, and obey the triangle inequality", () => {
   expect(regionNames.length).toBe(40);
   for (let a = 0; a < regionNames.length; a++) {
     expect(regionKilometres(a, a)).toBe(0);

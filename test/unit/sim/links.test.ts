@@ -23,7 +23,7 @@ test("SI06: each pair of nodes and each direction is a link of its own, however 
   }
 });
 
-test("SI06: a broken connection is given up once, and the planes' connections are their own", () => {
+test("SI06: a broken connection is closed once, and each plane has a separate connection", () => {
   const links = new Links();
   const link = links.find(1, 2);
   expect(links.break(link, 1)).toBe(true);

@@ -124,7 +124,7 @@ function sees(member: object | undefined, subject: object = {}): string[] {
 
 const right = { state: "alive", epoch: 101, nodeId: "1".repeat(32) };
 
-test("SI23: members that are not known as they are are found after healing", () => {
+test("SI23: a wrong view of a member after healing is a violation", () => {
   expect(sees(right)).toEqual([]);
   expect(sees(undefined).join()).toContain("holds n1, which is alive, for unknown");
   expect(sees({ ...right, state: "suspect" }).join()).toContain("for suspect");
@@ -157,7 +157,7 @@ describe("false deaths", () => {
     return context.reports;
   }
 
-  test("SI30: a member that runs and can be reached may be held for dead as often as allowed", () => {
+  test("SI30: a reachable member may be declared down up to the allowed number of times", () => {
     expect(deaths(1, 0)).toEqual([expect.stringContaining("false-deaths 0: holds n1 for dead")]);
     expect(deaths(2, 2)).toEqual([]);
     expect(deaths(3, 2)).toHaveLength(1);

@@ -354,7 +354,7 @@ describe("dissemination and settings", () => {
   });
 });
 
-test("a run with a module is the same again, in whatever steps", () => {
+test("a run with a module is repeatable with any step size", () => {
   const use: SimModule = {
     schema,
     setup,

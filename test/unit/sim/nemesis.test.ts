@@ -28,7 +28,7 @@ test.each(nemesisKinds)(
   },
 );
 
-test("SI28: it does everything by default, and always leaves somebody running", () => {
+test("SI28: the nemesis uses every fault by default, and always leaves a node running", () => {
   const all = run(undefined, 3, "everything");
   for (let us = 0; us <= 7_000_000; us += 50_000) {
     all.step(us);
@@ -39,7 +39,7 @@ test("SI28: it does everything by default, and always leaves somebody running", 
   expect(all.faults.active).toEqual([]);
 });
 
-test("SI28: alone with one node it harms it no more than it may", () => {
+test("SI28: the nemesis keeps to its limits in a one-node cluster", () => {
   const alone = run(undefined, 1, "alone");
   alone.step(Infinity);
   expect(alone.result().ok).toBe(true);

@@ -145,7 +145,7 @@ test("SI06: planes do not wait for one another", () => {
   expect(times((m) => m === 51)[0]).toBeLessThan(Math.max(...times((m) => m <= 50)));
 });
 
-test("SI06: a crash of the receiver breaks the connection, and the sender is told once, later", () => {
+test("SI06: a crash of the receiver breaks the connection, and the sender is notified once, later", () => {
   const lab = new Lab();
   lab.send(0, 1, true);
   lab.send(0, 1, true);
@@ -169,7 +169,7 @@ test("SI06: a process that was restarted does not receive what was sent to the o
   expect(lab.log).toEqual(["10 drop 1 dead", "10 recv 2"]);
 });
 
-test("SI06: a sender that crashed is told nothing, and does not retransmit", () => {
+test("SI06: a crashed sender is not notified, and does not retransmit", () => {
   const lab = new Lab({ loss: 0.9 });
   for (let i = 0; i < 20; i++) lab.send(0, 1, true);
   lab.until(5);
@@ -187,7 +187,7 @@ test("SI06: a connection that cannot get through gives up", () => {
   expect(lab.log).toEqual(["0 drop 1 loss", `${timeoutMs} unreachable 0>1/2`]);
 });
 
-test("SI06: a connection tells its round trip now and then", () => {
+test("SI06: a connection reports its round-trip time periodically", () => {
   const lab = new Lab();
   for (let i = 0; i < 100; i++) {
     lab.send(0, 1, true);
@@ -198,7 +198,7 @@ test("SI06: a connection tells its round trip now and then", () => {
   expect(told).toEqual(["20 rtt 20", "5020 rtt 20"]);
 });
 
-test("SI07: a partition in force at sending keeps everything out; the other groups keep their links", () => {
+test("SI07: a partition blocks every message sent during it; the other groups keep their links", () => {
   const lab = new Lab();
   lab.network.cuts.partition(1, [[0, 1], [2]], false);
   lab.send(0, 1, false);
@@ -209,7 +209,7 @@ test("SI07: a partition in force at sending keeps everything out; the other grou
   expect(lab.log).toEqual(["0 drop 2 partition", "0 drop 3 partition", "10 recv 1", "10 recv 4"]);
 });
 
-test("SI07: a partition that begins while a message is under way keeps it out too", () => {
+test("SI07: a partition also blocks messages that are in transit when it begins", () => {
   const lab = new Lab();
   lab.send(0, 1, false);
   lab.send(0, 1, true);

@@ -22,7 +22,7 @@ function watch(run: Run): { conflicts: Set<number>; renewals: { n: number; atMs:
   return seen;
 }
 
-test("SW25: both are told of the conflict, take turns ever more slowly, and harm nobody", () => {
+test("SW25: both nodes learn of the conflict, back off, and do not affect other nodes", () => {
   const run = createRun(scenario, { seed: "1" });
   const { conflicts, renewals } = watch(run);
   run.step(10_000_000);
@@ -40,7 +40,7 @@ test("SW25: both are told of the conflict, take turns ever more slowly, and harm
   expect(run.world.nodes[1]?.replica?.membership.members()).toHaveLength(6);
 });
 
-test("SI29: mail to the address reaches both, and what a reader is told of a member names which", () => {
+test("SI29: messages to the address reach both nodes, and member events say which one is meant", () => {
   const received = [0, 0, 0, 0, 0, 0, 0];
   const told = new Set<number>();
   let address: unknown = null;
@@ -60,7 +60,7 @@ test("SI29: mail to the address reaches both, and what a reader is told of a mem
   expect(received[1]).toBeGreaterThan(received[6] as number);
 });
 
-test("SI23: an address that lives on under another node is no death missed", () => {
+test("SI23: an address reused by another node does not count as an undetected failure", () => {
   const run = createRun(scenario, { seed: "3" });
   run.step(Infinity);
   const { nodes } = run.world;

@@ -64,7 +64,7 @@ describe("messages and timers", () => {
     expect(datagrams).not.toEqual(datagrams.toSorted((a, b) => a - b));
   });
 
-  test("a partition breaks a connection, and the sender is told", () => {
+  test("a partition breaks a connection, and the sender is notified", () => {
     const use = noting((node) => node.send(1, { kind: "m" }, { reliable: true }));
     const { notes } = run(use, { faults: [{ kind: "partition", atMs: 5, groups: [[0], [1]] }] });
     expect(notes).toEqual(["2010 n0 1 unreachable"]);
@@ -358,7 +358,7 @@ describe("mistakes", () => {
     expect(run(returning({}))).toMatchObject({ ok: true, messages: 0 });
   });
 
-  test("handlers in the place of the function that makes them are refused", () => {
+  test("handlers passed instead of their factory function are refused", () => {
     expect(() => run({ protocol: { start() {} } as never })).toThrow("protocol: (node) => (");
   });
 

@@ -11,7 +11,7 @@ function verdict(busy: (traffic: Traffic) => void): string | null {
   return whyNotIdle(before, markTraffic(15_000_000, traffic), 2, idleLevels.lan);
 }
 
-test("SI25: data on its way, changes of state and too much talk are not quiet", () => {
+test("SI25: data in transit, state changes and excess traffic are not quiescent", () => {
   expect(verdict((t) => t.count(1, "push", 10))).toBe("1 messages carried data");
   expect(verdict((t) => t.count(2, "syncChunks", 10))).toBe("1 messages carried data");
   expect(verdict((t) => t.count(2, "rowStates", 10))).toBe("1 messages carried data");

@@ -118,7 +118,7 @@ describe("schema files that change", () => {
     }
   });
 
-  test("SI13: a schema that cannot be read is told in one line, and what was read comes back the same", () => {
+  test("SI13: an invalid schema is reported in one line, and a valid one round-trips", () => {
     const json = (schema: readonly string[]): object => {
       return { nodes: 1, durationMs: 10, faults: [{ kind: "schema", atMs: 1, node: 0, schema }] };
     };
@@ -136,7 +136,7 @@ describe("schema files that change", () => {
   });
 });
 
-describe("what is read in the files of nodes", () => {
+describe("comparing the database files of nodes", () => {
   const look = (parts: Partial<FileLook>): FileLook => ({
     tables: new Map([["kv", ["text 61", "text 62"]]]),
     searches: new Map([["kv_fts", ["a 1"]]]),

@@ -95,7 +95,7 @@ test("RG09: a newcomer does not forget for a region whose members are away", () 
   end();
 });
 
-test("RG09: the lesser part of a region does not forget for it", () => {
+test("RG09: a minority of a region does not forget the region's deleted rows", () => {
   const { until, eraOf, end } = started(3, {
     workload: [ops(1000, 4, insert("a")), ops(1000, 0, insert("b"))],
     faults: [...away(5, 3000, 20_000), ...away(6, 3000, 20_000)],
@@ -140,7 +140,7 @@ test("RG11: a region with many tombstones asks the leader for a round, which com
   expect(eraAfterWishAt(14_000)).toBeGreaterThan(first);
 });
 
-test("RG10: a member whose regional rows are of another era is told so, and its message is not read", () => {
+test("RG10: a member whose regional rows are of another era is notified, and its message is ignored", () => {
   const { run, until, eraOf } = started(2, {
     collect: { everyMs: 3000, forgetAfterMs: 5000 },
     workload: [ops(1000, 4, insert("a"))],

@@ -62,7 +62,7 @@ test("RG03: a node moves only once another one has what it wrote", () => {
   expect(run.result()).toMatchObject({ ok: true, writes: { lost: 0 } });
 });
 
-test("RG03: of nodes that leave a region at once none lets go of what no other keeps", () => {
+test("RG03: nodes that leave a region together never drop the last copy of a write", () => {
   const move = (node: number): object => ({ kind: "move", atMs: 2000, node, region: "nrt" });
   const run = createRun(scenario({ workload: [write(1000, 0, "a")], faults: [move(0), move(1)] }), {
     seed: "1",
@@ -74,7 +74,7 @@ test("RG03: of nodes that leave a region at once none lets go of what no other k
   expect(run.dump().nodes[0]?.tables["near"]?.rows).toEqual([["a", "of 0"]]);
 });
 
-test("SI36: a node that has rows of its region alone is found", () => {
+test("SI36: regional rows that only one node holds are a violation", () => {
   const run = createRun(scenario({ workload: [write(1000, 0, "a")] }), { seed: "1" });
   run.step(5_000_000);
   const { nodes } = run.world;

@@ -22,7 +22,7 @@ test("SI03: other names and other seeds are other streams", () => {
   expect(new Set(all).size).toBe(all.length);
 });
 
-test("SI03: draws are what they are on every engine", () => {
+test("SI03: draws are the same on every JavaScript engine", () => {
   const rng = createRng("42");
   expect(draws(3, () => rng.uint32())).toEqual([4228424902, 87768183, 3842176852]);
   expect(randomHexId(createRng("42"))).toMatch(/^[0-9a-f]{32}$/);

@@ -40,7 +40,7 @@ const rough = {
   faults: [{ kind: "random", everyMs: 500 }],
 };
 
-test("SI01: a run is the same again, stepped or not, with its trace written or not", () => {
+test("SI01: a run is repeatable, stepped or not, with its trace written or not", () => {
   const whole = runScenario(scenario(rough), { seed: "s" });
   const again = runScenario(scenario(rough), { seed: "s" });
   expect(again).toEqual(whole);
@@ -55,7 +55,7 @@ test("SI01: a run is the same again, stepped or not, with its trace written or n
   expect(whole.messages).toBeGreaterThan(300);
 });
 
-test("SI01: a run is the same after one that a handler broke off, and beside one that it takes turns with", () => {
+test("SI01: a run is unaffected by an earlier aborted run, or by an interleaved one", () => {
   const whole = runScenario(scenario(rough), { seed: "s" });
   let received = 0;
   const storeFactory = faultyStores((store) => ({
@@ -74,7 +74,7 @@ test("SI01: a run is the same after one that a handler broke off, and beside one
   expect(runs[0]?.result()).toEqual(whole);
 });
 
-test("SI01: another seed is another run", () => {
+test("SI01: a different seed gives a different run", () => {
   const hashes = ["a", "b", "c"].map((seed) => runScenario(scenario(rough), { seed }).traceHash);
   expect(new Set(hashes).size).toBe(3);
 });
@@ -200,7 +200,7 @@ test("SI11: skewed clocks are off by no more than the scenario says, each by its
   expect(Math.max(...offsets.values()) - Math.min(...offsets.values())).toBeGreaterThan(100);
 });
 
-test("SI12: a slow node answers as many times later", () => {
+test("SI12: a slow node's answers are delayed by its slowdown factor", () => {
   const delays = (factor: number): number => {
     const lines = trace({
       nodes: 2,
@@ -236,7 +236,7 @@ test("SI16: convergence counts from the last write to the moment of agreement", 
   expect(convergedAfterMs).toBeLessThan(7);
 });
 
-test("SI16: it counts from the last fault lifted, and is 0 where nothing was apart", () => {
+test("SI16: convergence counts from the end of the last fault, and is 0 if no node differed", () => {
   const still = runScenario(
     scenario({ faults: [{ kind: "slow", atMs: 1000, node: 0, factor: 2 }] }),
     {
@@ -306,7 +306,7 @@ test("SI16: a fill writes a row for each number, and the dump shows them in key 
   }
 });
 
-test("a scenario that needs what its stores lack fails with the name of that", () => {
+test("a scenario that needs a missing store method fails and names it", () => {
   const stores = memoryStores();
   const storeFactory = { name: stores.name, disk: (node: number) => stores.disk(node) };
   const run = (json: object) => runScenario(scenario(json), { seed: "s", storeFactory });

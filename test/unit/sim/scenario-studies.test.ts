@@ -157,7 +157,7 @@ test.each<[NonNullable<ScenarioFile["faults"]>[number], number | undefined]>([
   }
 });
 
-test("SI18: what only a node that is gone for good held is counted", () => {
+test("SI18: writes held only by a permanently removed node are counted", () => {
   const faults = [cut([[0], [1, 2, 3]]), { ...gone, atMs: 3000, disk: "lost" }] as const;
   const result = run({ workload: [writeOn(0)], faults });
   expect(result).toMatchObject({ ok: true, writes: { acked: 1, lost: 0, lostWithDisk: 1 } });

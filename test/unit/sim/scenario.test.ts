@@ -147,7 +147,7 @@ test.each([
   expect(errorOf(json)).toContain(error);
 });
 
-test("SI13: a file that is no JSON is told as such", () => {
+test("SI13: a file that is not JSON is reported", () => {
   const parsed = parseScenarioText("{", "broken.json");
   expect(parsed.ok ? "" : parsed.error).toMatch(/^broken\.json: not JSON: [^\n]+$/);
   const copied = parseScenarioText('{"name": "a\u00a0b", \u201cnodes\u201d: 3}', "copied.json");
@@ -156,7 +156,7 @@ test("SI13: a file that is no JSON is told as such", () => {
   );
 });
 
-test("SI13: what is left out takes its default", () => {
+test("SI13: omitted keys take their defaults", () => {
   const parsed = parseScenarioText('{"nodes": 2, "durationMs": 5}', "dir/tiny.json");
   if (!parsed.ok) throw new Error(parsed.error);
   const { name, nodes, network, schema, expect: expected, profile, start } = parsed.scenario;
@@ -188,7 +188,7 @@ test("SI13: a resolved scenario is a scenario file, and reads back as itself", (
   }
 });
 
-test("SI13: built-in scenarios take other numbers of nodes, and say what is too few", () => {
+test("SI13: built-in scenarios accept other node counts, and refuse too few", () => {
   for (const builtIn of builtIns) {
     for (const nodes of [builtIn.minNodes, builtIn.minNodes + 1, builtIn.nodes + 3]) {
       expect(buildScenario(builtIn, nodes).nodes).toHaveLength(nodes);

@@ -50,7 +50,7 @@ test("SI26: a run that does not fail is not shrunk", () => {
   expect(shrink({ ...nemesis(), durationMs: 3000, faults: [] }, { seed: "fine" })).toBeNull();
 });
 
-test("SI26: a node taken out takes its part in everything with it, and the others move up", () => {
+test("SI26: removing a node removes every reference to it, and renumbers the others", () => {
   const parsed = parseScenario(
     {
       nodes: 4,
@@ -116,7 +116,7 @@ test("SI26: a scenario with one node less is valid, whatever named that node", (
   expect(withoutNode({ ...parsed.scenario, seeds: [0] }, 0)).toBeNull();
 });
 
-test("SI24: a handler that throws is found, told with its place, and ends the run", () => {
+test("SI24: a handler that throws is reported with its location, and ends the run", () => {
   const storeFactory = faultyStores(() => ({
     receive: () => {
       throw new Error("no space left");

@@ -129,7 +129,7 @@ test.each<Transaction>([
   await expect(done).resolves.toBeUndefined();
 });
 
-test("a wrong statement fails, a broken constraint does not, and what never happens is told", async () => {
+test("an invalid statement fails, a constraint violation does not, and events that never happen are reported", async () => {
   await expect(assertCluster(only("DELETE FROM seats"), once)).rejects.toThrow(
     "gets 400: no such table: seats",
   );

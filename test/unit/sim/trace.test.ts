@@ -27,7 +27,7 @@ test.each<[Value, unknown]>([
   expect(again).toEqual({ ok: true, value });
 });
 
-test("SI15: integers in tags come back as what they are", () => {
+test("SI15: tagged integers round-trip", () => {
   expect(untagValue({ int: "7" })).toEqual({ ok: true, value: 7 });
   expect(untagValue({ real: 0.5 })).toEqual({ ok: true, value: 0.5 });
   expect(untagValue({ real: -0 })).toEqual({ ok: true, value: { real: 0 } });
@@ -52,7 +52,7 @@ test.each([
   expect(untagValue(json).ok).toBe(false);
 });
 
-test("SI15: any JSON is a value or says why not", () => {
+test("SI15: any JSON is parsed as a value or refused with a reason", () => {
   fc.assert(
     fc.property(fc.jsonValue(), (json) => {
       const untagged = untagValue(json);
@@ -102,7 +102,7 @@ test("SI15: heads are the highest versions held whole; lower ones that are not a
   expect(state(5, [[1, 3]], [4, 5])).toEqual({ ...line, heads: {}, gaps: 0 });
 });
 
-test("SI15: a truncated line is told from a whole one", () => {
+test("SI15: a truncated line is distinguished from a complete one", () => {
   const line = traceLine({ t: 1, k: "pause", n: 2 });
   expect(line).toBe('{"t":1,"k":"pause","n":2}\n');
   expect(parseTraceLine(line)).toEqual({ t: 1, k: "pause", n: 2 });
@@ -122,7 +122,7 @@ test("SI01: every field counts in the hash, and the lines do not", () => {
   expect(hash(false, 1)).not.toBe(hash(false, 0));
 });
 
-test("SI01: the hash tells order, length and every bit apart", () => {
+test("SI01: the hash depends on order, length and every bit", () => {
   const of = (feed: (hash: RunningHash) => void): string => {
     const hash = new RunningHash();
     feed(hash);

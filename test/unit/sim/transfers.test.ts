@@ -5,7 +5,7 @@ import { createRun } from "../../../sim/run.ts";
 import { deep } from "../../depth.ts";
 import { mutantScenario } from "../../mutants/scenarios.ts";
 
-test("TR01, TR02: under faults, who was left behind downloads one whole snapshot and converges", () => {
+test("TR01, TR02: under faults, a node that was left behind downloads one complete snapshot and converges", () => {
   let downloads = 0;
   for (let seed = 1; seed <= deep(8); seed++) {
     const run = createRun(mutantScenario("transfers"), { seed });

@@ -11,12 +11,12 @@ import { syntheticText } from "./synthetic-trace.ts";
 const text = syntheticText({ nodes: 3, durationMs: 4000, cut: { fromMs: 1000, toMs: 3000 } });
 
 describe("first difference", () => {
-  test("equal traces do not part, even if their headers differ", () => {
+  test("equal traces have no difference, even if their headers differ", () => {
     const renamed = text.replace('"scenario":"synthetic"', '"scenario":"other"');
     expect(firstDifference(readTrace(text), readTrace(renamed))).toEqual({ kind: "equal" });
   });
 
-  test("the first event that is another is found", () => {
+  test("the first differing event is found", () => {
     const all = text.split("\n");
     const at = all.findIndex((line, i) => i > 40 && line.includes('"k":"send"'));
     const changed = all.with(at, (all[at] ?? "").replace(/"bytes":\d+/, '"bytes":9999'));

@@ -30,7 +30,7 @@ describe("explanations", () => {
     ]);
   });
 
-  test("the later stamp wins, and by how much is told", () => {
+  test("the later stamp wins, and the margin is shown", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 1000, cells: [["v", "x"]] }),
       commit(2, 1, 1, { ms: 1412, cells: [["v", "y"]] }),
@@ -83,7 +83,7 @@ describe("explanations", () => {
     expect(verdicts(told)).toEqual(["n1:1 wins", "n0:2 older life", "n0:1 older life"]);
   });
 
-  test("a new life leaves the writes of the old one behind, whatever their stamps", () => {
+  test("a reinserted row ignores writes from before its deletion, whatever their stamps", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 1 }),
       commit(2, 1, 1, { ms: 2, cl: 2, cells: [] }),
@@ -101,7 +101,7 @@ describe("explanations", () => {
     expect(verdicts(told)).toContain("n1:1 undone");
   });
 
-  test("a column that this life never wrote shows its default", () => {
+  test("a column not written since the row's insertion shows its default", () => {
     const trace = traceOf(commit(1, 0, 1, { key: "b" }), commit(2, 0, 2, { cells: [["n", 1]] }));
     const index = buildIndex(trace);
     const vision = referenceVision(trace, index, "written", 1);
@@ -110,7 +110,7 @@ describe("explanations", () => {
     expect(told.sentences[0]).toContain("the column's default");
   });
 
-  test("a node that lacks the winner is told when it comes", () => {
+  test("for a node that lacks the winning write, its arrival time is shown", () => {
     const trace = traceOf(
       commit(1000, 0, 1, { ms: 1, cells: [["v", "x"]] }),
       apply(2000, 1, 0, 1),
@@ -156,7 +156,7 @@ describe("explanations", () => {
     expect(told).toContain("n1 has not received n2:1 (row inserted)");
   });
 
-  test("counters add up, max and min pass over what is less", () => {
+  test("counters add up, max and min keep the extreme value", () => {
     const schema = [
       "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, c INTEGER COUNTER NOT NULL DEFAULT 0, hi INTEGER MAX)",
     ];

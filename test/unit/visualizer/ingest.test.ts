@@ -18,7 +18,7 @@ import { syntheticText } from "./synthetic-trace.ts";
 describe("events", () => {
   const send = { t: 5, k: "send", n: 0, m: 7, to: 1, plane: "gossip", msg: "push", bytes: 123 };
 
-  test("a message is one send and its receive, which know each other", () => {
+  test("a message's send and receive are linked to each other", () => {
     const trace = traceOf(send, {
       t: 9,
       k: "recv",
@@ -38,7 +38,7 @@ describe("events", () => {
     expect(trace.labels[trace.label[1] as number]?.msg).toBe("push");
   });
 
-  test("a duplicate arrives twice, and the send knows the first", () => {
+  test("a duplicate arrives twice, and the send links to the first arrival", () => {
     const receive = { t: 9, k: "recv", n: 1, m: 7, from: 0, plane: "gossip", msg: "push" };
     const trace = traceOf(send, receive, { ...receive, t: 11 });
     expect([...trace.ref]).toEqual([1, 0, 0]);
@@ -85,7 +85,7 @@ describe("events", () => {
     expect([pairFirst(applied), pairSecond(applied), trace.label[2]]).toEqual([2, 5, 1]);
   });
 
-  test("a state tells versions held: heads less gaps", () => {
+  test("a state gives the versions held: heads minus gaps", () => {
     const heads = { [actors[0] as string]: 5, [actors[1] as string]: 3 };
     const trace = traceOf({
       t: 1,
@@ -157,7 +157,7 @@ describe("events", () => {
     expect([trace.t[0], planeOf(trace, 0)]).toEqual([15, "swim"]);
   });
 
-  test("fields and kinds that are not known are passed over, kinds counted", () => {
+  test("unknown fields and kinds are skipped, and the kinds are counted", () => {
     const trace = traceOf(
       { ...send, colour: "red", nested: [1, 2] },
       { t: 6, k: "tea", n: 0 },
@@ -173,7 +173,7 @@ describe("events", () => {
   });
 });
 
-describe("files that are not whole", () => {
+describe("truncated and damaged files", () => {
   const text = syntheticText({ nodes: 3, durationMs: 3000, cut: { fromMs: 1000, toMs: 2000 } });
   const bytes = new TextEncoder().encode(text);
   const whole = readBytes(bytes);
@@ -235,7 +235,7 @@ describe("files that are not whole", () => {
     expect(() => buildIndex(trace)).not.toThrow();
   });
 
-  test("bytes that were never a trace are refused by their first line", () => {
+  test("a file that is not a trace is refused at its first line", () => {
     const builders = ["", "hello\n", "[]\n", '{"trace":2}\n', "\0\0\0\n"].map((one) =>
       readTrace(one),
     );

@@ -87,7 +87,7 @@ describe("deep links", () => {
     );
   });
 
-  test("a source may stand before the # as well", async () => {
+  test("a source may also come before the #", async () => {
     expect((await parseLink("?trace=/trace/a.ndjson", "")).source).toEqual({
       type: "url",
       url: "/trace/a.ndjson",
@@ -95,7 +95,7 @@ describe("deep links", () => {
     expect((await parseLink("?live=/v1/trace", "#view=data")).state).toEqual({ view: "data" });
   });
 
-  test("arbitrary addresses never throw and never make a state that cannot be", async () => {
+  test("arbitrary addresses never throw and never produce an invalid state", async () => {
     await fc.assert(
       fc.asyncProperty(fc.string(), fc.string(), async (search, hash) => {
         const link = await parseLink(`?${search}`, `#${hash}`);

@@ -25,7 +25,7 @@ const read = (text: string): Record<string, unknown>[] =>
     .map((one) => JSON.parse(one) as Record<string, unknown>);
 
 describe("several connections as one trace", () => {
-  test("nodes are told apart by who they are, whatever number a connection gives them", () => {
+  test("nodes are matched by identity, whatever number a connection gives them", () => {
     const merge = new LiveMerge(2);
     merge.connect(0);
     merge.connect(1);
@@ -65,7 +65,7 @@ describe("several connections as one trace", () => {
     expect(read(merge.ready(900 * ms))[0]?.["t"]).toBe(300 * ms);
   });
 
-  test("of a message between two that tell, the receiver's side is kept", () => {
+  test("if both ends trace a message, the receiver's record is kept", () => {
     const merge = new LiveMerge(2);
     merge.connect(0);
     merge.connect(1);
@@ -95,7 +95,7 @@ describe("several connections as one trace", () => {
     expect(read(merge.end(700)).map(({ k }) => k)).toEqual([undefined, "leave", "note", "end"]);
   });
 
-  test("a second connection goes on where the first broke off", () => {
+  test("a second connection resumes where the first ended", () => {
     const merge = new LiveMerge(1);
     merge.connect(0);
     merge.take(0, head("east", "west"), 50);
@@ -109,7 +109,7 @@ describe("several connections as one trace", () => {
     expect(left).toEqual({ t: 5010, k: "leave", n: 2 });
   });
 
-  test("what is no trace, and what the server says at its end, is told", () => {
+  test("an invalid trace and the server's final message are reported", () => {
     const merge = new LiveMerge(1);
     merge.connect(0);
     expect(() => merge.take(0, "<html>", 0)).toThrow(LiveError);
@@ -162,7 +162,7 @@ describe("a live trace in bounded memory", () => {
   const loadedFrom = (trace: Trace): Loaded =>
     new Loaded(trace, buildIndex(trace), { type: "live", url: "x", keep: null }, "live");
 
-  test("it never holds more than it may, begins at zero, and still knows what held before", () => {
+  test("it stays within its limit, begins at zero, and keeps the earlier state", () => {
     const window = new LiveWindow(800);
     window.push(lines(header, suspect, state));
     window.push(lines({ t: 3, k: "join", n: 2, name: "north", region: "", actor: "" }));
@@ -184,7 +184,7 @@ describe("a live trace in bounded memory", () => {
     expect(trace.hashes).toEqual(["0000000000000001"]);
   });
 
-  test("a write's spread says nothing of nodes whose data are not told", () => {
+  test("a write's spread omits nodes that report no data", () => {
     const window = new LiveWindow(400);
     window.push(lines(header, state, commit(50, 0, 1, { key: "k" })));
     const { trace, index } = loadedFrom(window.builder.snapshot());
@@ -196,7 +196,7 @@ describe("a live trace in bounded memory", () => {
     });
   });
 
-  test("what is chosen is the same thing afterwards, or nothing", () => {
+  test("the selection is kept or cleared when old events are dropped", () => {
     const window = new LiveWindow(400);
     window.push(lines(header, suspect, state, commit(50, 0, 1, { key: "old" })));
     grow(window, 250, 100);

@@ -42,7 +42,7 @@ describe("streams", () => {
     expect(builder.count).toBeGreaterThan(0);
   });
 
-  test("a gzip file cut off in the middle opens up to where it is whole, and says so", async () => {
+  test("a gzip file cut off in the middle opens up to the cut, and says so", async () => {
     const builder = await loadStream(
       streamOf(zipped.subarray(0, zipped.length >> 1), 4096),
       () => {},
@@ -54,7 +54,7 @@ describe("streams", () => {
     expect([...some.t]).toEqual([...whole.t.subarray(0, some.count)]);
   });
 
-  test("an empty stream and one of noise are no traces", async () => {
+  test("an empty stream and random bytes are refused", async () => {
     expect((await loadStream(streamOf(new Uint8Array(), 10), () => {})).begun).toBe(false);
     expect(
       (await loadStream(streamOf(Uint8Array.of(0x1f, 0x8b, 1, 2, 3), 10), () => {})).begun,

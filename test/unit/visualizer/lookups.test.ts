@@ -183,7 +183,7 @@ describe("causality", () => {
 });
 
 describe("messages in a window", () => {
-  test("are all those on their way in it, and no others", () => {
+  test("are exactly those in transit during it", () => {
     const loaded = new Loaded(trace, index, { type: "file", name: "x" }, "x");
     fc.assert(
       fc.property(share, fc.integer({ min: 1, max: 300_000 }), fc.nat(7), (x, length, planes) => {

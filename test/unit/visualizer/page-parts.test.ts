@@ -65,7 +65,7 @@ describe("windows", () => {
     );
   });
 
-  test("of a live trace grow with it for whoever saw its end", () => {
+  test("of a live trace grow with it if they show its end", () => {
     expect(grownWindow({ from: -10, to: 1010 }, 1000, 2000)).toEqual(wholeWindow(2000));
     expect(grownWindow({ from: 500, to: 1000 }, 1000, 1300)).toEqual([800, 1300]);
     expect(grownWindow({ from: 100, to: 300 }, 1000, 1300)).toEqual([100, 300]);

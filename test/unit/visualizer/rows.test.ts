@@ -138,7 +138,7 @@ describe("rows", () => {
     );
   });
 
-  test("a difference is told exactly where the rows shown differ", () => {
+  test("a difference is reported exactly where the rows shown differ", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), (steps) => {
         const trace = readTrace(play(steps).text);
@@ -196,7 +196,7 @@ describe("rows", () => {
     );
   });
 
-  test("a link row born again elsewhere differs, though it has no columns that could", () => {
+  test("a link row reinserted elsewhere differs, although it has only key columns", () => {
     const { text } = play([
       { do: "commit", node: 0, op: ["upsert", "link", { a: 1, b: "a" }] },
       { do: "deliver", pick: 1 },

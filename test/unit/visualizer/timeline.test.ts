@@ -97,7 +97,7 @@ describe("a live trace", () => {
   const live = (...events: readonly Record<string, unknown>[]): Timeline =>
     buildTimeline(readTrace(lines(header(3, { source: "live" }), ...events)));
 
-  test("shows a node that does not tell as the followed one holds it", () => {
+  test("shows an untraced node as the followed node sees it", () => {
     const timeline = live(
       state(1e6, 0, 1, [1]),
       belief(1, 0, 2, "alive"),
@@ -132,7 +132,7 @@ describe("a live trace", () => {
     expect(freshState(initialState, loaded).observer).toBe(0);
   });
 
-  test("believes a followed node that still tells, and the others once it is silent", () => {
+  test("trusts a followed node while it reports, and the others once it is silent", () => {
     const timeline = live(
       state(1e6, 0, 1, [1]),
       state(1e6, 1, 1, [1]),
