@@ -27,7 +27,7 @@ interface Known {
 /**
  * `next` with an id assigned to each table and column.
  * @param now the node's current schema.
- * @param anew by `recreatedKey`, the tables and columns that are recreated under the same name, each with a tag for its new
+ * @param anew keyed by `recreatedKey`, the tables and columns that are recreated under the same name, each with a tag for its new
  *   merge rules. The tag is part of the new id, so two nodes that concurrently ask for the same change get the same id,
  *   and different ids otherwise.
  * @param isOld `next` is an earlier schema: an id that still exists is matched, whatever its name is now.

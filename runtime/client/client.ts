@@ -324,7 +324,7 @@ export class PatinaClient {
     return changes;
   }
 
-  /** Takes over rows that wait for the node on which a key was changed, when it is gone for good. @returns what was done. */
+  /** Adopts rows that are waiting for a lost node that changed their table's primary key. @returns what was done. */
   async adoptRows(): Promise<readonly string[]> {
     const { changes } = (await this.#post("/v1/schema/adopt", {})) as { changes: string[] };
     return changes;

@@ -174,7 +174,7 @@ test("plaintext stays on loopback unless it is forced", async () => {
   await nodes.node({ ...plain, advertise, plaintextAnywhere: true });
 });
 
-test("connections that nobody uses for a while live on", async () => {
+test("idle connections stay open", async () => {
   const kinds = [{ kind: "quic" }, { kind: "tcp" }, { kind: "tcp", tls: null }] as const;
   const pairs = await Promise.all(
     kinds.map(async (more) => [await nodes.node(more), await nodes.node(more)] as const),

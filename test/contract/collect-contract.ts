@@ -48,7 +48,7 @@ export function collectContract(tested: StoreUnderTest): void {
   describe("collection of tombstones", () => {
     const open = opener(tested);
 
-    test("CT07: a new store has collected nothing, and keeps what it is told", () => {
+    test("CT07: a new store has collected nothing, and keeps the collection state that it is given", () => {
       const store = open(alice);
       expect(store.collection).toEqual(nothingCollected);
       const stable = [{ actor: bob, from: 1, to: 9 }];
@@ -111,7 +111,7 @@ export function collectContract(tested: StoreUnderTest): void {
       },
     );
 
-    test("CT02: what follows on a row that began anew may come before its beginning", () => {
+    test("CT02: updates of a reinserted row may arrive before its insert", () => {
       const store = open(alice);
       commit(store, t0, ["insert", "kv", { k: "a", v: "old" }]);
       commit(store, t0 + 1, ["delete", "kv", { k: "a" }]);

@@ -411,7 +411,7 @@ export function commitContract(tested: StoreUnderTest): void {
       expect(seen.size).toBe(40);
     });
 
-    test("CR10: a row with the last stamp there is cannot be written, and the rest can", () => {
+    test("CR10: a row with the highest possible stamp cannot be written, but other rows can", () => {
       const store = open();
       const last = { ms: 2 ** 48 - 1, counter: 0xffff };
       receive(store, t0, ...version(bob, 1, last, [kvChange("z", 1, { v: "forged", n: 1 })]));

@@ -48,7 +48,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       expect(rows(opened(stores.disk(1), bob).store)).toEqual([]);
     });
 
-    test("BK31: a crashed process finds everything again, and goes on under its actor", () => {
+    test("BK31: a crashed process recovers all data, and keeps its actor", () => {
       const disk = factory().disk(0);
       const before = opened(disk);
       put(before.store, "a", 1);
@@ -91,7 +91,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       expect(opened(disk).store.serve(wants, 1e9).chunks).toEqual(sealed);
     });
 
-    test("CR11: after a crash the clock goes on above all stamps used", () => {
+    test("CR11: after a crash the clock resumes above all stamps used", () => {
       const disk = factory().disk(0);
       const last = put(opened(disk).store, "a", 1)[0]?.hlc ?? stamp(0);
       disk.crash("kept");
@@ -136,7 +136,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       expect(store.holdings()).toEqual([]);
     });
 
-    test("BK32: what a torn disk lost comes back from a peer, versions of the old actor too", () => {
+    test("BK32: versions lost with a torn disk are fetched from a peer, including the old actor's", () => {
       const stores = factory();
       const disk = stores.disk(0);
       const peer = opened(stores.disk(1), carol, second).store;

@@ -156,7 +156,7 @@ export function logContract(tested: StoreUnderTest): void {
       expect(receive(store, t0, good)).toMatchObject([{ type: "applied" }]);
     });
 
-    test("BK25: what happened is told in order; versions still in parts come last", () => {
+    test("BK25: outcomes are reported in order; incomplete versions come last", () => {
       const store = open();
       const parts = version(carol, 1, stamp(1), [born("a", 1), born("b", 2)], 1);
       const later = version(carol, 2, stamp(2), [born("a", 1), born("b", 2)], 1);
@@ -213,7 +213,7 @@ export function logContract(tested: StoreUnderTest): void {
       expect({ overwritten, rest }).toEqual({ overwritten: [], rest: [] });
     });
 
-    test("BK26: what does not fit is the rest, from which the next answer goes on", () => {
+    test("BK26: versions that do not fit are left for the next answer", () => {
       const store = filled();
       const seen: string[] = [];
       let wants: readonly Want[] = [all];
@@ -258,7 +258,7 @@ export function logContract(tested: StoreUnderTest): void {
       expect(rest).toEqual([{ actor: bob, from: 3, to: 3, chunks: [[2, 3]] }]);
     });
 
-    test("BK26: what is not held is passed over", () => {
+    test("BK26: versions that are not held are skipped", () => {
       const store = filled();
       const wants: Want[] = [
         { actor: dora, from: 1, to: 9 },

@@ -148,7 +148,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR09: what is causally later wins though its author's clock is behind", () => {
+    test("CR09: a causally later write wins though its author's clock is behind", () => {
       const [one, two] = [open(alice), open(bob)];
       receive(two, t0 - 5_000, ...commit(one, t0, ["insert", "kv", { k: "a", v: "first", n: 1 }]));
       const second = commit(two, t0 - 5_000, ["update", "kv", { k: "a" }, { v: "second" }]);
@@ -156,7 +156,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(rows(one)).toEqual([["a", "second", 1]]);
     });
 
-    test("CR10: what is causally later wins over a cell from the far future", () => {
+    test("CR10: a causally later write wins over a cell from the far future", () => {
       const [one, two, three] = [open(alice), open(bob), open(carol)];
       const year = 365 * 86_400_000;
       receive(two, t0, ...commit(one, t0 + year, ["insert", "kv", { k: "a", v: "far", n: 1 }]));

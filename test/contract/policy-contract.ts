@@ -77,7 +77,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(rows(store, "x")).toEqual([[1, 6, "m"]]);
     });
 
-    test("CR13: a new life begins anew", () => {
+    test("CR13: a reinserted row keeps nothing from before its deletion", () => {
       const store = openX();
       commit(store, t0, ["insert", "x", { k: 1, hi: 5, lo: "a" }]);
       commit(store, t0, ["delete", "x", { k: 1 }], ["insert", "x", { k: 1, hi: 1, lo: "b" }]);

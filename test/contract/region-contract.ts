@@ -59,7 +59,7 @@ export function regionContract(tested: StoreUnderTest): void {
       expect(error).toMatch(/^a transaction cannot write both regional and non-regional tables/);
     });
 
-    test("RG02: what an author of the other kind has written waits", () => {
+    test("RG02: versions by an author of the other kind wait", () => {
       const store = open(alice, schema, "ams");
       const there = regionalAuthor(bob, markOf("ams"));
       const shared = version(bob, 1, stamp(1), [change("near", ["a"], 1, { hits: 1 })]);
@@ -107,7 +107,7 @@ export function regionContract(tested: StoreUnderTest): void {
       expect(fullState(store)).toEqual(there);
     });
 
-    test("RG03: what was on its way to the store when the node left a region comes to nothing", () => {
+    test("RG03: versions in transit to the store have no effect after the node leaves their region", () => {
       const [store, peer] = [open(alice, schema, "ams"), open(bob, schema, "ams")];
       const chunks = commit(peer, t0, ["insert", "near", { k: "late" }]);
       store.enterRegion("iad");

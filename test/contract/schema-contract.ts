@@ -143,7 +143,7 @@ export function schemaContract(tested: StoreUnderTest): void {
   describe("constraints", () => {
     const open = opener(tested);
 
-    test("CR15: what breaks a CHECK is merged and listed when it is remote, and fails when it is local", () => {
+    test("CR15: a remote write that violates a CHECK is merged and listed; a local one fails", () => {
       const { store, broken } = open.checked(alice);
       const remote = change("budget", [1], 1, { a: 9, b: 9 });
       expect(receive(store, t0, ...version(bob, 1, stamp(1), [remote]))).toMatchObject([

@@ -17,7 +17,7 @@ export function sealContract(tested: StoreUnderTest): void {
       chunks.map((chunk) => ({ ...chunk, seal: Uint8Array.of(chunk.version, chunk.index, 7) }));
     const all: Want = { actor: bob, from: 1, to: 9 };
 
-    test("BK34: a seal is served with its chunk; what has none gets none", () => {
+    test("BK34: a seal is served with its chunk; an unsealed chunk is served without one", () => {
       const store = open();
       const one = sealed(version(bob, 1, stamp(1), [born("a", 1)]));
       const three = sealed(version(bob, 2, stamp(2), [born("x", 1), born("y", 2)], 1));
@@ -36,7 +36,7 @@ export function sealContract(tested: StoreUnderTest): void {
       expect(store.serve([all], unlimited).chunks).toEqual(parts);
     });
 
-    test("BK34: seals do not tell one content from another", () => {
+    test("BK34: seals are ignored when contents are compared", () => {
       const store = open();
       const chunks = version(bob, 1, stamp(1), [born("a", 1)]);
       receive(store, t0, ...sealed(chunks));

@@ -73,7 +73,7 @@ export function transportContract(kind: TransportKind): void {
   });
 
   describe("who cannot be reached", () => {
-    test("is told for each channel, and later sends are told too", async () => {
+    test("is reported for each channel, and for later sends", async () => {
       const [a, gone] = [await nodes.node(), await nodes.node()];
       await gone.transport.close(0);
       a.transport.send(gone.address, "sync", true, numbered(1));
@@ -132,7 +132,7 @@ export function transportContract(kind: TransportKind): void {
       }
     });
 
-    test("a peer that restarts on its port is reached again, whoever begins", async () => {
+    test("a peer that restarts on its port is reached again, whichever side dials", async () => {
       const [a, b] = [await nodes.node(), await nodes.node()];
       a.transport.send(b.address, "gossip", true, numbered(1));
       await until("b heard it", () => b.heard.length === 1);
@@ -150,7 +150,7 @@ export function transportContract(kind: TransportKind): void {
       });
     });
 
-    test("closing hands over what waits, and tells the peers", async () => {
+    test("closing sends queued messages, and notifies the peers", async () => {
       const [a, b] = [await nodes.node(), await nodes.node()];
       const count = 200;
       a.transport.send(b.address, "sync", true, numbered(0));
@@ -171,7 +171,7 @@ export function transportContract(kind: TransportKind): void {
   });
 
   describe("back-pressure", () => {
-    test("what waits is told, and bounded", async () => {
+    test("queued bytes are reported, and bounded", async () => {
       const [a, b] = [await nodes.node(), await nodes.node()];
       const mebibyte = 1 << 20;
       for (let i = 0; i < 60; i++) a.transport.send(b.address, "sync", true, numbered(i, mebibyte));
@@ -202,7 +202,7 @@ export function transportContract(kind: TransportKind): void {
     });
   });
 
-  test("round trips are told", async () => {
+  test("round-trip times are reported", async () => {
     const [a, b] = [await nodes.node(), await nodes.node()];
     a.transport.send(b.address, "gossip", true, numbered(1));
     await until("it is told", () => a.rtts.length > 0);

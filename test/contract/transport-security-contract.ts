@@ -54,7 +54,7 @@ export function transportSecurityContract(kind: "quic" | "tcp"): void {
       await expectTurnedAway(strict, await nodes.unchecked({ tls }), /authority/);
     });
 
-    test("a certificate of another authority whose holder dials: who it is and why is told", async () => {
+    test("a peer that dials with another authority's certificate is reported, with the reason", async () => {
       const strict = await nodes.node();
       const trust = authority.cert + foreign.cert;
       const tls = await certificates({ authority: foreign, trust });
@@ -140,7 +140,7 @@ export function transportSecurityContract(kind: "quic" | "tcp"): void {
     expect(a.transport.stats().connections).toBe(before.connections);
   });
 
-  test("garbage on its port changes nothing for its peers, and is told of sparingly", async () => {
+  test("garbage on its port does not affect its peers, and is reported at a limited rate", async () => {
     const [a, b] = [await nodes.node(), await nodes.node()];
     a.transport.send(b.address, "gossip", true, numbered(0));
     await until("they are connected", () => b.heard.length === 1);

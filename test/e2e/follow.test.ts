@@ -65,7 +65,7 @@ async function follow({ url }: Served) {
 describe("a page of another origin", () => {
   const start = server({ tokens: [token] });
 
-  test("follows a query, and goes on after the node was away", async () => {
+  test("follows a query, and resumes after the node was down", async () => {
     const served = await start({ corsOrigins: [origin] });
     const page = await follow(served);
     const has = async (way: keyof Heard, text: string): Promise<boolean> =>

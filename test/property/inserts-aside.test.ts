@@ -129,7 +129,7 @@ const all = (store: SqliteStore) => read(store, "person", "patina_aside_person")
 const inOrder = (people: People) => people.toSorted((a, b) => a.id - b.id);
 
 describe("rows that stand aside", () => {
-  test("CR27: are met by INSERTs as if the table held them, and what is inserted is there", () => {
+  test("CR27: are met by INSERTs as if the table held them, and inserted rows are kept", () => {
     let compared = 0;
     const steps = fc.array(
       fc.oneof(

@@ -104,7 +104,7 @@ export function sourceCases(here: Here): void {
       { empty: true },
     );
 
-    test("an address that does not answer is told, with what to do instead", async () => {
+    test("an address that does not answer is reported, with advice", async () => {
       const world = here();
       const {
         page: one,

@@ -80,7 +80,7 @@ export function timeCases(here: Here): void {
       },
     );
 
-    test("jumps to the violation that a trace reports, and tells what broke", async () => {
+    test("jumps to the violation that a trace reports, and describes it", async () => {
       const world = here();
       const path = join(world.folder, "violated.ndjson");
       const after = world.split.lines.findIndex((line) => /^\{"t":(4\d{6}),/.test(line));

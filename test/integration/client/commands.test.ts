@@ -47,7 +47,7 @@ describe("commands that ask a node", () => {
     expect([await ended, err()]).toEqual([0, ""]);
   });
 
-  test("patina subscribe ends with 0 when nobody reads any more", async () => {
+  test("patina subscribe exits with 0 when its output is closed", async () => {
     const served = await start();
     const child = spawn(process.execPath, [main, "subscribe", "SELECT k FROM kv"], {
       env: envOf(served),

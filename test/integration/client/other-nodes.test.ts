@@ -42,7 +42,7 @@ const cut =
 const columns = { columns: ["a", "b"] };
 const eoq = (change: number) => ({ eoq: { time: 0.1, change_id: change } });
 
-test("a stream that was cut goes on behind the last change", async () => {
+test("a broken stream resumes after the last change", async () => {
   const { asked, rows } = await play(
     cut(
       begin("x", columns, { row: [1, ["one", 1]] }, eoq(4), {

@@ -24,7 +24,7 @@ describe("a cluster of three", () => {
 });
 
 describe("one node", () => {
-  test("a statement that exceeds its timeout is cut off, and what waited beside it is done", async () => {
+  test("a statement that exceeds its timeout is aborted, and other waiting statements complete", async () => {
     const cluster = await plannedCluster({ nodes: 1 });
     const node = await cluster.start(0);
     const endless =

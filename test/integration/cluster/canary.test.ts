@@ -5,7 +5,7 @@ import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina } from "../../support/patina-process.ts";
 
-test("CN01, CN02: what is written to a canary table is applied on one node first, and on all when it is released", async () => {
+test("CN01, CN02: a write to a canary table is applied on one node first, and on all when it is released", async () => {
   const cluster = await startedCluster({ nodes: 3 });
   const [first, writer, held] = cluster.nodes as [NodeProcess, NodeProcess, NodeProcess];
   const client = clientOf(first);

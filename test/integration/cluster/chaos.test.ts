@@ -23,7 +23,7 @@ async function tcpConnectionsOf(cluster: TestCluster): Promise<number[]> {
 }
 
 describe("network namespaces", skipFor(whyNoNamespaces()), () => {
-  test("a switch that comes apart, lost and late packets where there is netem, and a node from which no UDP passes: all come together", async () => {
+  test("all nodes converge after a network cut, lost and late packets (with netem), and blocked UDP", async () => {
     const network = new Namespaces(3);
     network.blockUdp(1);
     const cluster = await startedCluster({ nodes: 3, schema: loadSchema, network });

@@ -64,7 +64,7 @@ async function authorsOf(nodes: readonly NodeProcess[]): Promise<Set<string>> {
   return new Set((await Promise.all(all)).map(({ actor_id }) => actor_id));
 }
 
-test("AU04: the image of a machine goes on as a fresh author, and no answered write is lost", async () => {
+test("AU04: a machine image continues as a fresh author, and no acknowledged write is lost", async () => {
   const cluster = await started();
   await cluster.node(2).end("SIGTERM");
   const [original, image] = [planOf(cluster, 2), planOf(cluster, 3)];

@@ -6,7 +6,7 @@ import { NodeStartError } from "../../../runtime/cluster/node-process.ts";
 import { startedCluster } from "../../support/node-process.ts";
 import { patina, printedJson } from "../../support/patina-process.ts";
 
-test("a cluster goes back to a backup, and what was left out comes back from nobody", async () => {
+test("a cluster is reset to a backup, and no node brings back the discarded writes", async () => {
   const cluster = await startedCluster({ nodes: 3 });
   const configOf = (i: number): string => (cluster.plans[i] as { configFile: string }).configFile;
   const keysAt = async (i: number): Promise<unknown> =>

@@ -142,7 +142,7 @@ test("nodes with different schema files name table and column in log, status and
   await over();
 });
 
-test("full-text search that comes by a reload finds what was there, and what other nodes write", async () => {
+test("full-text search added by a reload finds existing rows and other nodes' writes", async () => {
   const cluster = await startedCluster({ nodes: 2 });
   const [a, b] = cluster.nodes as [NodeProcess, NodeProcess];
   await a.transact(["INSERT INTO kv VALUES ('1', 'red fox'), ('2', 'blue fox')"]);

@@ -158,7 +158,7 @@ test("short queries do not wait behind a long one while another reader may be st
   expect(await slow).toBe("shutting_down");
 });
 
-test("who takes rows slowly holds nobody up, and sees the rows of one moment", async () => {
+test("a slow client delays no other, and sees a consistent snapshot", async () => {
   const readers = pool(1);
   const { batches } = await readers.query({
     sql: "SELECT k FROM t",
@@ -226,7 +226,7 @@ test("read-only pragmas are answered, also after the schema was read", async () 
   }
 });
 
-test("a signal lets go of a query that nobody waits for any more", async () => {
+test("a signal cancels an abandoned query", async () => {
   const readers = pool(1);
   const gone = new AbortController();
   const asked = readers.query({

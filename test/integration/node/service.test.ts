@@ -63,7 +63,7 @@ test("is looked at, given certificates, backed up and restored from a shell that
   expect(await again.rows("SELECT k FROM kv")).toEqual([["a"]]);
 });
 
-test("stops in order though whoever collects its spans does not answer", async () => {
+test("stops cleanly even if the span collector does not answer", async () => {
   const sockets: Socket[] = [];
   const collector = createServer((socket) => sockets.push(socket)).listen(0, "127.0.0.1");
   onTestFinished(() => {

@@ -26,7 +26,7 @@ describe("the Dockerfile", () => {
     expect(validate(file("Dockerfile"))).toEqual([]);
   });
 
-  test("takes the package, runs as nobody in particular, and starts a node", () => {
+  test("takes the package, runs as an unprivileged user, and starts a node", () => {
     expect(of("COPY")[0]).toMatch(/^patina-\*\.tgz /);
     expect(file("Dockerfile.dockerignore")).toContain("!patina-*.tgz");
     expect(of("USER")).toEqual(["node"]);

@@ -53,7 +53,7 @@ describe("a process that is killed", () => {
 });
 
 describe("a full disk", () => {
-  test("BK33: fails what does not fit, keeps all else, and goes on once there is room", () => {
+  test("BK33: fails writes that do not fit, keeps all other data, and resumes once there is room", () => {
     const history = new History();
     let store = open({ maxBytes: 256 * 1024 });
     let step = 0;

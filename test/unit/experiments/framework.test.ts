@@ -50,7 +50,7 @@ test("results are in the order of the cells, whatever the order in which they ca
   expect(recomputed(doubling, results)).toEqual(results);
 });
 
-test("the page fills each gap, and tells of gaps and values that do not meet", () => {
+test("the page fills each gap, and reports gaps and values that do not meet", () => {
   const results = resultsOf(doubling, plan, done, "v1");
   const page = pageOf(doubling, "# T\n{{total}}\n{{claims}}\n{{run}}\n", results);
   expect(page).toContain(

@@ -43,7 +43,7 @@ describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
     expect(new Set(left.map(({ to }) => to)).size).toBeGreaterThanOrEqual(2);
   });
 
-  test("GO02: what is new is passed on before the store has it, and handed to the store once", () => {
+  test("GO02: a new version is forwarded before the store has it, and handed to the store once", () => {
     const cluster = new Cluster({ nodes: 12, config: mode(way) });
     cluster.run(1000);
     cluster.loses = alone;
@@ -142,7 +142,7 @@ describe.each(["flood", "tree"] as const)("broadcast by %s", (way) => {
     expect(cluster.notices(0, "unknown")).toHaveLength(2);
   });
 
-  test("GO15: what the store rejects is not passed on again and again", () => {
+  test("GO15: a version that the store rejects is not forwarded repeatedly", () => {
     const cluster = new Cluster({ nodes: 6, config: mode(way) });
     cluster.run(1000);
     const since = cluster.sent.length;

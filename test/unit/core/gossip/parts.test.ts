@@ -356,7 +356,7 @@ describe("the outbox", () => {
   });
 });
 
-describe("what is announced and waited for", () => {
+describe("announced versions that have not arrived", () => {
   const ref = (version: number) => ({ actor: alice, version, index: 0, count: 1 });
 
   test("GO09: sources are kept in order, each once; past the bound a message is passed over", () => {

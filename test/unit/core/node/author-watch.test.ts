@@ -122,7 +122,7 @@ describe("a node that runs", () => {
   });
 });
 
-describe("a node on a machine that was started anew", () => {
+describe("a node on a machine that was rebooted", () => {
   test("AU03: writes when a peer has no later versions of its author, or no peer answers", () => {
     const { holds, passes } = watching("restarted");
     expect(passes(500)).toEqual([]);

@@ -165,7 +165,7 @@ describe("comparing lists", () => {
     expect(Solo.about(reply, a)?.body).not.toBeNull();
   });
 
-  test("SW17: what does not fit a datagram goes over the reliable path", () => {
+  test("SW17: a message too large for a datagram uses the reliable path", () => {
     const many = Array.from({ length: 300 }, (_, i) => identity(`n${i}`));
     const [one, other] = pair(many, []);
     pingFrom(one, other);

@@ -23,7 +23,7 @@ function picked(of: Rumors, max = 100): number[] {
   return [...into.subarray(0, of.pick(into, max))];
 }
 
-describe("news to be told", () => {
+describe("pending membership updates", () => {
   test("SW13: the least-sent rumors come first", () => {
     const news = rumors(5);
     for (const slot of [1, 2, 3, 4]) news.add(slot, false);

@@ -6,7 +6,7 @@ const self = identity("self");
 const a = identity("a");
 const b = identity("b");
 
-describe("what is said of oneself", () => {
+describe("claims about this node", () => {
   test("SW03: suspect, down and left are refuted above the accusation, at once", () => {
     for (const state of ["suspect", "down", "left"] as const) {
       const solo = new Solo().among(a, b);

@@ -87,7 +87,7 @@ describe("spreading news", () => {
     expect(Solo.about(solo.take("ack")[0], b)).toMatchObject({ state: "alive", incarnation: 1 });
   });
 
-  test("SW13: a message never exceeds the datagram, however much there is to tell", () => {
+  test("SW13: a message never exceeds the datagram, however many updates are pending", () => {
     const many = Array.from({ length: 400 }, (_, i) => identity(`long-address-number-${i}`));
     const solo = new Solo().among(a);
     for (let i = 0; i < many.length; i += 10) {

@@ -43,7 +43,7 @@ test("SW12: a stall is detected by late timers, unless that is turned off", () =
   expect(stalls(false)).toBe(0);
 });
 
-test("SW07: suspicions run out, one after the other, while the activities that tell of them stall", () => {
+test("SW07: suspicions run out, one after the other, while the activities that report them stall", () => {
   const lab = new SwimLab({ seed: "stalled suspicions", nodes: 20, watch: false });
   const held = (node: number) =>
     lab.node(0).membership?.stateOf(lab.node(node).identity.address) ?? "";

@@ -169,7 +169,7 @@ describe("comparing", () => {
 });
 
 describe("fetching", () => {
-  test("SY04: what is missing is asked for, newest first, and nothing else", () => {
+  test("SY04: missing versions are requested, newest first, and nothing else", () => {
     const cluster = silent({ nodes: 2 });
     cluster.run(1000);
     for (let i = 0; i < 600; i++) cluster.put(0, `k${i}`);
@@ -236,7 +236,7 @@ describe("fetching", () => {
     expect(cluster.agrees).toBe(true);
   });
 
-  test("SY06: an answer holds no more than the window, and what did not fit is asked for again", () => {
+  test("SY06: an answer holds no more than the window, and the rest is requested again", () => {
     const windowBytes = 8 * 1024;
     const cluster = silent({
       nodes: 2,
@@ -299,7 +299,7 @@ describe("fetching", () => {
     ]);
   });
 
-  test("SY13: what a periodic comparison finds missing has some time to come by itself", () => {
+  test("SY13: versions that a periodic comparison finds missing are requested only after a delay", () => {
     const cluster = new Cluster({ nodes: 2 });
     cluster.run(3000);
     cluster.loses = ({ effect }) => effect.plane === "gossip";
@@ -330,7 +330,7 @@ describe("fetching", () => {
 });
 
 describe("a store that fails", () => {
-  test("SY14: what could not be stored is asked for again when the store works, and nothing is forgotten", () => {
+  test("SY14: versions that could not be stored are requested again when the store recovers, and nothing is forgotten", () => {
     const cluster = new Cluster({ nodes: 3 });
     cluster.run(2000);
     cluster.node(2).storeFails = true;

@@ -88,7 +88,7 @@ describe("the inbox", () => {
     ]);
   });
 
-  test("BK10: what came by broadcast and what came by sync take turns", () => {
+  test("BK10: versions from broadcast and from sync take turns", () => {
     for (let v = 1; v <= 3000; v++) inbox.take(chunk(v), "sync");
     const vias: string[] = [];
     let call = flush()[0];

@@ -35,7 +35,7 @@ describe("the books", () => {
     expect(ledger.heldVersions).toBe(15 + 2);
   });
 
-  test("BK01: what is held does not shrink, and a version held again changes nothing", () => {
+  test("BK01: the held set never shrinks, and adding a version again changes nothing", () => {
     const ledger = new Ledger([]);
     expect(ledger.hold(alice, 1, 5)).toBe(5);
     const hash = hashOf(ledger);

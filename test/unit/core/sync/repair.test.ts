@@ -202,7 +202,7 @@ describe("repair", () => {
     expect(divergences(cluster).every(({ table }) => table === "kv")).toBe(true);
   });
 
-  test("SY16: rows from somebody who holds more than this node are not merged", () => {
+  test("SY16: rows from a peer that holds more than this node are not merged", () => {
     const cluster = filled(2, 10);
     const node = cluster.node(0);
     const from = identityOf(1).address;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../node/cluster.ts";
 
-test("BK10: what arrived with others goes to the store with the last of them, whatever that is", () => {
+test("BK10: versions that arrive together go to the store with the last message, whatever its kind", () => {
   const cluster = new Cluster({ nodes: 2 });
   cluster.loses = ({ effect }) => effect.plane === "gossip";
   cluster.run(2000);

@@ -98,7 +98,7 @@ describe("among others", () => {
     expect(readiness.gaveUp).toBe(5);
   });
 
-  test("RD01: what it lacks is not forgotten when those who have it are gone", () => {
+  test("RD01: missing versions are remembered when the peers that have them are gone", () => {
     const readiness = new Readiness(0);
     expect(readiness.look(50_000, { ...joined, missing: 5, total: 9 }, 1)).not.toBeNull();
     expect(readiness.look(51_000, { ...alone, missing: 5, total: 9 }, 1)).toMatch(/5 are missing/);
