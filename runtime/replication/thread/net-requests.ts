@@ -1,4 +1,5 @@
 /** Answers the main thread's requests to the network thread: waits, status, schema and checks. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../../transport/transport.ts";
@@ -165,10 +166,16 @@ export class NetRequests {
     const nowMs = performance.now();
     if (this.#info !== null && nowMs - this.#info.at < storeInfoKeptMs) return this.#info.info;
     const { store } = this.#parts;
-    // Do not make a status request wait behind a busy store.
-    if (store === null || store.busyMs > storeInfoKeptMs) return this.#info?.info ?? null;
-    const answer = await store.call({ type: "info" });
-    if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };
+    if (store === null) return this.#info?.info ?? null;
+    let asked: Promise<boolean> | undefined;
+    // A status request does not wait behind a long command, also not one that had only just begun.
+    while (store.busyMs <= storeInfoKeptMs) {
+      asked ??= store.call({ type: "info" }).then((answer) => {
+        if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };
+        return true;
+      });
+      if (await Promise.race([asked, sleep(storeInfoKeptMs / 4, false, { ref: false })])) break;
+    }
     return this.#info?.info ?? null;
   }
 
