@@ -48,7 +48,9 @@ export function formatTable(
   aligns: readonly Align[],
 ): string[] {
   const rows = given.map((row) => row.map(shownLine));
-  const widths = aligns.map((_, c) => Math.max(0, ...rows.map((row) => (row[c] ?? "").length)));
+  const widths = aligns.map((_, c) =>
+    rows.reduce((max, row) => Math.max(max, (row[c] ?? "").length), 0),
+  );
   return rows.map((row) =>
     row
       .map((cell, c) =>

@@ -23,6 +23,7 @@ import { add as restore } from "./commands/restore.ts";
 import { withExamples } from "./commands/shared.ts";
 import type { AddCommand, Done } from "./commands/shared.ts";
 import { add as schema } from "./commands/schema.ts";
+import { add as services } from "./commands/services.ts";
 import { add as sim } from "./commands/sim.ts";
 import { add as tls } from "./commands/tls.ts";
 import { add as status } from "./commands/status.ts";
@@ -59,6 +60,7 @@ const commands: readonly AddCommand[] = [
   subscribe,
   exec,
   template,
+  services,
   members,
   status,
   syncState,

@@ -353,6 +353,18 @@ export class PatinaClient {
     return changes;
   }
 
+  /**
+   * Changes what is registered in the service catalogue. `docs/http.md` describes the body of each action.
+   * @returns the changes, one line each.
+   */
+  async changeServices(
+    action: "register" | "deregister" | "maintenance" | "heartbeat",
+    body: object,
+  ): Promise<readonly string[]> {
+    const { changes } = (await this.#post(`/v1/services/${action}`, body)) as { changes: string[] };
+    return changes;
+  }
+
   /** Makes the node reload its configuration. @returns the changes, one line each. */
   async reload(): Promise<readonly string[]> {
     const { changes } = (await this.#post("/v1/reload", {})) as { changes: string[] };

@@ -44,6 +44,15 @@ export interface Status {
     /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
+  /** Null on a node without `[catalog]`. Absent on older nodes. */
+  readonly catalog?: {
+    /** The cluster's service instances by state. */
+    readonly instances: Readonly<Record<"passing" | "warning" | "critical", number>>;
+    /** The node's own health checks by status. */
+    readonly checks: Readonly<Record<"passing" | "warning" | "critical", number>>;
+    /** Why the catalogue cannot be read or written; null if it can. */
+    readonly failure: string | null;
+  } | null;
   readonly members: Readonly<Record<Member["state"], number>>;
   readonly lag: readonly {
     readonly actor_id: string;

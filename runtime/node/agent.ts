@@ -168,7 +168,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   lookAtExpiry();
   const backups = backupsOf(config, node, log);
   const guard = guardMemory(config, node, fronts, workers, log);
-  metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts }));
+  metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts, ...catalog?.checks.counts }));
   const expiry = setInterval(lookAtExpiry, expiryLookMs);
   expiry.unref();
   return {

@@ -1,6 +1,7 @@
 /**
  * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
  */
+import type { CatalogApi } from "../catalog/catalog-api.ts";
 import { address } from "../../core/base/ids.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { machineMs } from "../process/clock.ts";
@@ -104,6 +105,8 @@ export class LocalNode implements NodeService, ReleasedService {
   /** Called when a client asks for something that may take memory. */
   asked: () => void = () => {};
   readonly live: LiveProcess;
+  /** Null without `[catalog]`. */
+  catalog: CatalogApi | null = null;
   #workers: OtherFronts = { readers: { size: 0, kills: 0, queued: 0 }, settled: async () => {} };
   #stopping = false;
   #stopped: (() => void) | null = null;
@@ -191,6 +194,10 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#schemas.differences.peers;
   }
 
+  get catalogFailure(): string | null {
+    return this.catalog?.failure ?? null;
+  }
+
   /** The reader processes and the queries that wait for them. */
   get readers(): ReaderPool {
     return this.#readers;
@@ -252,6 +259,13 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#net.call("waitPeers", version, peers, timeoutMs, author);
   }
 
+  async changeCatalog(
+    ...request: Parameters<CatalogApi["change"]>
+  ): Promise<readonly string[] | null> {
+    if (this.#stopping) throw stopping();
+    return (await this.catalog?.change(...request)) ?? null;
+  }
+
   async status(): Promise<NodeStatus> {
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
@@ -272,6 +286,7 @@ export class LocalNode implements NodeService, ReleasedService {
       schemaDifferences: this.#schemas.differences.lines,
       schemaDifferingPeers: this.#schemas.differences.peers,
       rebuilds: this.#options.rebuilds,
+      catalog: this.catalog?.status() ?? null,
       transactions: this.#transactions.waiting,
       readers: [this.#readers, this.#workers.readers],
       live: this.live,

@@ -13,7 +13,16 @@ export async function openCatalog(
 ): Promise<Catalog | null> {
   if (!config.catalog) return null;
   const { Catalog } = await import("../catalog/catalog.ts");
+  const { CatalogApi } = await import("../catalog/catalog-api.ts");
   const { address: addr, nodeId, region } = started;
   const self = { name: config.name, addr, nodeId, region };
-  return await Catalog.open({ config: config.catalog, node, path: config.db.path, self, log });
+  const catalog = await Catalog.open({
+    config: config.catalog,
+    node,
+    path: config.db.path,
+    self,
+    log,
+  });
+  node.catalog = new CatalogApi(catalog);
+  return catalog;
 }

@@ -23,6 +23,7 @@ type Known =
   | "unready"
   | "storeFailing"
   | "schema"
+  | "catalog"
   | "schemaDifferences";
 
 /** The part of the status that the main thread knows without asking. */

@@ -27,6 +27,8 @@ export const counterHelp: Readonly<Record<string, string>> = {
   backup_damaged_packs_total: "Packs of earlier backups found damaged, unreadable or missing.",
   backups_total: "Backups made since the start.",
   backup_stored_bytes_total: "Bytes sent to the backup target.",
+  catalog_probes_total: "Probes that this node's health checks have started.",
+  catalog_status_changes_total: "Times that a health check of this node changed its status.",
   dns_queries_total: "DNS messages received, over UDP and TCP.",
   dns_truncated_total: "DNS replies that had no room for all records.",
   memory_bytes: "Memory that all processes of the node use.",

@@ -11,6 +11,7 @@ import Gauge from "prom-client/lib/gauge.js";
 import Registry from "prom-client/lib/registry.js";
 import type { MetricObjectWithValues, MetricValue } from "prom-client";
 import type { NodeStatus } from "../service/node-service.ts";
+import type { CatalogStatus } from "../service/catalog-service.ts";
 import { counterHelp } from "./counter-help.ts";
 import { RequestCounts } from "./request-counts.ts";
 
@@ -196,6 +197,7 @@ export class NodeMetrics {
     ]);
     for (const [actor, version] of Object.entries(status.heads)) heads.set({ actor }, version);
     this.#takeLag(lag);
+    if (status.catalog) this.#takeCatalog(status.catalog);
     this.#takeQueues(status.queues);
     for (const [name, value] of Object.entries(status.counters)) this.#takeCounter(name, value);
     const info = this.#labelled("patina_info", "Always 1; the labels say what runs here.", [
@@ -225,6 +227,24 @@ export class NodeMetrics {
       seconds.set({ actor, quantile: "0.99" }, p99);
       behind.set({ actor }, versionsBehind);
     }
+  }
+
+  #takeCatalog({ instances, checks, failure }: CatalogStatus): void {
+    const all = this.#labelled(
+      "patina_catalog_instances",
+      "Service instances of the cluster by state.",
+      ["state"],
+    );
+    for (const [state, count] of Object.entries(instances)) all.set({ state }, count);
+    const own = this.#labelled("patina_catalog_checks", "Health checks of this node by status.", [
+      "status",
+    ]);
+    for (const [status, count] of Object.entries(checks)) own.set({ status }, count);
+    this.#set(
+      "patina_catalog_failing",
+      "1 if the service catalogue cannot be read or written.",
+      failure === null ? 0 : 1,
+    );
   }
 
   #takeQueues(queues: NodeStatus["queues"]): void {

@@ -13,6 +13,7 @@ import type { OperatorCommand } from "./operator-command.ts";
 import { reportOf, type SchemaReport } from "./schema-service.ts";
 import { type CanaryRequest, canaryOrderOf } from "./canary-service.ts";
 import { answerKey } from "./answer-key.ts";
+import { type CatalogCommand, catalogOff } from "./catalog-service.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
@@ -401,6 +402,21 @@ export class ClientService {
     this.permissions.access(caller, "admin");
     if (command.type !== "orderCanary") return await this.node.operate(command);
     return await this.node.operate({ ...command, order: canaryOrderOf(this.node, command.order) });
+  }
+
+  /** @returns one line per change made @throws ServiceError */
+  async changeCatalog(caller: Caller, command: CatalogCommand): Promise<readonly string[]> {
+    this.running.enter();
+    try {
+      const changes = await this.node.changeCatalog?.(
+        this.permissions.principalOf(caller),
+        command,
+      );
+      if (changes) return changes;
+      throw new ServiceError("refused", catalogOff.message, catalogOff);
+    } finally {
+      this.running.leave();
+    }
   }
 
   /** Reloads the configuration, including the schema files. @returns one line per change */

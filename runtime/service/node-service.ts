@@ -5,6 +5,8 @@
 import type { Value } from "../../core/crdt/value.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
+import type { Principal } from "../rights/authenticator.ts";
+import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 
@@ -218,6 +220,8 @@ export interface NodeStatus {
   /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
   readonly schemaTrouble?: readonly string[];
   readonly canaries?: readonly CanaryInfo[];
+  /** Null on a node without `[catalog]`. */
+  readonly catalog?: CatalogStatus | null;
   readonly members: Readonly<Record<MemberInfo["state"], number>>;
   readonly lag: readonly PeerLag[];
   /** 99th percentile over all authors, seconds. */
@@ -337,6 +341,8 @@ export interface NodeService {
   readonly clockOffSeconds: number | null;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */
   readonly schemaDifferingPeers?: number;
+  /** Why the service catalogue cannot be read or written; null if it can, or is off. */
+  readonly catalogFailure?: string | null;
   /**
    * If the node runs in another process: refreshes the cached properties above and `members`. They are at most a second
    * old anyway.
@@ -389,6 +395,12 @@ export interface NodeService {
   planSchema(schema: readonly SchemaSource[]): Promise<SchemaPlan>;
   /** @returns one line per change made @throws ServiceError */
   operate(command: OperatorCommand): Promise<readonly string[]>;
+  /**
+   * Changes what is registered, if the principal may.
+   * @returns one line per change made; null on a node without `[catalog]`
+   * @throws ServiceError
+   */
+  changeCatalog?(principal: Principal, command: CatalogCommand): Promise<readonly string[] | null>;
   backup(path: string): Promise<void>;
   /** Re-reads schema, tokens, certificates and log level. @returns one line per change. */
   reload(): Promise<readonly string[]>;

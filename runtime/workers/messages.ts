@@ -47,13 +47,27 @@ export interface NodeFacts {
   readonly unready: string | null;
   readonly clockOffSeconds: number | null;
   readonly schemaDifferingPeers: number;
+  readonly catalogFailure: string | null;
   /** By address. */
   readonly members: readonly MemberInfo[];
 }
 
 export function factsOf(node: NodeService): NodeFacts {
-  const { actorId, unready, clockOffSeconds, schemaDifferingPeers = 0 } = node;
-  return { actorId, unready, clockOffSeconds, schemaDifferingPeers, members: node.members() };
+  const {
+    actorId,
+    unready,
+    clockOffSeconds,
+    schemaDifferingPeers = 0,
+    catalogFailure = null,
+  } = node;
+  return {
+    actorId,
+    unready,
+    clockOffSeconds,
+    schemaDifferingPeers,
+    catalogFailure,
+    members: node.members(),
+  };
 }
 
 /** Identifies a subscriber within a worker. The worker assigns it. */
@@ -77,7 +91,7 @@ export interface AdaptedCalls extends Pick<LiveQueries, "find" | "list"> {
 }
 
 /** Every other method of the node is called as it is. */
-export type MainCalls = AdaptedCalls & Omit<NodeService, keyof AdaptedCalls>;
+export type MainCalls = AdaptedCalls & Required<Omit<NodeService, keyof AdaptedCalls>>;
 
 /** An event for subscribers. All its recipients share the same object. */
 export type Told = LiveEvent | ShownTables | readonly RowUpdate[];

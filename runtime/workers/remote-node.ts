@@ -47,6 +47,7 @@ export class RemoteNode implements NodeService {
   unready: string | null = null;
   clockOffSeconds: number | null = null;
   schemaDifferingPeers = 0;
+  catalogFailure: string | null = null;
 
   constructor(path: string, send: (message: ToMain) => void) {
     this.#send = send;
@@ -157,6 +158,7 @@ export class RemoteNode implements NodeService {
   readonly metrics = this.#calls.method("metrics");
   readonly planSchema = this.#calls.method("planSchema");
   readonly operate = this.#calls.method("operate");
+  readonly changeCatalog = this.#calls.method("changeCatalog");
   readonly backup = this.#calls.method("backup");
   readonly reload = this.#calls.method("reload");
 

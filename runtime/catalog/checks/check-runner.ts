@@ -25,6 +25,8 @@ interface Running {
 }
 
 export class CheckRunner {
+  /** By metric name. */
+  readonly counts = { catalog_probes_total: 0, catalog_status_changes_total: 0 };
   readonly #registry: Registry;
   readonly #probe: RunProbe;
   readonly #log: Logger;
@@ -94,6 +96,7 @@ export class CheckRunner {
 
   #probeAfter(check: Running, probe: RepeatedProbe, delayMs: number): void {
     const run = async (): Promise<void> => {
+      this.counts.catalog_probes_total++;
       const result = await this.#probe(probe).catch((error: Error) => {
         this.#log.error(
           { check: check.definition.id, why: error.message },
@@ -142,6 +145,7 @@ export class CheckRunner {
     const text = output.slice(0, maxOutputLength).replaceAll("\0", "").toWellFormed();
     this.#registry.setStatus(id, status, text);
     if (status === before) return;
+    this.counts.catalog_status_changes_total++;
     this.#log.info(
       { check: id, status, output: text.slice(0, 200) },
       "a health check changed its status",

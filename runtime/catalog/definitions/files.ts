@@ -8,7 +8,7 @@ import { nearest } from "../../../core/base/nearest.ts";
 import type { Definitions } from "../own/definitions.ts";
 import { DefinitionError, Fields } from "./fields.ts";
 import { parseHcl } from "./hcl.ts";
-import { loneCheckOf, type ScriptRule, serviceOf } from "./parse.ts";
+import { loneCheckOf, notFromRequests, type ScriptRule, serviceOf } from "./parse.ts";
 
 const maxFileBytes = 16 * 2 ** 20;
 const sections = ["service", "services", "check", "checks"];
@@ -29,7 +29,26 @@ export function readDefinitions({
     }),
   );
   const origins = new Map<string, string>();
-  const all = files.map((file) => inFile(file, () => definitionsIn(file, scripts, origins)));
+  const read = (file: string): Definitions => {
+    if (statSync(file).size > maxFileBytes)
+      throw new DefinitionError(`the file is larger than ${maxFileBytes >> 20} MB; split it`, null);
+    return definitionsIn(file, readText(file), scripts, origins);
+  };
+  return joined(files.map((file) => inFile(file, () => read(file))));
+}
+
+/** Files that a client has sent. Each must define something, and none a script. @throws ConfigError */
+export function parseFiles(files: readonly { name: string; text: string }[]): Definitions {
+  const origins = new Map<string, string>();
+  const parse = (name: string, text: string): Definitions => {
+    const found = definitionsIn(name, text, notFromRequests, origins);
+    if (found.instances.length + found.checks.length > 0) return found;
+    throw new DefinitionError('the file has no "service" or "check" section', null);
+  };
+  return joined(files.map(({ name, text }) => inFile(name, () => parse(name, text))));
+}
+
+function joined(all: readonly Definitions[]): Definitions {
   return {
     instances: all.flatMap(({ instances }) => instances),
     checks: all.flatMap(({ checks }) => checks),
@@ -39,12 +58,11 @@ export function readDefinitions({
 /** @param origins the file that has defined each id so far */
 function definitionsIn(
   file: string,
+  text: string,
   scripts: ScriptRule,
   origins: Map<string, string>,
 ): Definitions {
-  if (statSync(file).size > maxFileBytes)
-    throw new DefinitionError(`the file is larger than ${maxFileBytes >> 20} MB; split it`, null);
-  const tree = parseHcl(readText(file));
+  const tree = parseHcl(text);
   const top = new Fields(tree, "file");
   for (const key of Object.keys(tree)) {
     const near =
@@ -78,10 +96,7 @@ function definitionsIn(
       claim(one, { instances: [], checks: [loneCheckOf(one, scripts)] }),
     ),
   ];
-  return {
-    instances: all.flatMap(({ instances }) => instances),
-    checks: all.flatMap(({ checks }) => checks),
-  };
+  return joined(all);
 }
 
 function inFile<T>(path: string, read: () => T): T {

@@ -8,14 +8,14 @@ import { Fields } from "./fields.ts";
 /** Why a script check is refused; null if it is allowed. */
 export type ScriptRule = string | null;
 
-const notFromRequests =
+export const notFromRequests =
   "script checks can be defined only in the files of catalog.definition_paths";
 const maxNameBytes = 512;
 const maxMetaPairs = 64;
 const maxChecks = 256;
 /** Every node stores an instance, and sends it in every answer about its service. */
 const maxInstanceBytes = 128 * 1024;
-const maxNotesLength = 4096;
+export const maxNotesLength = 4096;
 const minIntervalMs = 1000;
 const minRemoveAfterMs = 60_000;
 

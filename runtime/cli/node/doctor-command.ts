@@ -13,6 +13,7 @@ import {
   checkSources,
 } from "./doctor-checks.ts";
 import { checkBackups } from "./doctor-backup.ts";
+import { checkCatalog } from "./doctor-catalog.ts";
 import { checkClock, checkReady, checkSchemas } from "./doctor-node.ts";
 import { checkPeers } from "./doctor-peers.ts";
 import { type ExitCode, exitCodes } from "../exit-codes.ts";
@@ -65,4 +66,5 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   yield* await checkClock(config);
   yield* checkSchemaFiles(config);
   yield* await checkSchemas(config);
+  yield* checkCatalog(config);
 }

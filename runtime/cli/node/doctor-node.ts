@@ -18,6 +18,7 @@ interface Health {
   readonly why?: string;
   readonly clock_off_seconds?: number;
   readonly schema_differing_peers?: number;
+  readonly catalog_failure?: string;
   /** Why a running node could not be asked. */
   readonly unasked?: string;
 }
@@ -62,7 +63,7 @@ function notCompared(check: string, why: string): Finding {
 }
 
 /** Returns an empty result if no node is running. */
-async function askNode(config: NodeConfig, path: string): Promise<Health> {
+export async function askNode(config: NodeConfig, path: string): Promise<Health> {
   let connection: Connection | null = null;
   try {
     connection = new Connection(wayToNode(config));

@@ -94,7 +94,7 @@ function probeUdp(host: string, port: number): Promise<WhyNot> {
   });
 }
 
-function probeTcp(host: string, port: number): Promise<WhyNot> {
+export function probeTcp(host: string, port: number): Promise<WhyNot> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: waitMs });
     const end = (why: WhyNot): void => {

@@ -106,9 +106,25 @@ function statusLines(status: Status): string[] {
       "canary",
       `${table}, first on ${first.join(", ")}; ${formatCount(held)} versions held back here`,
     ]),
+    ...catalogRows(status.catalog),
     ["state", db.state_hash],
   ];
   return formatTable(rows, ["left", "left"]);
+}
+
+function catalogRows(catalog: Status["catalog"]): string[][] {
+  if (!catalog) return [];
+  const counted = (counts: typeof catalog.checks): string =>
+    Object.entries(counts)
+      .flatMap(([state, count]) => (count === 0 ? [] : `${formatCount(count)} ${state}`))
+      .join(", ") || "none";
+  return [
+    [
+      "catalogue",
+      `instances: ${counted(catalog.instances)}; checks of this node: ${counted(catalog.checks)}`,
+    ],
+    ...(catalog.failure === null ? [] : [["  failing", catalog.failure]]),
+  ];
 }
 
 function connectionsOf(counters: Status["counters"]): string {

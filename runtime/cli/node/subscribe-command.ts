@@ -34,25 +34,38 @@ export async function subscribeCommand(
 ): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
     const statement = await typedStatement(client, sql, parameters, flags);
-    const stop = (): void => client.close();
-    process.once("SIGINT", stop);
-    process.once("SIGTERM", stop);
-    try {
-      if (flags.json === true || terminal.rows() === null)
-        await printChanges(client, statement, terminal);
-      else await showTable(client, statement, terminal);
-    } finally {
-      process.off("SIGINT", stop);
-      process.off("SIGTERM", stop);
-    }
+    const isJson = flags.json === true || terminal.rows() === null;
+    await followQuery(client, statement, isJson ? objectText : null, terminal);
     return exitCodes.ok;
   });
+}
+
+type RowText = (columns: readonly string[], row: Row) => string;
+
+/** Follows a query until interrupted. @param rowText writes a row as JSON; null draws a table instead */
+export async function followQuery(
+  client: PatinaClient,
+  statement: Sql,
+  rowText: RowText | null,
+  terminal: Terminal,
+): Promise<void> {
+  const stop = (): void => client.close();
+  process.once("SIGINT", stop);
+  process.once("SIGTERM", stop);
+  try {
+    if (rowText === null) await showTable(client, statement, terminal);
+    else await printChanges(client, statement, rowText, terminal);
+  } finally {
+    process.off("SIGINT", stop);
+    process.off("SIGTERM", stop);
+  }
 }
 
 /** Prints the initial rows as inserts, then `{"ready":true}`, then each change. */
 async function printChanges(
   client: PatinaClient,
   statement: Sql,
+  rowText: RowText,
   terminal: Terminal,
 ): Promise<void> {
   let isReady = false;
@@ -68,15 +81,15 @@ async function printChanges(
     onConnection,
   })) {
     const keys = uniqueNames(columns);
-    for (const change of changes) terminal.print(changeText(keys, change));
+    for (const change of changes) terminal.print(changeText(keys, change, rowText));
     if (!isReady) terminal.print('{"ready":true}');
     isReady = true;
   }
 }
 
-function changeText(columns: readonly string[], change: RowChange<Row>): string {
-  const old = change.type === "update" ? `,"old":${objectText(columns, change.old)}` : "";
-  return `{"type":"${change.type}","row":${objectText(columns, change.row)}${old}}`;
+function changeText(columns: readonly string[], change: RowChange<Row>, rowText: RowText): string {
+  const old = change.type === "update" ? `,"old":${rowText(columns, change.old)}` : "";
+  return `{"type":"${change.type}","row":${rowText(columns, change.row)}${old}}`;
 }
 
 async function showTable(client: PatinaClient, statement: Sql, terminal: Terminal): Promise<void> {

@@ -43,11 +43,16 @@ export async function health(
 
 /** The process responds. Clock and schema differences from its peers are included for `patina doctor`. */
 export function livez(ctx: ApiContext, reply: FastifyReply): unknown {
-  const { clockOffSeconds: off, schemaDifferingPeers: differing = 0 } = ctx.service.node;
+  const {
+    clockOffSeconds: off,
+    schemaDifferingPeers: differing = 0,
+    catalogFailure,
+  } = ctx.service.node;
   return reply.header("x-patina-actor", ctx.service.node.actorId).send({
     live: true,
     ...(off === null ? {} : { clock_off_seconds: off }),
     ...(differing === 0 ? {} : { schema_differing_peers: differing }),
+    ...(catalogFailure ? { catalog_failure: catalogFailure } : {}),
   });
 }
 

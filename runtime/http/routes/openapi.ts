@@ -207,6 +207,19 @@ const schemaFiles = {
   },
 };
 
+const serviceChange = (summary: string, required: readonly string[], properties: object) =>
+  described({
+    summary,
+    body: { type: "object", required, properties },
+    response: {
+      200: json("What changed", {
+        type: "object",
+        properties: { changes: { type: "array", items: text } },
+      }),
+      ...failed,
+    },
+  });
+
 export const schemas = {
   transactions: described({
     summary: "Runs statements in one transaction",
@@ -491,6 +504,33 @@ export const schemas = {
       }),
       ...failed,
     },
+  }),
+  register: serviceChange(
+    "Registers instances and checks at this node (docs/catalog.md); give either service or files",
+    [],
+    {
+      service: { type: "object", description: "Consul's definition of a service" },
+      files: {
+        type: "array",
+        description: "Consul's definition files, JSON or HCL",
+        items: { type: "object", properties: { name: text, text } },
+      },
+    },
+  ),
+  deregister: serviceChange("Removes a service instance with its checks", ["id"], {
+    id: text,
+    node: { ...text, description: "Another node, whose instance is removed for good" },
+    check: { type: "boolean", description: "The id names a check of this node" },
+  }),
+  maintenance: serviceChange("Starts or ends maintenance of an instance or this node", ["enable"], {
+    enable: { type: "boolean" },
+    id: { ...text, description: "An instance; by default the whole node" },
+    reason: text,
+  }),
+  heartbeat: serviceChange("Reports the status of a TTL check of this node", ["id"], {
+    id: { ...text, description: "A check, or an instance that has one check" },
+    status: { type: "string", enum: ["passing", "warning", "critical"], default: "passing" },
+    output: text,
   }),
   backup: described({
     summary: "Writes a consistent copy of the database to a path on the node's machine",

@@ -10,14 +10,16 @@ import type {
 } from "fastify";
 import * as v from "valibot";
 import type { Access } from "../../service/permissions.ts";
+import { catalogActions } from "../../service/catalog-service.ts";
 import type { ApiContext, Handler } from "../api-context.ts";
+import { HttpError } from "../api-error.ts";
 import { callerOf, exchangeOf } from "../exchange.ts";
 import { health, livez, readyz } from "./health.ts";
-import { jsonBody } from "../body/json-body.ts";
+import { jsonBody, jsonOf } from "../body/json-body.ts";
 import { followTrace, watchMembers } from "../streams/live-streams.ts";
 import { describeApi, schemas } from "./openapi.ts";
 import { queries } from "./queries.ts";
-import { flagOf, queryOf } from "./request-options.ts";
+import { bodyText, flagOf, queryOf } from "./request-options.ts";
 import type { ExchangeHandler } from "../server/fast-path.ts";
 import { shareStreams } from "../streams/shared-streams.ts";
 import { memberBody, statusBody } from "./status.ts";
@@ -48,6 +50,7 @@ export async function addRoutes(app: FastifyInstance, ctx: ApiContext): Promise<
   addCorrosionRoutes(app, ctx);
   addNodeRoutes(app, ctx);
   addAdminRoutes(app, ctx);
+  addServiceRoutes(app, ctx);
   await addPage(app);
 }
 
@@ -125,6 +128,23 @@ function addNodeRoutes(app: FastifyInstance, ctx: ApiContext): void {
     const text = await ctx.metrics.text(await ctx.service.node.status());
     return reply.header("content-type", ctx.metrics.contentType).send(text);
   });
+}
+
+/** Definitions are parsed on the node's main thread. */
+const maxServicesLength = 2 ** 20;
+
+function addServiceRoutes(app: FastifyInstance, ctx: ApiContext): void {
+  for (const action of catalogActions) {
+    post(app, `/v1/services/${action}`, schemas[action], async (request) => {
+      const body = bodyText(request);
+      if (body.length > maxServicesLength)
+        throw new HttpError("body_too_large", "the request is larger than 1 MiB", {
+          hint: "register fewer services at a time",
+        });
+      jsonOf(body, v.unknown());
+      return { changes: await ctx.service.changeCatalog(callerOf(request), { action, body }) };
+    });
+  }
 }
 
 const schemaBody = v.object({

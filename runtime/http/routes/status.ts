@@ -21,6 +21,7 @@ export function statusBody(status: NodeStatus): object {
     schema_differences: status.schemaDifferences ?? [],
     schema_trouble: status.schemaTrouble ?? [],
     canaries: status.canaries ?? [],
+    catalog: status.catalog ?? null,
     members: status.members,
     lag: lag.map(({ actorId, p50, p99, versionsBehind }) => {
       return { actor_id: actorId, p50, p99, versions_behind: versionsBehind };

@@ -10,6 +10,7 @@ import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import { actorId } from "../../../core/base/ids.ts";
 import { parseScenarioText } from "../../../sim/scenario/parse.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
+import { needs } from "../../support/needs.ts";
 import { main } from "../../support/patina-process.ts";
 import { commandLinesOf, type Example, examplesOf, pages, root, textOf } from "./examples.ts";
 import { cannotRun, given, givenTables } from "./exceptions.ts";
@@ -43,6 +44,8 @@ describe("commands and programs", () => {
   const commands = running.filter(
     (one) => one.language === "sh" || one.language === "ts" || isScenario(one),
   );
+  // These start their own nodes, so that the rest of their page runs without dig.
+  const withDig = commands.filter(({ text }) => /\bdig @.*\n/.test(text) && / agent /.test(text));
   const shellPages = [...new Set(commands.map(({ page }) => page))];
   const startsNodes = (page: string): boolean => / agent .*&$/ms.test(textOf(page));
   const givenHost = ownHost();
@@ -59,8 +62,13 @@ describe("commands and programs", () => {
 
   // Where there is one address for all, one page after the other.
   const runner = process.platform === "darwin" ? test : test.concurrent;
-  runner.each(shellPages)("%s", async (page) => {
-    const examples = commands.filter((one) => one.page === page);
+  for (const page of shellPages) {
+    const examples = commands.filter((one) => one.page === page && !withDig.includes(one));
+    runner(page, () => run(page, examples));
+  }
+  for (const one of withDig) runner(`${one.page}: dig`, needs("dig"), () => run(one.page, [one]));
+
+  async function run(page: string, examples: readonly Example[]): Promise<void> {
     const shared = page === "docs/client.md" ? clientHost : givenHost;
     const host = startsNodes(page) ? ownHost() : shared;
     const place = mkdtempSync(join(folder, "page-"));
@@ -73,7 +81,7 @@ describe("commands and programs", () => {
     for (const [i, { shown, line }] of examples.entries()) {
       if (shown !== null) expect(shape(outputs[i] ?? ""), `${page}:${line}`).toBe(shape(shown));
     }
-  });
+  }
 });
 
 test.each(pages)("%s names commands and options that there are", (page) => {
@@ -91,7 +99,11 @@ function unknownWords(program: Command, words: readonly string[]): string[] {
     if (sub !== undefined) command = sub;
     else if (command === program && /^[a-z]/.test(word)) unknown.push(words.join(" "));
     else if (/^--?[a-z]/.test(name) && name !== "--help") {
-      const known = command.options.some(({ short, long }) => short === name || long === name);
+      // A command without its subcommand runs `list`.
+      const { options } = command.commands.find((one) => one.name() === "list") ?? command;
+      const known = [...command.options, ...options].some(
+        ({ short, long }) => short === name || long === name,
+      );
       if (!known) unknown.push(`${command.name()} ${name}`);
     }
   }

@@ -115,6 +115,7 @@ describe("the package", () => {
     writeFileSync(at("tokens.toml"), `inherit = false\n[[api.tokens]]\n${token}\n`);
     writeFileSync(at("more.sql"), `${kvSchema}\nCREATE TABLE more (id INTEGER PRIMARY KEY);`);
     const args = [program, "agent", "-c", plan?.configFile ?? "", "--json", "--until-stdin-ends"];
+    args.push("--set", "catalog.enabled=true");
     const agent = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] });
     await once(agent.stdout, "data");
     const shard = ["--shard", "1/1", "--out", at("shards")];

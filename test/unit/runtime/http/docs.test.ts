@@ -59,11 +59,13 @@ describe("docs/metrics.md", () => {
   test("has every metric that a node shows", async () => {
     const metrics = new NodeMetrics();
     metrics.answered("/x", 200, 0.1);
+    const none = { passing: 0, warning: 0, critical: 0 };
     const text = await metrics.text({
       ...quiet,
       lag: [{ actorId: "b", p50: 0, p99: 0, versionsBehind: 0 }],
       heads: { a: 1 },
       queues: [{ name: "q", size: 0, max: 1 }],
+      catalog: { instances: none, checks: none, failure: null },
       counters: Object.fromEntries(Object.keys(counterHelp).map((name) => [name, 1])),
     });
     metrics.close();

@@ -1,0 +1,135 @@
+/** The catalogue's part of the main API: `POST /v1/services/…`, and its status. */
+import { ConfigError } from "../config/config-error.ts";
+import type { Principal } from "../rights/authenticator.ts";
+import type { CatalogCommand, CatalogStatus, StateCounts } from "../service/catalog-service.ts";
+import { ServiceError } from "../service/node-service.ts";
+import type { Catalog } from "./catalog.ts";
+import { Fields } from "./definitions/fields.ts";
+import { parseFiles } from "./definitions/files.ts";
+import { maxNotesLength, parseService } from "./definitions/parse.ts";
+import { type Definitions, maintenanceCheck, maintenanceId } from "./own/definitions.ts";
+import { isStatus } from "./records.ts";
+import { requireRegister, requireWrite } from "./rights.ts";
+import { countInstances } from "./state/state-counts.ts";
+import { removeInstance } from "./statements.ts";
+
+export class CatalogApi {
+  readonly #catalog: Catalog;
+  readonly #instances: StateCounts;
+
+  constructor(catalog: Catalog) {
+    this.#catalog = catalog;
+    this.#instances = countInstances(catalog.state);
+  }
+
+  get failure(): string | null {
+    return this.#catalog.failure;
+  }
+
+  status(): CatalogStatus {
+    const checks = { passing: 0, warning: 0, critical: 0 };
+    for (const { status } of this.#catalog.registry.checks.values()) checks[status]++;
+    return { instances: { ...this.#instances }, checks, failure: this.failure };
+  }
+
+  /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
+  async change(principal: Principal, { action, body }: CatalogCommand): Promise<string[]> {
+    const fields = new Fields(JSON.parse(body), action);
+    const changes = await {
+      register: () => this.#register(principal, fields),
+      deregister: () => this.#deregister(principal, fields),
+      maintenance: () => this.#maintenance(principal, fields),
+      heartbeat: () => this.#heartbeat(principal, fields),
+    }[action]();
+    await this.#catalog.settled();
+    return changes;
+  }
+
+  #register(principal: Principal, fields: Fields): string[] {
+    const definitions = definitionsOf(fields);
+    requireRegister(principal, definitions);
+    const { registry } = this.#catalog;
+    registry.register(definitions, "api", true);
+    return [
+      ...definitions.instances.map(({ id }) => `registered ${id} on ${registry.self.name}`),
+      ...definitions.checks.map(({ id, probe }) => `registered the ${probe.type} check ${id}`),
+    ];
+  }
+
+  async #deregister(principal: Principal, fields: Fields): Promise<string[]> {
+    const { registry, state } = this.#catalog;
+    const [id, node] = [idOf(fields), fields.text("node") || registry.self.name];
+    const kind = fields.flag("check") ? "check" : "instance";
+    fields.finish();
+    if (kind === "check" && node !== registry.self.name)
+      fields.fail("a check can be deregistered only at its own node");
+    requireWrite(principal, kind === "check" ? "catalog_checks" : "catalog_instances");
+    const own = (kind === "check" ? registry.checks : registry.instances).get(id);
+    if (node === registry.self.name && own !== undefined) {
+      registry.deregister(kind, id);
+      const note = own.source === "file" ? "; a reload restores it from its definition file" : "";
+      return [`deregistered ${id} on ${node}${note}`];
+    }
+    if (kind === "check") throw new ServiceError("not_found", `no such check on ${node}: ${id}`);
+    if (state.nodes.get(node)?.instances.has(id) !== true) throw noInstance(node, id);
+    requireWrite(principal, "catalog_checks", "catalog_removals");
+    await this.#catalog.write([removeInstance(node, id)]);
+    return [`removed ${id} from ${node}`];
+  }
+
+  #maintenance(principal: Principal, fields: Fields): string[] {
+    const [id, reason] = [fields.text("id"), fields.text("reason")];
+    const isEnabled = fields.flag("enable");
+    fields.finish();
+    if (fields.value("enable") === undefined) fields.fail("enable is required: true or false");
+    if (reason.length > maxNotesLength)
+      fields.fail(`reason may have at most ${maxNotesLength} characters`);
+    requireWrite(principal, "catalog_checks");
+    const { registry } = this.#catalog;
+    const { name } = registry.self;
+    if (id !== "" && !registry.instances.has(id)) throw noInstance(name, id);
+    if (isEnabled)
+      registry.register({ instances: [], checks: [maintenanceCheck(id, reason)] }, "api");
+    else registry.deregister("check", maintenanceId(id));
+    const what = id === "" ? `node ${name}` : `${id} on ${name}`;
+    return [`${what} is ${isEnabled ? "in" : "not in"} maintenance`];
+  }
+
+  #heartbeat(principal: Principal, fields: Fields): string[] {
+    const [id, output] = [idOf(fields), fields.text("output")];
+    const status = fields.text("status") || "passing";
+    fields.finish();
+    if (!isStatus(status)) fields.fail('status must be "passing", "warning" or "critical"');
+    requireWrite(principal, "catalog_checks");
+    const { registry, checks } = this.#catalog;
+    // An instance's id stands for its only check.
+    const check = !registry.checks.has(id) && registry.instances.has(id) ? `service:${id}` : id;
+    checks.heartbeat(check, status, output);
+    return [`reported ${check} as ${status}`];
+  }
+}
+
+function definitionsOf(fields: Fields): Definitions {
+  const service = fields.value("service");
+  const files = fields.objects("files", "file").map((file) => {
+    return { name: file.text("name"), text: file.text("text") };
+  });
+  fields.finish();
+  if ((service === undefined) === (files.length === 0)) fields.fail("give either service or files");
+  if (service !== undefined) return parseService(service);
+  try {
+    return parseFiles(files);
+  } catch (error) {
+    throw error instanceof ConfigError ? new ServiceError("bad_parameter", error.message) : error;
+  }
+}
+
+function idOf(fields: Fields): string {
+  return fields.text("id") || fields.fail("id is required");
+}
+
+function noInstance(node: string, id: string): ServiceError {
+  return new ServiceError("not_found", `no such service instance on ${node}: ${id}`, {
+    hint: "patina services NAME shows the nodes and ids of a service's instances",
+  });
+}

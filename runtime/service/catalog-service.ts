@@ -1,0 +1,25 @@
+/** What the HTTP API knows of the service catalogue. The catalogue runs in the main process, so all of this is serializable. */
+
+export const catalogActions = ["register", "deregister", "maintenance", "heartbeat"] as const;
+
+export interface CatalogCommand {
+  readonly action: (typeof catalogActions)[number];
+  /** Valid JSON; the catalogue checks its fields. */
+  readonly body: string;
+}
+
+export type StateCounts = Readonly<Record<"passing" | "warning" | "critical", number>>;
+
+export interface CatalogStatus {
+  /** Of the whole cluster, as this node sees them. */
+  readonly instances: StateCounts;
+  /** The checks that this node runs. */
+  readonly checks: StateCounts;
+  /** Why the catalogue cannot be read or written; null if it can. */
+  readonly failure: string | null;
+}
+
+export const catalogOff = {
+  message: "the service catalogue is off on this node",
+  hint: "add [catalog] with enabled = true to the configuration of every node, and restart them; see docs/catalog.md",
+};
