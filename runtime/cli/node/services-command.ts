@@ -91,7 +91,7 @@ function objectOf(names: readonly string[], row: readonly Value[]): object {
       if (name !== "tags" && name !== "meta")
         return [name, typeof value === "bigint" ? Number(value) : value];
       try {
-        return [name, JSON.parse(String(value))];
+        return [name, JSON.parse(value as string)];
       } catch {
         // The tables' constraints also admit JSON5.
         return [name, value];

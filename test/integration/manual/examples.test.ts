@@ -29,7 +29,7 @@ const inLanguage = (language: string): [string, Example][] =>
 
 test("every example says in which language it is, and every exception is of one that is there", () => {
   // Components run in a browser: test/e2e/client.test.ts.
-  const languages = new Set(["sh", "sql", "toml", "json", "ts", "tsx", "text", "liquid"]);
+  const languages = new Set(["sh", "sql", "toml", "json", "ts", "tsx", "text", "liquid", "hcl"]);
   const isDrawing = ({ language, text }: Example): boolean =>
     language === "" && !/^\s*(npx|npm|patina|curl|SELECT|CREATE|import)\b/m.test(text);
   const unknown = all.filter((one) => !languages.has(one.language) && !isDrawing(one));
