@@ -26,7 +26,7 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    // A failed socket also closes, which is all that matters here.
+    // After an error the socket closes, so the error needs no handling.
     socket.on("error", () => {});
     void serve(service, socket);
   });

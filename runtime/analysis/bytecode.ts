@@ -33,7 +33,7 @@ export function explain(db: Preparer, sql: string): (...values: unknown[]) => Pr
   return (...values) => statement.all(...(values as never[])) as Instruction[];
 }
 
-/** For a caller that runs the statement in another process. Pass its rows to `instructionOf`. */
+/** The EXPLAIN statement for `sql`, for a caller that runs it in another process. Pass its rows to `instructionOf`. */
 export function explainSql(sql: string): string {
   return `EXPLAIN ${sql}`;
 }
@@ -47,7 +47,7 @@ export function functionOf({ opcode, p4 }: Instruction): string | null {
   return opcode.includes("Func") ? (/^\w+/.exec(p4 ?? "")?.[0].toLowerCase() ?? null) : null;
 }
 
-/** `||` counts as a function. */
+/** Whether the program calls an SQL function. The `||` operator counts as one. */
 export function callsFunctions(program: Program): boolean {
   return program.some(({ opcode }) => opcode.includes("Func") || opcode === "Concat");
 }

@@ -4,7 +4,7 @@ import type { Instruction, Program } from "./bytecode.ts";
 
 type Constant = string | number;
 
-/** Cheap for short arguments, and without side effects. */
+/** Functions that are safe to evaluate here: cheap for short arguments, and without side effects. */
 const textFunctions = new Set(
   "lower upper trim ltrim rtrim substr substring replace char concat concat_ws json_extract ->>".split(
     " ",

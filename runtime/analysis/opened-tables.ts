@@ -48,7 +48,7 @@ export class OpenedTables {
   readonly #namesInSchema: boolean;
   readonly #hidesInSchema: boolean;
 
-  /** @param copy an empty database with the schema and no authorizer yet. */
+  /** @param copy an empty database that has the schema, and has no authorizer yet. */
   constructor(copy: DatabaseSync, definitions: readonly Definition[]) {
     this.#copy = copy;
     const objects = copy.prepare("SELECT type, tbl_name, rootpage FROM sqlite_schema").all();

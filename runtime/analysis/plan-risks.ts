@@ -15,7 +15,7 @@ const planningView = /\b(?:like|glob|limit)\b/i;
 const partial = /\bwhere\b/i;
 /** A name with these characters can be quoted in several ways, so a text search could miss it. */
 const quotes = /["'`\]]/;
-/** Holds samples of values. The statistics that a node gathers itself have none. */
+/** SQLite's table of sampled index values. A node's own ANALYZE does not fill it. */
 const samples = "sqlite_stat4";
 
 interface SchemaRow {
@@ -31,7 +31,7 @@ export class PlanRisks {
   /** Whether every statement with a parameter is risky. */
   readonly #everywhere: boolean;
 
-  /** @param connection within a snapshot. */
+  /** @param connection must have a read transaction open. */
   constructor(connection: Preparer) {
     const rows = connection
       .prepare("SELECT type, name, tbl_name AS 'table', ifnull(sql, '') AS sql FROM sqlite_schema")

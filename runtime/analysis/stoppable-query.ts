@@ -4,7 +4,7 @@
  */
 import { functionOf, type Instruction, type Program } from "./bytecode.ts";
 
-/** What may precede the call in a loop: none of these skips a row. */
+/** The opcodes that may precede the call in a loop, because none of them skips a row. */
 const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
 
@@ -19,7 +19,10 @@ const slowUnlessConstant = new Map([
   ...["zeroblob", "json_pretty"].map((name) => [name, ~0] as const),
 ]);
 
-/** For a query without subqueries. @param check the SQL function that throws when the query has run long enough. */
+/**
+ * Whether the query can be stopped. It must have no subqueries.
+ * @param check the SQL function that throws when the query has run long enough.
+ */
 export function isStoppable(program: Program, check: string): boolean {
   if (program.some(mayBeSlow)) return false;
   const cursorsOf = (opcodes: RegExp): ReadonlySet<number> =>

@@ -38,9 +38,9 @@ export class ContinuousBackup {
   #timer: NodeJS.Timeout | null = null;
   #closed = false;
   #beganMs = 0;
-  /** Consecutive failures. */
+  /** The number of consecutive failed backups. */
   #failed = 0;
-  /** For metrics. */
+  /** Counters for the metrics. */
   readonly #counts = {
     backup_timestamp_seconds: 0,
     backup_duration_seconds: 0,

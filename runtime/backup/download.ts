@@ -6,7 +6,7 @@ import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BackupError } from "./target.ts";
 
-/** The most consecutive attempts without progress. */
+/** The download fails after this many consecutive attempts without progress. */
 const maxIdle = 4;
 const pauseMs = 1000;
 /** Timeout for each piece of the response. */

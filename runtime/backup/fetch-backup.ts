@@ -9,7 +9,7 @@ import { type Block, digestOf, type Manifest } from "./manifest.ts";
 import { BackupError, type Target } from "./target.ts";
 import { thresholds } from "../process/thresholds.ts";
 
-/** Concurrent requests. */
+/** The number of requests that run concurrently. */
 const atOnce = 4;
 /** Damaged blocks are requested again, because a store may repair itself. */
 const attempts = 2;
@@ -17,7 +17,7 @@ const attempts = 2;
 export interface FetchOptions {
   readonly target: Target;
   readonly manifest: Manifest;
-  /** Created, or completed if it exists. */
+  /** The database file to restore. If it exists, only its missing blocks are fetched. */
   readonly file: string;
   readonly progress: (doneBytes: number, allBytes: number) => void;
 }
@@ -158,7 +158,7 @@ export class DamagedPackError extends BackupError {
   }
 }
 
-/** Decompresses a stored block. Null: it is damaged. */
+/** Decompresses a stored block. Returns null if the block is damaged. */
 export function contentOf(piece: Buffer, { digest }: Block, blockBytes: number): Buffer | null {
   try {
     const content = zstdDecompressSync(piece, { maxOutputLength: blockBytes });

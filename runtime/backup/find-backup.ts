@@ -5,15 +5,15 @@ import { type Head, readHead } from "./manifest.ts";
 import { BackupError, byTime, type Stored, type Target, timeOf } from "./target.ts";
 
 export interface FoundBackup extends Stored {
-  /** Null if it cannot be read; `why` gives the reason. */
+  /** The head of the backup's manifest. Null if it cannot be read; `why` gives the reason. */
   readonly head: Head | null;
   readonly why: string | null;
 }
 
-/** Heads fetched at once. */
+/** The number of manifest heads that are fetched concurrently. */
 const atOnce = 8;
 
-/** Newest first. @throws BackupError if the target does not respond */
+/** Lists the target's backups, newest first. @throws BackupError if the target does not respond */
 export async function listBackups(target: Target): Promise<readonly FoundBackup[]> {
   const stored = (await target.list("backups")).toSorted(byTime);
   const found: FoundBackup[] = [];
@@ -50,7 +50,7 @@ export interface BackupSelector {
    * Absent: any.
    */
   readonly forRegion?: string | null | undefined;
-  /** As `forRegion`, but if there is no backup of that region, any will do. */
+  /** Like `forRegion`, but falls back to another region if this one has no backup. */
   readonly preferRegion?: string | null | undefined;
 }
 
@@ -70,7 +70,7 @@ export interface ChosenBackup extends Stored {
 
 type ReadableBackup = FoundBackup & { readonly head: Head };
 
-/** Never falls back to older data by itself. @throws BackupError */
+/** Finds the requested backup. Never falls back to an older one automatically. @throws BackupError */
 export async function findBackup(target: Target, wish: BackupSelector): Promise<ChosenBackup> {
   const { byMs, name } = wish;
   const { place } = target;
@@ -142,7 +142,7 @@ export function asNodeOf(region: string): string {
   return `to restore a node of ${regionText(region)} instead, add --set gossip.region=${region}`;
 }
 
-/** Null if a backup of any region will do. */
+/** The region that the backup must come from; null if any region is acceptable. */
 function regionToTake(
   place: string,
   due: readonly ReadableBackup[],
@@ -158,7 +158,7 @@ function regionToTake(
   throw new BackupError("refused", what);
 }
 
-/** @param earlier newest first */
+/** Why an earlier backup may be a better choice than `found`. @param earlier the earlier backups, newest first */
 function doubtAbout(found: ReadableBackup, earlier: readonly ReadableBackup[]): string | null {
   const due = [found, ...earlier];
   const choice = (other: Stored): string =>

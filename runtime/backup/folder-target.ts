@@ -8,7 +8,7 @@ import { copyAccess, copyOwner } from "../store/engine/backup-access.ts";
 
 export class FolderTarget implements Target {
   readonly place: string;
-  /** New files get the permissions of this one. */
+  /** The path of the database file, whose permissions new files get. */
   readonly #database: string | null;
 
   /** @param path must already exist: a missing folder may mean that its disk is not mounted. */
@@ -54,7 +54,7 @@ export class FolderTarget implements Target {
   async write(shelf: Shelf, name: string, bytes: Buffer): Promise<void> {
     await this.#explained("write to", async () => {
       const folder = await this.#folderOf(shelf);
-      // Private until the file has its permissions.
+      // Write in a private folder, so that nobody can open the file before its permissions are set.
       const staging = await mkdtemp(join(folder, `.${name}.`));
       const partial = join(staging, name);
       try {
@@ -138,7 +138,7 @@ async function sizeOf(path: string): Promise<number | null> {
   try {
     return (await stat(path)).size;
   } catch (error) {
-    // Removed by retention since the listing.
+    // Retention has removed the file since it was listed.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;
   }

@@ -1,6 +1,6 @@
 /**
- * Tells whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups are
- * then the newest without having any of the rows. Each head has a sample of the authors whose versions the database
+ * Determines whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups
+ * are then the newest without having any of the rows. Each head has a sample of the authors whose versions the database
  * holds: those with the smallest hashes, so that the samples of related databases overlap.
  */
 import { hash } from "node:crypto";

@@ -40,7 +40,7 @@ import { type Pack, verifyPacks } from "./verify-packs.ts";
 import { thresholds } from "../process/thresholds.ts";
 
 export interface MakeOptions {
-  /** The database. */
+  /** The path of the database file. */
   readonly path: string;
   /** A folder for packs waiting to be stored. The backup creates and removes it. */
   readonly spool: string;
@@ -182,7 +182,7 @@ interface PlaceOf extends Omit<Place, "pack"> {
   readonly pack: Pack;
 }
 
-/** The newest backup of this node that can be read; null: there is none. @throws BackupError */
+/** The newest readable backup of this node; null if there is none. @throws BackupError */
 export async function lastOf(target: Target, { name, id }: Head["node"]): Promise<Stored | null> {
   for (const stored of (await ownBackups(target, name)).slice(0, maxBases)) {
     const head = await unlessDamaged(readHead(target, stored.name));
@@ -198,7 +198,9 @@ async function ownBackups(target: Target, node: string): Promise<readonly Stored
   return (await target.list("backups")).filter(isOwn).toSorted(byTime);
 }
 
-/** Null if it is gone or unreadable. A backup made without it is larger, but just as complete. */
+/**
+ * Returns null if the file being read is missing or damaged. A backup made without it is larger, but still complete.
+ */
 async function unlessDamaged<T>(reading: Promise<T>): Promise<T | null> {
   try {
     return await reading;
@@ -293,7 +295,7 @@ class Packs {
   /** Names of the full packs waiting in the spool. */
   readonly #full: string[] = [];
   #pieces: Buffer[] = [];
-  /** The pack that is being filled; -1: none yet. */
+  /** The index of the pack that is being filled; -1 if there is none yet. */
   #filling = -1;
 
   constructor(stem: string, spool: string, database: string) {
@@ -331,7 +333,7 @@ class Packs {
 
   #spoolPack(name: string, bytes: number): void {
     mkdirSync(this.#spool, { recursive: true, mode: 0o700 });
-    // So that the node can remove it if this process is killed.
+    // Give the spool the database's owner, so that the node can remove it if this process is killed.
     copyOwner(this.#database, this.#spool);
     const { bavail, blocks, bsize } = statfsSync(this.#spool);
     if (bavail * bsize - bytes < Math.min(blocks * bsize * leastFree, leastFreeBytes)) {

@@ -18,7 +18,7 @@ const entryBytes = digestBytes + 12;
 
 const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const headForm = v.object({
-  /** ISO 8601, in UTC. */
+  /** When the backup was made: ISO 8601, in UTC. */
   made: v.pipe(v.string(), v.isoTimestamp()),
   /** The Patina version. */
   version: v.string(),
@@ -27,7 +27,7 @@ const headForm = v.object({
   keepDays: whole,
   /** The tables whose rows are those of `node.region` alone. Absent in backups of earlier releases. */
   regional: v.optional(v.array(v.string())),
-  /** See `lineage.ts`. Absent in backups of earlier releases. */
+  /** A sample of the database's authors (see `lineage.ts`). Absent in backups of earlier releases. */
   authors: v.optional(v.array(v.string())),
   pageBytes: v.pipe(whole, v.minValue(512), v.maxValue(65_536)),
   blockBytes: v.pipe(whole, v.minValue(512), v.maxValue(2 ** 24)),
@@ -42,7 +42,7 @@ const headForm = v.object({
 
 export type Head = Readonly<v.InferOutput<typeof headForm>>;
 
-/** Where a block is. */
+/** The location of a block in a pack. */
 export interface Place {
   /** Index into the head's list of packs. */
   readonly pack: number;
@@ -51,7 +51,7 @@ export interface Place {
 }
 
 export interface Block extends Place {
-  /** SHA-256 of its content, 32 characters of latin1. */
+  /** The SHA-256 of the block's content, as 32 latin1 characters. */
   readonly digest: string;
 }
 

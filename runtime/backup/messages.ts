@@ -6,7 +6,7 @@ export interface BackupCalls {
 }
 
 export interface BackupCommand {
-  /** The database. */
+  /** The path of the database file. */
   readonly path: string;
   /** Where backups are kept, as in `backup.target`. */
   readonly target: string;

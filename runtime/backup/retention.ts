@@ -68,7 +68,7 @@ export async function collectUnfinished(target: Target, nowMs: number): Promise<
   const stemOf = ({ name }: { readonly name: string }): string => name.slice(0, stemLength);
   const finished = new Set((await target.list("backups")).map(stemOf));
   const old = (await target.list("packs")).filter(({ name }) => timeOf(name) < nowMs - graceMs);
-  // Usually there is none, which saves reading all heads.
+  // Usually no pack is unfinished, and then the heads need not be read.
   if (old.some((pack) => !finished.has(stemOf(pack)))) await collect(target, nowMs, () => []);
 }
 

@@ -9,7 +9,7 @@ import { isEndpoint, whyNotS3 } from "../config/backup-place.ts";
 import { BackupError } from "./target.ts";
 
 export interface S3Place {
-  /** For messages. */
+  /** The bucket's location, as shown in messages. */
   readonly place: string;
   /** The base URL of all objects; ends with a slash. */
   readonly url: URL;
@@ -19,7 +19,7 @@ export interface S3Place {
   readonly prefix: string;
   readonly region: string;
   readonly credentials: S3Credentials;
-  /** The same bucket, if it turns out to be in another region. */
+  /** Returns the location of the same bucket in another region, for when the store redirects there. */
   readonly inRegion: (region: string) => S3Place;
 }
 

@@ -12,7 +12,7 @@ import { BackupError, isNameOf, type Shelf, type Stored, type Target } from "./t
 
 export interface S3Limits {
   readonly attempts: number;
-  /** Before the second attempt; doubled each time. */
+  /** The delay before the first retry. It doubles with each further one. */
   readonly pauseMs: number;
   /** How long a request may go without progress; doubled after each timeout. */
   readonly waitMs: number;
@@ -26,7 +26,7 @@ const usualLimits: S3Limits = {
   waitMs: 10_000,
   bytesPerSecond: 50_000,
 };
-/** How often a request may time out. Fewer than `attempts`, because each takes long. */
+/** How many timeouts a request may have. Lower than `attempts`, because each timeout takes long. */
 const maxTimeouts = 3;
 /**
  * Regardless of progress, a request is limited to this many times `waitMs`, plus the time to
@@ -38,12 +38,12 @@ const bufferedBytes = 2 ** 20;
 const maxListBytes = 2 ** 23;
 /** The status for a range that begins after the end of the file. */
 const beyondEnd = 416;
-/** Pages of a list, of up to 1,000 names each. */
+/** The maximum number of pages in a listing. Each has up to 1,000 names. */
 const maxPages = 10_000;
 
 interface Request {
   readonly method: "GET" | "PUT" | "DELETE";
-  /** A function, because the bucket may turn out to be in another region. */
+  /** Builds the request's URL. It is a function because the bucket may turn out to be in another region. */
   readonly url: (place: S3Place) => URL;
   readonly headers?: Record<string, string>;
   readonly body?: Buffer;
@@ -116,7 +116,7 @@ export class S3Target implements Target {
     await this.#send({
       method: "PUT",
       url: urlOf(shelf, name),
-      // A bucket with Object Lock refuses uploads without it.
+      // A bucket with Object Lock refuses uploads without Content-MD5.
       headers: { "content-md5": hash("md5", body, "base64") },
       body,
       maxBytes: maxListBytes,

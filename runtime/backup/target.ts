@@ -13,13 +13,13 @@ export interface Stored {
 
 /** Every method reports failure with a BackupError. */
 export interface Target {
-  /** For messages, and without secrets. */
+  /** The target's location, as shown in messages. It contains no secrets. */
   readonly place: string;
   /** Lists the entries whose names have the expected form. */
   list(shelf: Shelf): Promise<readonly Stored[]>;
   /** Reads `length` bytes from offset `from`, or fewer if the file ends first. */
   read(shelf: Shelf, name: string, from: number, length: number): Promise<Buffer>;
-  /** Atomic: the file is stored whole or not at all. */
+  /** Stores a file atomically: completely or not at all. */
   write(shelf: Shelf, name: string, bytes: Buffer): Promise<void>;
   /** Like `write`, but may move `file`, which the caller no longer needs. Absent if the target would copy it anyway. */
   adopt?(shelf: Shelf, name: string, file: string): Promise<void>;
@@ -70,7 +70,7 @@ export function timeOf(name: string): number {
   return Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
 }
 
-/** Newest first. */
+/** A comparator that sorts the newest entry first. */
 export function byTime(a: Stored, b: Stored): number {
   return a.name < b.name ? 1 : -1;
 }

@@ -2,12 +2,12 @@
 import type { Command } from "commander";
 
 interface Entry {
-  /** "sim merge"; "" for the program itself. */
+  /** The command's words, such as "sim merge"; "" for the program itself. */
   readonly path: string;
   readonly words: readonly { readonly word: string; readonly about: string }[];
 }
 
-/** Null for a shell that is not known. */
+/** Returns the completion script, or null if the shell is not supported. */
 export function completionFor(shell: string, program: Command): string | null {
   const entries = entriesOf(program, "");
   switch (shell) {
@@ -97,7 +97,7 @@ function fish(entries: readonly Entry[]): string {
   return ["# fish completion for patina", ...lines].join("\n");
 }
 
-/** For a POSIX shell; fish reads it the same way. */
+/** Quotes text for a POSIX shell. The same quoting works in fish. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -11,14 +11,14 @@ export const exitCodes = {
   configuration: 3,
   /** No node answers at the address given. */
   unreachable: 4,
-  /** The node refuses the token, or there is none. */
+  /** The node rejected the token, or no token was given. */
   unauthorized: 5,
   notFound: 6,
   schemaRefused: 7,
   timeout: 8,
   /** A broken invariant: a bug in this program. */
   invariant: 70,
-  /** A second SIGINT or SIGTERM cut a graceful stop short; the first one ends with 0. */
+  /** A second SIGINT or SIGTERM interrupted a graceful stop. After a single signal the exit code is 0. */
   interrupted: 130,
   terminated: 143,
 } as const;

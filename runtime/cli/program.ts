@@ -108,7 +108,7 @@ export function buildProgram(done: Done): Command {
     .version(programVersion(), "--version", "print the version")
     .addHelpText("after", () => `\nManual: ${join(manualFolder(), "getting-started.md")}`)
     .exitOverride()
-    // Options after a command's name are that command's own.
+    // Options that follow a command's name belong to that command.
     .enablePositionalOptions()
     .showHelpAfterError("(use --help for usage)");
   for (const add of commands) add(program, done);

@@ -26,7 +26,8 @@ export async function recordCommand(
   const stopping = new AbortController();
   const stop = (): void => stopping.abort();
   for (const signal of signals) process.once(signal, stop);
-  // Opened with the first line, so that a mistyped address leaves an earlier recording alone.
+  // The file is opened only when the first line arrives, so that a mistyped address does not overwrite an earlier
+  // recording.
   let file: OutputFile | undefined;
   let events = -1;
   const write = (lines: string): void => {

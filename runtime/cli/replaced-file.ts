@@ -8,7 +8,7 @@ import { dirname, isAbsolute, sep } from "node:path";
 /** The file to replace: `path`, or what it links to, even if that does not exist yet. */
 export function linkTarget(path: string): string {
   if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path;
-  // Throws for a loop of links.
+  // statSync throws if the symlinks form a loop.
   if (statSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync.native(path);
   const next = readlinkSync(path);
   return linkTarget(isAbsolute(next) ? next : realpathSync.native(dirname(path)) + sep + next);
@@ -17,7 +17,7 @@ export function linkTarget(path: string): string {
 /** Gives the new file the former one's owner and group, as far as this user may. @returns whether it has both */
 export function keepOwner({ uid, gid }: Stats, fresh: string): boolean {
   const made = statSync(fresh);
-  // Separately: only root may change the owner, but any member may set the group.
+  // Set the owner and the group separately: only root may change the owner, but any group member may set the group.
   const hasGroup = made.gid === gid || tryChown(fresh, made.uid, gid);
   return (made.uid === uid || tryChown(fresh, uid, gid)) && hasGroup;
 }

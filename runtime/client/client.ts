@@ -65,7 +65,7 @@ export interface StatementAnswer {
 
 /** Identifies a write. Pass it as `minVersion` to read that write. */
 interface Written {
-  /** Null when nothing replicated changed. */
+  /** The committed version; null if no replicated table changed. */
   readonly version: number | null;
   readonly actor_id: string;
   readonly peers?: { readonly wanted: number; readonly applied: number };
@@ -383,7 +383,7 @@ export class PatinaClient {
     );
   }
 
-  /** For requests that concern one specific node, and so must not fail over. */
+  /** Posts a request that concerns one specific node, and so must not fail over. */
   #post(path: string, body: unknown, node = this.#connection.node): Promise<unknown> {
     return this.#connection.json({ method: "POST", path, body: JSON.stringify(body), node });
   }
@@ -399,7 +399,7 @@ export class PatinaClient {
     return this.#once.send({ retries: 0, hasKey: false, attempt });
   }
 
-  /** Only for requests that change nothing. */
+  /** Runs a request with retries. Use it only for requests that change nothing. */
   async #withRetries<T>(attempt: (node: URL) => Promise<T>, signal?: AbortSignal): Promise<T> {
     try {
       return await repeat(this.#connection, { retries: this.#retries, attempt, signal });

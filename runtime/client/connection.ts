@@ -49,7 +49,7 @@ const firstRunMs = 45_000;
  * node waits for an upload.
  */
 const upload = { slowest: 10, longestMs: 300_000 };
-/** With this many requests under way, a browser may hold a probe back until one of them ends. */
+/** With this many requests in flight, a browser may delay a probe until one of them ends. */
 const crowd = 5;
 
 export class Connection {
@@ -66,7 +66,7 @@ export class Connection {
   readonly #withoutLivez = new Set<URL>();
   readonly #shared = new Map<URL, SharedStreams>();
   readonly #closing = new Set<() => void>();
-  /** How many responses are awaited. */
+  /** The number of requests that are waiting for a response. */
   #awaited = 0;
   #socketProbe: Promise<unknown> | null = null;
   #current = 0;
@@ -87,7 +87,7 @@ export class Connection {
     this.#stallMs = stallTimeout * 1000;
     this.#transport = openTransport({ ca, fetch });
     this.isPage = (globalThis as { location?: unknown }).location !== undefined;
-    // A WebSocket would bypass both.
+    // A WebSocket would bypass a custom `fetch` and custom certificate authorities.
     this.#hasSockets = this.isPage && fetch === undefined && ca === undefined;
   }
 
@@ -214,7 +214,7 @@ export class Connection {
     return { stallMs: this.#stallMs, limitMs: limitMs + uploadMs + this.#stallMs, probe };
   }
 
-  /** Even a refusal shows that the node does not hang. */
+  /** Probes the node with a WebSocket. Even a refusal shows that the node is not hung. */
   #probeBySocket(node: URL): Promise<unknown> {
     const ask = async (): Promise<null> => {
       const stop = new AbortController();

@@ -10,14 +10,14 @@ export interface Request {
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
-  /** Default: the current node. */
+  /** The node to send the request to. Default: the current node. */
   readonly node?: URL;
   /** The longest that the node may take for any part of its response. Default: as long as it answers probes. */
   readonly limitMs?: number;
 }
 
 export interface Stream extends SocketAnswer {
-  /** Whether the node has promised heartbeats, and a mark after every batch of changes. */
+  /** Whether the node has announced that it sends heartbeats, and an end marker after every batch of changes. */
   readonly hasMarks: boolean;
   /** Replaces the request's limit. With heartbeats, silence means a dead connection; without, only probes can tell. */
   expectHeartbeats(areSent: boolean): void;

@@ -44,7 +44,7 @@ const headers = { "x-patina-errors": "full" };
 
 /** Corrosion does not mark the end of a batch of changes. There a batch counts as complete after this much silence. */
 const momentMs = 4;
-/** An older node marks most batches. After this much silence, the mark is asked for. */
+/** Older nodes send an end marker after most batches, but not all. After this much silence, the client requests one. */
 const longMomentMs = 200;
 /** A stream that lasted this long resets the failure counts. */
 const steadyMs = 10_000;
@@ -64,7 +64,7 @@ export class LiveFollower<Row> {
   #timer: ReturnType<typeof setTimeout> | null = null;
   /** The last node that was seen to mark the end of a batch. */
   #marking: URL | null = null;
-  /** Whether the stream is sure to bring a mark for the changes that arrive now. */
+  /** Whether the node is certain to send an end marker for the current batch of changes. */
   #willMark = false;
   /** When the stream got its rows or was resumed; null if it has not. */
   #liveSinceMs: number | null = null;

@@ -114,7 +114,7 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
     return { done: true, value: undefined };
   }
 
-  /** Null once the query has ended. */
+  /** Waits for the next result. Returns null once the query has ended. */
   async #nextResult(follower: LiveFollower<Row>): Promise<LiveResult<Row> | null> {
     while (follower.end === null) {
       const found = follower.take();

@@ -94,18 +94,18 @@ export interface SchemaFile {
 export interface SchemaPlan {
   /** Identifies the plan. Given this, `applySchema` proceeds only if neither the schema nor the files have changed since. */
   readonly plan: string;
-  /** Empty if the cluster already has this schema. */
+  /** The steps of the change; empty if the cluster already has this schema. */
   readonly steps: readonly string[];
   /** The rows and values that would be dropped, replaced, filled in or set aside. Any of that needs `allowDestructive`. */
   readonly loses: readonly string[];
-  /** The same in figures, in the same order. Nodes on earlier releases send neither this nor `notes`. */
+  /** The entries of `loses` as counts, in the same order. Nodes on earlier releases send neither this nor `notes`. */
   readonly effects?: readonly {
     readonly kind: "dropped" | "replaced" | "filled" | "aside";
     readonly table: string;
     readonly column: string | null;
     readonly count: number;
   }[];
-  /** Warnings that need no permission. */
+  /** Warnings that do not require `allowDestructive`. */
   readonly notes?: readonly string[];
   /** Tables that cannot be altered in place. Each node recreates them, which also needs `allowDestructive`. */
   readonly rewrites?: readonly string[];

@@ -54,7 +54,7 @@ export function usePatina(): PatinaClient {
 
 const nothing: QueryState = { ...loading, isLoading: false };
 
-/** For a query that is not run. */
+/** A store with a constant state, for a query that is not run. */
 function fixedStore(state: QueryState): QueryStore {
   return { subscribe: () => () => {}, state: () => state, refetch: () => Promise.resolve() };
 }

@@ -33,7 +33,7 @@ export interface Repeated<T> {
   readonly attempt: (node: URL) => Promise<T>;
 }
 
-/** Only for requests that may run more than once; `send-once.ts` has the others. */
+/** Runs a request with retries. Only for requests that are safe to repeat; see `send-once.ts` for the others. */
 export async function repeat<T>(
   connection: Connection,
   { retries, signal, attempt }: Repeated<T>,

@@ -47,7 +47,7 @@ export class OnceSender {
   async #greet(node: URL, hasKey: boolean): Promise<Target> {
     const connection = this.#connection;
     const isBalanced = performance.now() < (this.#balancedUntilMs.get(node) ?? 0);
-    // A page cannot even tell a refused connection from a lost response.
+    // A browser cannot even distinguish a refused connection from a lost response.
     const mayBeDown = connection.isPage || connection.silentMs(node) > freshMs;
     if ((connection.count > 1 && mayBeDown) || (hasKey && !isBalanced && !this.#actors.has(node))) {
       try {

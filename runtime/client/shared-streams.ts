@@ -6,11 +6,11 @@ import { linesOf, type Request, type Stream } from "./exchange.ts";
 import { Mailbox } from "./mailbox.ts";
 import { brokenOff, errorOf, type PatinaError, parseResponse, Reopen } from "./patina-error.ts";
 
-/** In characters. The node takes messages of 256 kB. */
+/** The maximum length of a message, in characters. The node accepts messages of up to 256 kB. */
 const longestMessage = 80_000;
 /** Statuses of an older node, or of a proxy that does not pass the request on. */
 const unsupported: ReadonlySet<number> = new Set([403, 404, 405, 413]);
-/** How long a node without `/v1/streams` is not asked again. */
+/** After a node turns out to lack `/v1/streams`, the route is not tried again for this long. */
 const unsupportedMs = 60_000;
 
 /** The part of the connection to a node that is used here. */
@@ -25,12 +25,12 @@ interface Channel {
   readonly number: number;
   readonly message: string;
   readonly mailbox: Mailbox;
-  /** Null if the stream needs a connection of its own. */
+  /** Resolves with the stream, or with null if it needs a connection of its own. */
   readonly opened: PromiseWithResolvers<Stream | null>;
   carrier: Carrier | null;
 }
 
-/** A WebSocket or a response. */
+/** The WebSocket or HTTP response that carries several streams. */
 interface Carrier {
   readonly channels: Map<number, Channel>;
   readonly stop: AbortController;

@@ -11,7 +11,7 @@ import type { Answer, SentRequest } from "./transport.ts";
 const longestUrl = 8000;
 
 export interface SocketAnswer extends Answer {
-  /** Present if the answer comes over a WebSocket. */
+  /** Sends a message to the node. Present only if the response comes over a WebSocket. */
   readonly send?: (message: string) => void;
 }
 

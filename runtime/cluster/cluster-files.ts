@@ -5,7 +5,7 @@ import { makeAuthority, makeNodeCertificate } from "../security/certificates.ts"
 import { freePorts } from "./free-ports.ts";
 
 export interface ClusterPlan {
-  /** Created if it does not exist. */
+  /** The folder for the cluster's files. It is created if it does not exist. */
   readonly dir: string;
   readonly names: readonly string[];
   /** CREATE statements. */
@@ -13,7 +13,7 @@ export interface ClusterPlan {
   readonly cluster?: string;
   /** Settings added to every node's configuration, by dotted name such as `log.level`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
-  /** No certificates: plaintext on loopback. */
+  /** Uses plaintext on loopback, and creates no certificates. */
   readonly plaintext?: boolean;
   /** The addresses of each node, by index. Default: all on loopback. */
   readonly place?: (index: number) => NodePlace;
@@ -40,7 +40,7 @@ export interface NodePlan {
 
 const loopback: NodePlace = { gossip: "127.0.0.1", api: "127.0.0.1" };
 
-/** Writes everything; nothing is started. */
+/** Writes all of the cluster's files, but starts no node. */
 export async function writeCluster(plan: ClusterPlan): Promise<NodePlan[]> {
   const { dir, names } = plan;
   mkdirSync(dir, { recursive: true });
@@ -72,7 +72,7 @@ async function writeCertificates(
   const nowMs = Date.now();
   const authority = await makeAuthority({ cluster: cluster ?? "loopback", nowMs });
   writeFileSync(join(dir, "ca.pem"), authority.cert);
-  // For `patina tls node` and `patina tls rotate`.
+  // Keep the authority's key, which `patina tls node` and `patina tls rotate` need.
   writeFileSync(join(dir, "ca.key"), authority.key, { mode: 0o600 });
   for (const [i, name] of names.entries()) {
     const hosts = [...new Set(["127.0.0.1", "localhost", (places[i] as NodePlace).gossip])];

@@ -51,7 +51,7 @@ async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-/** Null if the port is taken. */
+/** Binds a UDP socket to the port. Returns null if the port is in use. */
 async function bindUdp(port: number): Promise<Socket | null> {
   const socket = createSocket("udp4");
   try {

@@ -84,7 +84,7 @@ export function sameHashes(tokens: readonly TokenConfig[]): string | null {
   );
 }
 
-/** Returns an error if two tokens share a name, because they could not be told apart or revoked separately. */
+/** Returns an error if two tokens share a name, because they could not be distinguished or revoked separately. */
 export function sameNames(tokens: readonly TokenConfig[]): string | null {
   const names = tokens.map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) !== i);

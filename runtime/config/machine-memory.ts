@@ -48,7 +48,7 @@ export function cgroupLimit(read: (path: string) => string): number {
       else limits.push(/^hierarchical_memory_limit (\d+)$/m.exec(file("memory.stat"))?.[1]);
     }
   }
-  // "max" is no limit.
+  // "max" means no limit.
   return Math.min(...limits.map(Number).filter((bytes) => bytes > 0));
 }
 

@@ -9,7 +9,7 @@ import type { ApiConfig } from "./node-config.ts";
 const mib = 1024 * 1024;
 /** Memory of an idle node: the program, which its processes share, plus their private memory. */
 const idleBytes = 144 * mib;
-/** Below this, a node can do its own work but cannot also serve clients. */
+/** The minimum memory limit. With less, a node can do its own work but cannot also serve clients. */
 export const leastMemoryBytes = 256 * mib;
 /** The minimum amount that is divided into budgets, even on a machine that has less free. */
 const leastRoomBytes = 16 * mib;
@@ -31,7 +31,7 @@ const maxOpenPerReader = 32;
 const leastOpen = 4;
 const workerBytes = 128 * mib;
 
-/** An API worker under load, with one reader process. */
+/** The memory of an API worker under load, with one reader process. */
 const leastWorkerBytes = 64 * mib;
 
 /** Why a fixed number of API workers does not fit in the memory limit, or null if it fits. */
@@ -95,9 +95,9 @@ export function fitPages(memoryBytes: number): number {
 }
 
 export interface ReaderRoom {
-  /** Reader processes. */
+  /** The maximum number of reader processes. */
   readonly maxReaders: number;
-  /** Open queries per reader process. */
+  /** The maximum number of open queries per reader process. */
   readonly maxOpen: number;
 }
 
@@ -116,7 +116,9 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
 /** The memory that live queries may keep, in bytes as `live/process/results/row-bytes.ts` estimates them. */
 export interface LiveRoom {
   readonly allBytes: number;
-  /** Smaller, because a full run holds several copies of a result: old rows, new rows, and their differences. */
+  /**
+   * The limit for one result. It is lower because a full run holds the old rows, the new rows and their differences.
+   */
   readonly oneBytes: number;
 }
 

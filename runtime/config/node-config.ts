@@ -65,16 +65,16 @@ export interface NodeConfig {
 }
 
 export interface BackupConfig {
-  /** A folder, or `s3://BUCKET/PREFIX`; null: no backups are made. */
+  /** Where backups are kept: a folder, or `s3://BUCKET/PREFIX`. Null turns backups off. */
   readonly target: string | null;
   readonly intervalMinutes: number;
   readonly keepDays: number;
-  /** Null to take the credentials from the environment. */
+  /** The file with S3 credentials; null to take them from the environment. */
   readonly credentialsFile: string | null;
 }
 
 export interface CatalogConfig {
-  /** The address of this node's instances that have none; null for the host of its gossip address. */
+  /** The default address of this node's service instances; null to use the host of its gossip address. */
   readonly address: string | null;
   readonly datacenter: string;
   readonly nodeMeta: Readonly<Record<string, string>>;
@@ -87,7 +87,7 @@ export interface CatalogConfig {
   readonly dns: {
     readonly addrs: readonly string[];
     readonly domain: string;
-    /** The networks, besides loopback, whose questions are answered. */
+    /** The networks, besides loopback, whose DNS queries are answered. */
     readonly networks: readonly string[];
     readonly order: "random" | "nearest";
     readonly ttlSeconds: number;
@@ -103,7 +103,7 @@ export interface TlsFiles {
 }
 
 export interface ApiConfig {
-  /** "host:port", one or more. */
+  /** One or more listen addresses, as "host:port". */
   readonly addrs: readonly string[];
   readonly endpointName: string | null;
   readonly bodyLimitBytes: number;
@@ -125,9 +125,9 @@ export interface ApiConfig {
 
 export interface TokenConfig {
   readonly name: string;
-  /** As `patina token create` prints it. */
+  /** The token's hash, as `patina token create` prints it. */
   readonly hash: string;
-  /** Table names; "*" for all. */
+  /** The tables that the token may read; "*" means all. */
   readonly read: readonly string[];
   readonly write: readonly string[];
   readonly admin: boolean;

@@ -12,9 +12,9 @@ import { sections, type Setting, settings } from "./settings.ts";
 export interface Given {
   readonly key: string;
   readonly value: unknown;
-  /** For messages: "node.toml:7", "PATINA__GOSSIP__ADDR", "--set". */
+  /** Where the setting comes from, for messages: "node.toml:7", "PATINA__GOSSIP__ADDR" or "--set". */
   readonly origin: string;
-  /** What relative paths are relative to. */
+  /** The folder against which relative paths are resolved. */
   readonly folder: string;
   /** The file that sets it, or null. */
   readonly file: string | null;
@@ -76,7 +76,7 @@ export function fromEnvironment(
   return given.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** @param texts "gossip.addr=127.0.0.1:1" each. */
+/** @param texts assignments such as "gossip.addr=127.0.0.1:1". */
 export function fromFlags(
   texts: readonly string[],
   folder: string,

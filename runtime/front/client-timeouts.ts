@@ -1,18 +1,18 @@
 /** How long a front end waits for its clients, all in ms. */
 export interface ClientTimeouts {
-  /** For the first byte of a connection, and for the handshake of TLS. */
+  /** The timeout for the first byte of a connection, and for the TLS handshake. */
   readonly firstByteMs: number;
-  /** For the headers of a request, from its first byte. */
+  /** The timeout for a request's headers, counted from its first byte. */
   readonly headersMs: number;
-  /** For the next byte of a body. */
+  /** The timeout between two pieces of a request body. */
   readonly bodyByteMs: number;
-  /** For the whole request. */
+  /** The timeout for receiving a whole request. */
   readonly requestMs: number;
-  /** For the next request on a connection. */
+  /** How long an idle connection waits for its next request. */
   readonly keepAliveMs: number;
-  /** For a client to read any of a pending response. */
+  /** How long a client may go without reading any of a pending response. */
   readonly stalledMs: number;
-  /** For more of an unwanted body, from a client that has already been answered. */
+  /** How long to wait for more of a discarded body, after the client has been answered. */
   readonly lingerMs: number;
   /** How often to check for HTTP/1.1 headers and requests that have timed out. */
   readonly checkEveryMs: number;

@@ -9,9 +9,9 @@ import type { ClientService } from "../service/client-service.ts";
 import type { Listener } from "./listener.ts";
 import type { TlsPem } from "./server-tls.ts";
 
-/** A kind of front end, known before anything listens. */
+/** Describes a kind of front end and how to start it. */
 export interface FrontEndKind<Running extends FrontEnd = FrontEnd> {
-  /** Where it listens and whom it admits; null if the configuration turns it off. */
+  /** Where the front end listens and which clients it accepts; null if the configuration turns it off. */
   listener(config: NodeConfig): Listener | null;
   /** Listens on `listener.addresses`, and nowhere else. If it throws, it leaves nothing open. @throws ListenError */
   start(listener: Listener, context: FrontContext): Promise<Running>;
@@ -36,7 +36,10 @@ export interface FrontEnd {
   readonly addresses: readonly string[];
   /** New connections must use this certificate. Called only if the listener has TLS. */
   reloadTls(pem: TlsPem): void;
-  /** The node's shortage of memory has changed. `service.streams` is already lowered; refuse other costly work here. */
+  /**
+   * Called when the node's memory pressure changes. `service.streams` is already lowered; refuse other costly work
+   * here.
+   */
   short(shortage: Shortage): void;
   /** Stops listening, ends streams and held requests, and waits up to `graceMs` for running ones. */
   close(graceMs: number): Promise<void>;

@@ -32,7 +32,7 @@ export class FrontEnds {
     }
   }
 
-  /** Those that the configuration turns on. */
+  /** The listeners of the front ends that the configuration turns on. */
   get listeners(): readonly Listener[] {
     return [...this.#listeners.values()];
   }
@@ -68,7 +68,7 @@ export class FrontEnds {
     }
   }
 
-  /** @returns null if it is turned off. */
+  /** The running front end of this kind; null if it is turned off. */
   running<Running extends FrontEnd>(kind: FrontEndKind<Running>): Running | null {
     return (this.#running.get(kind) as Running | undefined) ?? null;
   }

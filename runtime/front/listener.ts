@@ -3,11 +3,11 @@ import { hostOf, isLoopback } from "../config/listen-guard.ts";
 import type { ApiConfig } from "../config/node-config.ts";
 
 export interface Listener {
-  /** For messages, such as "the API". */
+  /** The front end's name in messages, such as "the API". */
   readonly name: string;
   /** The setting that holds the addresses, such as "api.addr". */
   readonly setting: string;
-  /** "host:port", one or more. */
+  /** One or more listen addresses, as "host:port". */
   readonly addresses: readonly string[];
   readonly protocols: readonly ("tcp" | "udp")[];
   readonly access: ListenerAccess;
@@ -32,7 +32,7 @@ export interface ListenerTls {
 /** A front end cannot listen as configured. The message is one line that says what to change. */
 export class ListenError extends Error {
   override name = "ListenError";
-  /** `address`: the system refused it. The others are mistakes in the configuration. */
+  /** `address` means that the system refused to bind the address. The other codes are configuration errors. */
   readonly code: "address" | "exposed" | "certificate";
 
   constructor(code: ListenError["code"], message: string) {

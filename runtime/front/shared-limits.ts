@@ -11,7 +11,7 @@ import type { ConcurrencyLimit } from "../service/concurrency-limit.ts";
 export interface Counts {
   readonly requests: number;
   readonly streams: number;
-  /** Bodies still arriving, and the bytes that all bodies hold. */
+  /** The number of request bodies that are still arriving. */
   readonly bodies: number;
   readonly bodyBytes: number;
   readonly connections: number;
@@ -56,12 +56,12 @@ const laterMs = 50;
 
 /** Request data that clients are still sending, or that is held in memory. */
 export interface RequestBodies {
-  /** How many are still arriving. */
+  /** The number of bodies that are still arriving. */
   readonly moving: number;
   readonly heldBytes: number;
-  /** Whether the other processes must learn of changes at once. */
+  /** Whether usage is near a limit, so that changes must be reported to the other processes at once. */
   readonly isNear: boolean;
-  /** Set while the node has no memory for more. */
+  /** Set while the node has no memory for further request bodies. */
   isShort: boolean;
   /** The usage of the other processes. */
   elsewhere: { bodies: number; bytes: number };

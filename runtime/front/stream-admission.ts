@@ -8,7 +8,7 @@ import { TaskQueue, watchConnections } from "../process/time-slice.ts";
 const maxSlots = 8;
 /** A stream without an answer after this long is waiting for a reader, and gives up its slot. */
 const slotMs = 25;
-/** A long statement takes another slot, and another `slotMs`, for each so many bytes. */
+/** A long statement gets one more slot, and one more `slotMs`, per this many bytes. */
 const bytesPerSlot = 32 * 1024;
 /** While connections keep arriving, one stream is admitted per this interval. */
 const whileArrivingMs = 10;

@@ -16,7 +16,7 @@ const spareConnections = 4096;
 const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 };
 /** A refused connection stays open this long, so that a reset does not discard its error message. */
 const refusalMs = 1000;
-/** Further refused connections are closed without a message. */
+/** The maximum number of refused connections kept open. Further ones are closed without a message. */
 const maxRefusals = 128;
 /** How often `close` checks whether the running requests have finished. */
 const drainEveryMs = 20;

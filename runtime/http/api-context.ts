@@ -48,7 +48,7 @@ export interface OpenStream {
 
 declare module "fastify" {
   interface FastifyRequest {
-    /** Null on open routes. */
+    /** The authenticated caller; null on routes that need no token. */
     principal: Principal | null;
     /** For the body reader: the body counts against the memory limit until this response closes. */
     response: ServerResponse | null;

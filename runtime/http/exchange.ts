@@ -4,20 +4,22 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Principal } from "../rights/authenticator.ts";
 import type { Caller } from "../service/permissions.ts";
 
-/** The request. */
+/** The parts of a request that the routes use. */
 export interface ApiRequest {
   readonly headers: IncomingHttpHeaders;
   /** The parameters of the query string, as an object. */
   readonly query: unknown;
   /** A Buffer if there was a body. */
   readonly body: unknown;
-  /** Null on open routes. */
+  /** The authenticated caller; null on routes that need no token. */
   readonly principal: Principal | null;
 }
 
 export interface Exchange extends ApiRequest {
   readonly response: ServerResponse;
-  /** From this call on, the route writes the response itself. Errors thrown earlier are answered for it. */
+  /**
+   * After this call the route writes the response itself. For an error thrown before it, the server sends the response.
+   */
   takeOver(): void;
 }
 

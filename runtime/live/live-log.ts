@@ -46,10 +46,10 @@ export interface KeptLive extends KeptRows {
   readonly n: number;
   readonly id: string;
   readonly request: LiveRequest;
-  /** See `Subscription.shown`. Absent if these are the tables of the request. */
+  /** See `Subscription.shown`. Absent if it equals the tables that the request reads. */
   readonly shown?: readonly string[] | undefined;
   readonly columns: readonly string[];
-  /** When it last had a listener, by the wall clock. */
+  /** When the subscription last had a listener, by the wall clock. */
   readonly heardMs: number;
 }
 
@@ -78,7 +78,10 @@ export class LiveLog {
   readonly #prepared = new Map<string, Statement>();
   #writing = false;
 
-  /** @param path null: it is kept in memory. @param database the file whose permissions a new log gets. */
+  /**
+   * @param path the log file, or null to keep the log in memory.
+   * @param database the file whose permissions a new log gets.
+   */
   constructor(path: string | null, database?: string) {
     this.#path = path;
     this.#db = openLog(path, database);
@@ -109,7 +112,7 @@ export class LiveLog {
     let [lastRow, lastChange] = [last_row, at];
     const snapshot = this.#pages(n, at);
     const statement = this.#statement(changesAfter);
-    // One at a time: the changes may be many times larger than the rows.
+    // Yields the changes one at a time, because together they may be many times larger than the rows.
     function* changes(): Generator<LiveChange> {
       for (const one of statement.iterate(n, at, -1) as Iterable<LiveChange>) {
         lastRow = Math.max(lastRow, one.row);
@@ -121,7 +124,7 @@ export class LiveLog {
     return { rows, lastRow, lastChange, keptChange: at };
   }
 
-  /** The subscription counts as stored once its rows are. */
+  /** Starts storing a subscription. It counts as stored only once its rows are written. */
   begin(live: Omit<KeptLive, keyof KeptRows>): void {
     const { n, id, request, columns, heardMs } = live;
     this.#write(
@@ -134,7 +137,7 @@ export class LiveLog {
     );
   }
 
-  /** Call before changes from one of these tables are added. */
+  /** Records the tables that the subscription reads. Call it before adding changes from any of them. */
   shown(n: number, request: LiveRequest, shown: readonly string[]): void {
     const stored: StoredRequest = { ...request, shown };
     this.#write("UPDATE subscription SET request = ? WHERE n = ?", serialize(stored), n);
@@ -212,7 +215,7 @@ export class LiveLog {
     }
   }
 
-  /** The subscription is no longer restored after the first step. */
+  /** Deletes a subscription in steps. After the first step it can no longer be restored. */
   *forget(n: number): Steps {
     this.#write("UPDATE subscription SET at_change = NULL WHERE n = ?", n);
     yield* this.#deletePages(n, -1);

@@ -12,7 +12,7 @@ import type { Call, Reply } from "../process/rpc.ts";
 export interface LiveOptions {
   /** The database file. */
   readonly path: string;
-  /** If null, subscriptions do not survive the process. */
+  /** The path of the subscription log. If null, subscriptions are lost when the process exits. */
   readonly logPath: string | null;
   /** How long changes are kept, and how long a subscription outlives its last listener. */
   readonly keepMs: number;

@@ -61,7 +61,7 @@ export interface AgentOptions {
 interface StartOptions extends AgentOptions {
   readonly loaded: LoadedConfig;
   readonly loadAgain: () => LoadedConfig;
-  /** Kept across restarts for a rebuild. */
+  /** The addresses that the front ends have bound. They are kept across the restart for a rebuild. */
   readonly bound: BoundAddresses;
 }
 
@@ -80,7 +80,7 @@ export interface Agent {
 /** Time limits for the steps of a graceful stop. The spec allows 10 s in total. */
 const clientGraceMs = 3000;
 const leaveGraceMs = 3000;
-/** For an immediate restart: peers that miss the node's leave message see it rejoin anyway. */
+/** The time allowed for leaving before an immediate restart. Peers that miss the leave message see the node rejoin. */
 const briefLeaveMs = 50;
 const spanGraceMs = 1000;
 /** The limit on reader processes of the main process. */
@@ -248,7 +248,7 @@ function guardMemory(
     endTransaction: () => node.endTransaction(),
     endProcess: (pid) => {
       if (node.readers.endTooLarge(pid) || node.live.endTooLarge(pid)) return;
-      // Tell the reader's owner first, or it would take the kill for a crash and run the query again.
+      // Notify the reader's owner first, or it would take the kill for a crash and run the query again.
       workers?.readerTooLarge(pid);
       signal(pid, "SIGKILL");
     },
@@ -314,7 +314,7 @@ function backupsOf(
   });
 }
 
-/** Null if no span collector is configured. */
+/** The options for exporting spans; null if no collector is configured. */
 function spanOptionsOf(config: NodeConfig, version: string, started: Started): SpanOptions | null {
   const { otlpEndpoint: endpoint } = config.telemetry;
   return endpoint === null

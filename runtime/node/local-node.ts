@@ -331,7 +331,7 @@ export class LocalNode implements NodeService, ReleasedService {
     }
   }
 
-  /** Tells the live trace that the node is about to be rebuilt from this snapshot. */
+  /** Records in the live trace that the node is about to be rebuilt from this snapshot. */
   acceptSnapshot({ from }: PeerSnapshot): void {
     this.#trace.record({ k: "snapshot", from });
   }

@@ -48,7 +48,7 @@ export class MemberList {
     return [...this.#members.keys()].filter((addr) => addr !== own && this.isHere(addr));
   }
 
-  /** Sorted by address. */
+  /** All members, sorted by address. */
   all(): MemberInfo[] {
     return this.#sorted();
   }

@@ -13,21 +13,24 @@ interface Margin {
   readonly part: number;
 }
 const mib = 1024 * 1024;
-/** Processes are asked to release caches and garbage. */
+/** Below this margin, processes are asked to release caches and garbage. */
 const tight: Margin = { bytes: 72 * mib, part: 0.3 };
-/** Bursts of new live streams are refused first, so that ordinary requests are still served. */
+/** Below this margin, bursts of new live streams are refused, so that ordinary requests are still served. */
 const crowded: Margin = { bytes: 72 * mib, part: 0.2 };
-/** New requests are refused until the headroom is `enough` again, or has not been short for `settledMs`. */
+/**
+ * Below this margin, new requests are refused until the headroom is `enough` again, or has not been short for
+ * `settledMs`.
+ */
 const short: Margin = { bytes: 40 * mib, part: 0.15 };
 const enough: Margin = { bytes: 52 * mib, part: 0.2 };
 const settledMs = 1000;
-/** A process or a transaction is killed. */
+/** Below this margin, a process or a transaction is killed. */
 const over: Margin = { bytes: 30 * mib, part: 0.11 };
-/** The live query process is killed even if it is small, which interrupts all subscribers. */
+/** Below this margin, the live query process is killed even if it is small, which interrupts all subscribers. */
 const critical: Margin = { bytes: 10 * mib, part: 0.04 };
-/** A smaller process has little memory to release. */
+/** Only processes of at least this size are asked to release memory. */
 const worthAsking = 32 * mib;
-/** A smaller process is not the cause of the shortage. The writer and live queries have larger baselines. */
+/** Only processes of at least this size are killed. The writer and the live query process have larger baselines. */
 const worthEnding = 16 * mib;
 const writerWorthEnding = 80 * mib;
 const liveWorthEnding = 48 * mib;
@@ -37,14 +40,17 @@ const soonestMs = 20;
 const latestMs = 10_000;
 /** These processes may be serving clients at any time. API workers get requests without this process knowing. */
 const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers"]);
-/** These can end their idle readers, however small they are themselves. */
+/** These processes are asked to release memory even if they are small, because they can stop their idle readers. */
 const ownsReaders: ReadonlySet<string> = new Set(["live", "workers"]);
 /** An idle node's memory changes by less than this between polls. */
 const calmBytes = mib;
-/** Least time between requests to release memory, which stall clients. Shorter while new requests are refused. */
+/**
+ * The minimum time between requests to release memory, which stall clients. It is shorter while new requests are
+ * refused.
+ */
 const askEveryMs = 15_000;
 const askEveryShortMs = 1500;
-/** Shorter still when memory has grown by this much: under load most of that is garbage. */
+/** A shorter interval applies once memory has grown by this much: under load most of that is garbage. */
 const grown = { bytes: 24 * mib, everyMs: 250 };
 const logEveryMs = 60_000;
 
@@ -83,7 +89,7 @@ export class MemoryGuard {
     this.#options = options;
   }
 
-  /** For the metrics. */
+  /** Counters for the metrics. */
   get counts(): Readonly<Record<string, number>> {
     return {
       memory_bytes: this.#options.look()?.bytes ?? this.#bytes,

@@ -19,7 +19,7 @@ import type { OperatorCommand } from "../service/operator-command.ts";
 
 export interface NodeSchemaOptions {
   readonly known: KnownSchema;
-  /** Added to every schema that an operator gives, so that leaving them out does not drop them. */
+  /** Built-in schema sources. They are added to every schema that an operator gives, so that they are never dropped. */
   readonly builtIn: readonly SchemaSource[];
   readonly net: NetThread;
   readonly members: MemberList;

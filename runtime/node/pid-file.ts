@@ -75,7 +75,7 @@ export function removePid(dbPath: string): void {
   try {
     if (Number.parseInt(readFileSync(path, "utf8"), 10) === process.pid) rmSync(path);
   } catch {
-    // It is gone already.
+    // The file was already removed.
   }
 }
 
@@ -86,6 +86,6 @@ function write(dbPath: string, text: string): void {
     writeFileSync(`${path}-new`, text);
     renameSync(`${path}-new`, path);
   } catch {
-    // Opening the database reports the cause.
+    // Ignore the error: opening the database reports its cause.
   }
 }

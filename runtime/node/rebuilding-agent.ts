@@ -23,7 +23,7 @@ import { writePid } from "./pid-file.ts";
 /** A snapshot that did not fit the schema files is tried again after this long: the files may have changed. */
 const fitAgainMs = 10_000;
 
-/** The node from one start until it stops or is rebuilt. */
+/** One run of the node: from its start until it stops or is rebuilt. */
 export interface StartedAgent extends Agent {
   /** Snapshots as they arrive from peers. A refused one is followed by another. */
   readonly snapshots: AsyncIterable<[PeerSnapshot]>;

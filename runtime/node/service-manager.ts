@@ -1,6 +1,6 @@
 /**
- * Tells systemd that the node is ready, stopping or alive (sd_notify(3)). Node.js has no Unix datagram sockets, so this
- * runs `systemd-notify`, which ships with systemd. Does nothing without NOTIFY_SOCKET in the environment.
+ * Notifies systemd that the node is ready, stopping or alive (sd_notify(3)). Node.js has no Unix datagram sockets, so
+ * this runs `systemd-notify`, which ships with systemd. Does nothing without NOTIFY_SOCKET in the environment.
  */
 import { spawn } from "node:child_process";
 
@@ -12,7 +12,7 @@ export interface ServiceManager {
   stopping(): void;
   /** How often to report that the node is alive, in ms; null if the watchdog is off. */
   readonly watchdogMs: number | null;
-  /** Safe to call more often: it is rate-limited. */
+  /** Sends the watchdog keep-alive. It is rate-limited, so it may be called often. */
   alive(): void;
 }
 

@@ -24,7 +24,7 @@ export class Unready {
     );
   }
 
-  /** Null if the node is ready. */
+  /** Why the node is not ready; null if it is ready. */
   get why(): string | null {
     if (this.behind !== null) return this.behind;
     if (this.joining !== null) return this.joining;

@@ -32,7 +32,7 @@ export type LiveEvent =
       readonly k: "commit";
       readonly actor: string;
       readonly version: number;
-      /** 16 hex digits. */
+      /** The hybrid logical clock stamp, as 16 hex digits. */
       readonly hlc: string;
       readonly changes: readonly TraceChange[];
     }
@@ -84,7 +84,7 @@ export interface LiveNode {
 }
 
 export interface LiveTraceOptions {
-  /** This node. */
+  /** Describes this node. */
   self(): LiveNode & { readonly address: Address };
   /** Called the first time a node is seen; returns null if only its address is known. */
   node(address: Address): LiveNode | null;

@@ -12,7 +12,7 @@ export type Logger = Pick<
 export interface LogOptions {
   readonly format: "json" | "text";
   readonly level: LogLevel;
-  /** The node's name: in every line. */
+  /** The node's name, which is included in every line. */
   readonly name: string;
   /** Defaults to standard error, because standard output is for data. */
   readonly destination?: DestinationStream;
@@ -78,5 +78,5 @@ function shown(value: unknown): string {
   return shownLine(text);
 }
 
-/** For tests, and for code that runs outside a node. */
+/** A logger that discards everything, for tests and for code that runs outside a node. */
 export const silentLog: Logger = pino({ level: "silent" });

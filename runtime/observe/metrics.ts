@@ -122,7 +122,7 @@ export class NodeMetrics {
     this.#others = counted;
   }
 
-  /** Everything, in Prometheus' text format. */
+  /** All metrics, in the Prometheus text format. */
   async text(status: NodeStatus): Promise<string> {
     const others = await this.#others();
     this.#takeStatus(status);

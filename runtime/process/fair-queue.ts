@@ -1,14 +1,14 @@
 /** A queue whose groups take turns, so that an item never waits for the whole backlog of another group. */
 
 interface Group<T> {
-  /** The oldest item is last. */
+  /** The next items to take, in reverse order: the oldest is last. */
   front: T[];
   /** The items pushed since `front` was filled, oldest first. */
   back: T[];
 }
 
 export class FairQueue<T> {
-  /** The group that has waited longest comes first. */
+  /** The groups by name. The group that has waited longest comes first. */
   readonly #groups = new Map<string, Group<T>>();
   #size = 0;
 

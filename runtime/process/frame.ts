@@ -18,7 +18,7 @@ const prefix = Buffer.alloc(prefixBytes);
 /** Byte strings of at least this length are sent after the serialized value, not inside it. */
 export const longBytes = 256 * 1024;
 
-/** How a byte string is written. */
+/** Tags that say how a byte string is encoded. */
 const plain = 0;
 const aside = 1;
 /** Flag added for a Buffer. */

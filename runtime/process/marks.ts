@@ -1,4 +1,6 @@
-/** Marks on rare paths. A search that never reaches one says nothing about that path, so it lists those it missed. */
+/**
+ * Coverage marks on rare code paths. A randomized test says nothing about a path it never reached, so it lists those.
+ */
 import { appendFileSync } from "node:fs";
 
 /** Paths within a store; `npm run search:store` must reach them all. */

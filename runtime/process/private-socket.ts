@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 /** What a client needs to connect. */
 export interface SocketKey {
   readonly path: string;
-  /** Base64. */
+  /** The secret, in Base64. */
   readonly secret: string;
 }
 

@@ -1,6 +1,7 @@
 /**
  * The sizes at which the store, the writer, snapshots and backups take another path. Results must not depend on them.
- * Searches pick small values, so that ten rows take the paths of a million. They are not settings for operators.
+ * Randomized tests pick small values, so that ten rows take the same paths as a million. They are not settings for
+ * operators.
  */
 import { hashText } from "../../core/base/hash.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -8,7 +9,7 @@ import type { Rng } from "../../core/base/rng.ts";
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-/** For each threshold: its default, then the small values that searches choose from. */
+/** For each threshold: its default, then the small values that randomized tests choose from. */
 const values = {
   // Clocks
   /** Consecutive rows that share a span: writing one costs as much as writing this many single clocks. */
@@ -30,14 +31,14 @@ const values = {
   foldAtUnpackedBytes: [512 * KiB, 100, 600],
 
   // The log
-  /** A payload compressed on its own is worth the time from this size on. */
+  /** Payloads of at least this size are compressed individually; for smaller ones it is not worth the time. */
   compressFromBytes: [2 * KiB, 20, 100],
   /** Payloads of this size or more are not packed: they compress as well on their own. */
   packBelowBytes: [16 * KiB, 40, 150],
   /** A pack is full at this many versions or bytes. A larger one hardly compresses better, and must be read in full. */
   packVersions: [512, 1, 2, 3, 20],
   packBytes: [32 * KiB, 80, 400],
-  /** Packs examined in one step of joining. */
+  /** The number of packs examined in one step of merging packs. */
   joinedPacks: [64, 2, 3],
   /** Versions whose content is dropped in one step. Few, because a content may be large. */
   strippedVersions: [64, 1, 2],
@@ -49,13 +50,13 @@ const values = {
   // Caches
   /** Origins cached as objects; a power of two. More would outlive V8's young generation and be copied. */
   cachedOrigins: [2048, 1, 4],
-  /** Origins cached as numbers, 36 bytes each; a power of two. */
+  /** The number of origins cached in numeric form, at 36 bytes each; a power of two. */
   cachedVersions: [65_536, 1, 8],
-  /** Heads of packs: enough for about 200,000 versions that changed one row each. */
+  /** The cache size for pack heads: enough for about 200,000 versions that changed one row each. */
   cachedHeadBytes: [2 * MiB, 0, 400],
-  /** Decoded chunks, while a column's type changes. */
+  /** The number of decoded chunks that are cached while a column's type changes. */
   cachedChunks: [256, 1, 2],
-  /** Prepared statements of the store, and of its users. Beyond these the one prepared first is evicted. */
+  /** The cache sizes for the store's prepared statements and for its users'. The oldest statement is evicted first. */
   ownStatements: [512, 24],
   userStatements: [256, 1, 3],
 

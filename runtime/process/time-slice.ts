@@ -6,7 +6,7 @@ import { FairQueue } from "./fair-queue.ts";
 
 /** How long all of a thread's queues together may run in one turn of the event loop. */
 const sliceMs = 4;
-/** The same while connections keep arriving. */
+/** The slice length while connections keep arriving. */
 const shortSliceMs = 0.1;
 
 /** The queues that have a backlog. They share a slice equally. */

@@ -75,7 +75,7 @@ export function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   };
 }
 
-/** By this time a thread has loaded the modules that it needs. */
+/** The time after startup by which a thread has loaded the modules that it needs. */
 const startedMs = 2000;
 
 /**

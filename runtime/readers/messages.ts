@@ -16,7 +16,7 @@ export type ReaderCommand =
       /** See `Statement`. */
       readonly original?: string | undefined;
       readonly parameters: Parameters;
-      /** If set, resume after these rows, provided that they are still the same. */
+      /** If set, the query resumes after these rows, provided that it still returns the same ones. */
       readonly after: SentRows | null;
       /** The query runs only under this schema version. */
       readonly schemaVersion?: number | undefined;
@@ -39,10 +39,10 @@ export type ReaderAnswer =
   | {
       readonly type: "rows";
       readonly id: number;
-      /** Only in the first batch. */
+      /** The column names. Only the first batch has them. */
       readonly columns: readonly string[] | null;
       readonly rows: readonly Row[];
-      /** Null after the last batch. Otherwise the point to resume from if this reader dies. */
+      /** The point to resume from if this reader dies; null after the last batch. */
       readonly sent: SentRows | null;
       /** The CPU time that this step took. */
       readonly workedMs?: number;

@@ -6,7 +6,7 @@ import type { PooledReader } from "./pooled-reader.ts";
 import type { SentRows } from "./sent-rows.ts";
 
 export interface QueryOwner {
-  /** The next batch is wanted. */
+  /** Called when the caller wants the next batch. */
   more(query: PendingQuery): void;
   /** The caller no longer wants the remaining rows. */
   dropped(query: PendingQuery): void;
@@ -14,7 +14,7 @@ export interface QueryOwner {
 
 export class PendingQuery {
   readonly request: QueryRequest;
-  /** On the `machineMs` clock; Infinity for no deadline. */
+  /** The deadline on the `machineMs` clock; Infinity for none. */
   readonly deadlineMs: number;
   readonly result: Promise<QueryResult>;
   /** The reader that runs it; null while it is queued. */

@@ -45,7 +45,7 @@ export class PooledReader {
     null;
   #failure: string | null = null;
   idleSinceMs: number;
-  /** When it started on its current command. */
+  /** When the reader started its current command. */
   headSinceMs = 0;
 
   constructor(path: string, host: ReaderHost, owner: ReaderOwner) {
@@ -63,7 +63,7 @@ export class PooledReader {
     return this.#process.pid;
   }
 
-  /** The query that it is working on; null if there is none or it was cancelled. */
+  /** The query that the reader is working on; null if there is none or it was cancelled. */
   get at(): PendingQuery | null {
     const head = this.#inFlight[0];
     return head === undefined || head.dropped ? null : head.query;
@@ -83,7 +83,7 @@ export class PooledReader {
     return this.#opening;
   }
 
-  /** Whether it has been killed, losing its current work. */
+  /** Whether the reader has been killed, losing its current work. */
   get killed(): boolean {
     return this.#killed;
   }
@@ -111,13 +111,13 @@ export class PooledReader {
     if (this.#runs.size === 0) this.idleSinceMs = this.#host.nowMs();
   }
 
-  /** Whether it has nothing to do. */
+  /** Whether the reader has nothing to do. */
   get idle(): boolean {
     if (this.#killed) return false;
     return this.#runs.size === 0 && this.#inFlight.length === 0 && !this.#opening;
   }
 
-  /** Whether it is working on a cancelled query. */
+  /** Whether the reader is working on a cancelled query. */
   get useless(): boolean {
     return !this.#killed && this.#inFlight[0]?.dropped === true;
   }

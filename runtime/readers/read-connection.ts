@@ -59,7 +59,7 @@ export class ReadConnection {
     if (this.#open?.db.inTransaction === true) this.#open.commit.run();
   }
 
-  /** Within a snapshot. */
+  /** Prepares a statement. Call within a snapshot. */
   prepare(sql: string): Statement {
     const { db, prepared } = this.#connect();
     const known = prepared.get(sql);

@@ -23,7 +23,7 @@ export interface ReaderPoolOptions {
   readonly lastIdleMs: number;
   /** A query fails with `StepTooLongError`, and its reader is killed, if one batch takes longer. Default: no limit. */
   readonly maxStepMs?: number;
-  /** Default: this machine. */
+  /** Provides the clock, timers and processes. Default: the real ones. */
   readonly host?: ReaderHost;
 }
 
@@ -50,7 +50,7 @@ export class StepTooLongError extends ServiceError {
 export class ReaderPool implements QueryOwner {
   readonly #options: ReaderPoolOptions;
   readonly #readers = new Set<PooledReader>();
-  /** By target path. */
+  /** The running backups, by target path. */
   readonly #backups = new Map<string, BackupRun>();
   #queue: PendingQuery[] = [];
   #failures = 0;

@@ -32,7 +32,7 @@ import { hints } from "../service/hints.ts";
 
 /** Connections kept for the next query; more are closed. */
 const maxIdle = 2;
-/** Small, because each of several processes has several connections. */
+/** The page cache of one connection. It is small because each of several processes has several connections. */
 const cacheKiB = 4096;
 
 interface OpenQuery {

@@ -30,7 +30,7 @@ export const bundleFolder: string = join(root, "visualizer/dist");
 export interface Asset {
   readonly body: Buffer;
   readonly contentType: string;
-  /** Quoted, as the header has it. */
+  /** The ETag, with the quotes that the header needs. */
   readonly etag: string;
   /** Whether its name holds a hash of its content, so that it may be cached for ever. */
   readonly immutable: boolean;

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { LiveError, LiveMerge } from "../../core/trace/live-merge.ts";
 import type { LiveSources } from "./live-proxy.ts";
 
-/** Kept short, because a restarted node's events are not recorded until the next attempt. */
+/** The delay before reconnecting. It is short because a restarted node's events are not recorded until then. */
 const retryMs = 200;
 const writeEveryMs = 100;
 const firstAnswerMs = 15_000;
@@ -24,7 +24,7 @@ export interface RecordOptions {
   readonly write: (lines: string) => void;
   /** Called when a node's trace begins or is interrupted. */
   readonly say: (text: string) => void;
-  /** Counted from the first answer. */
+  /** How long to record, counted from the first response. */
   readonly seconds?: number | undefined;
   readonly stop: AbortSignal;
 }

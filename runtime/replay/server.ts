@@ -15,7 +15,7 @@ export interface ReplayOptions {
   readonly trace: string | null;
   /** Live traces proxied as /live/0, /live/1 …, or null. */
   readonly live: LiveSources | null;
-  /** 0 takes any free port. */
+  /** The port to listen on; 0 picks any free port. */
   readonly port: number;
   readonly host: string;
 }

@@ -104,7 +104,7 @@ export type MigrateReply =
       readonly type: "migrated";
       readonly schema: StoredSchema;
       readonly changed: boolean;
-      /** What was done, a line each. */
+      /** The changes made, one line each. */
       readonly news: readonly string[];
     }
   | { readonly type: "refused"; readonly why: string; readonly mentions?: Mention | null };
@@ -121,7 +121,7 @@ export interface PeerSnapshot {
   readonly path: string;
   /** The era of tombstone collection that enough members report. */
   readonly era: number;
-  /** SHA-256 in hex, according to the sender. */
+  /** The file's SHA-256 in hex, according to the sender. */
   readonly digest: string;
 }
 
@@ -140,7 +140,7 @@ export type NetReport =
       /** The region whose rows of regional tables the node holds. */
       readonly region: string;
     }
-  /** The cluster's schema has changed, and this node's with it. */
+  /** The cluster's schema has changed, and this node has applied it. */
   | { readonly type: "schema"; readonly schema: StoredSchema }
   /** The node writes as a different author from now on. */
   | {

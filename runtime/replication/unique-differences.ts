@@ -8,7 +8,7 @@ import type { Token } from "../../core/crdt/sql-tokens.ts";
 import { type SchemaObject, splitSchema } from "../store/sql/schema-source.ts";
 import { isPunctuation } from "../store/sql/quoting.ts";
 
-/** The `what` of such a difference. */
+/** The value of `what` for a difference in a UNIQUE index. */
 export const uniqueIndex = "UNIQUE index";
 
 /** Picks the `CREATE` statements that must match on all nodes: replicated tables and their UNIQUE indexes. */
@@ -75,7 +75,7 @@ function indexesOf(statements: readonly string[]): Map<string, TableIndexes> {
   return tables;
 }
 
-/** Empty for a statement that this release cannot parse. */
+/** The objects that a statement creates; empty if this release cannot parse it. */
 function objectsOf(statement: string): readonly SchemaObject[] {
   const split = splitSchema([{ name: "schema", text: statement }]);
   return split.ok ? split.objects : [];

@@ -12,7 +12,7 @@ export interface Principal {
   readonly name: string | null;
   readonly read: TableSet;
   readonly write: TableSet;
-  /** May do everything, including access to internal tables. */
+  /** Whether the token may do everything, including access to internal tables. */
   readonly admin: boolean;
 }
 
@@ -82,7 +82,7 @@ function principalOf({ name, read, write, admin }: TokenConfig): Principal {
   return { name, read: tableSet(read), write: tableSet(write), admin };
 }
 
-/** A hash that is listed twice gets no right that one of its entries lacks. */
+/** The rights that both principals have. A token whose hash is listed twice gets only those. */
 function commonRights(a: Principal, b: Principal): Principal {
   if (a.admin || b.admin) return a.admin ? b : a;
   const common = (x: TableSet, y: TableSet): TableSet =>

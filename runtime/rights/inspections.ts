@@ -65,7 +65,7 @@ export class Inspections {
   readonly #schema: () => readonly string[];
   readonly #workMs: number;
   readonly #inline: SqlInspector;
-  /** Built on first use after each schema change. */
+  /** Estimates how long a statement takes to prepare. Built on first use after each schema change. */
   #prepareCost: PrepareCost | null = null;
   readonly #cache = new Map<string, Inspected>();
   readonly #queue = new FairQueue<Waiting>();

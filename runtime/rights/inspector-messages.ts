@@ -12,7 +12,7 @@ export interface InspectorCalls {
 
 export interface Inspected {
   readonly inspection: Inspection;
-  /** Whether SQLite prepared it quickly, and so will again. */
+  /** Whether SQLite prepared the statement quickly, so that it is safe to prepare on a shared thread. */
   readonly prompt: boolean;
   /** The variables stored in or compared with TEXT columns (`../analysis/text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;

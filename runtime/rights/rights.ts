@@ -9,7 +9,7 @@ export interface Denial {
   readonly hint: string;
 }
 
-/** Null when the caller holds every right that the statement needs. */
+/** Why the statement is denied; null if the caller has every right that it needs. */
 export function whyDenied(principal: Principal, inspection: Inspection): Denial | null {
   if (principal.admin) return null;
   if (inspection.type === "opaque") return deniedOpaque(principal, inspection);

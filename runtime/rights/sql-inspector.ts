@@ -42,7 +42,7 @@ export type Inspection =
       readonly own: boolean;
       readonly why: string;
     }
-  /** Not allowed for any caller. */
+  /** The statement is not allowed for any caller. */
   | { readonly type: "refused"; readonly why: string; readonly hint: string | null }
   /** Invalid SQL, with SQLite's message. */
   | { readonly type: "error"; readonly message: string };

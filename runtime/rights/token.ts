@@ -4,7 +4,7 @@
  */
 import { hash, randomBytes } from "node:crypto";
 
-/** Lets people and secret scanners recognize a token. */
+/** The prefix lets people and secret scanners recognize a token. */
 const tokenPrefix = "patina_";
 /** Names the hash algorithm, so that others can be added. */
 const hashPrefix = "sha256:";
@@ -12,7 +12,7 @@ const hashPrefix = "sha256:";
 export interface NewToken {
   /** The secret itself. It is shown only once. */
   readonly token: string;
-  /** For the configuration. */
+  /** The token's hash, which goes into the configuration. */
   readonly hash: string;
 }
 

@@ -33,7 +33,7 @@ export interface AuthorsOptions {
   readonly clusterId: number;
   /** The cluster's name, as written in its certificates. */
   readonly cluster: string;
-  /** PEM of one or more authorities. @throws CertificateError */
+  /** One or more certificate authorities, in PEM format. @throws CertificateError */
   readonly ca: string;
 }
 

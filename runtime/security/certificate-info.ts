@@ -21,7 +21,7 @@ export interface CertificateInfo {
   readonly cluster: string;
   /** IP addresses and DNS names that it covers. */
   readonly hosts: readonly string[];
-  /** Milliseconds since 1970. */
+  /** The start of the validity period, in milliseconds since 1970. */
   readonly notBeforeMs: number;
   readonly expiresMs: number;
   /** SHA-256 of the certificate, 64 hex digits. */

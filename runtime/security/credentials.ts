@@ -25,12 +25,12 @@ export interface Credential {
   /** The cluster's name in the certificate. */
   readonly cluster: string;
   readonly actor: ActorId;
-  /** 8 bytes as 16 hex digits. */
+  /** The key's id: 8 bytes as 16 hex digits. */
   readonly keyId: string;
   readonly publicKey: KeyObject;
 }
 
-/** The actor that belongs to a node's name; another salt makes another one. */
+/** Derives an actor id from a node's name. A different salt gives a different actor. */
 export function actorOf(clusterId: number, name: string, salt: Uint8Array): ActorId {
   const cluster = Buffer.alloc(4);
   cluster.writeUInt32BE(clusterId);

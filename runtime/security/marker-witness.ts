@@ -10,7 +10,7 @@ import type { VersionRange } from "../../core/node/store.ts";
 
 /** How many peers must make the same claim. */
 const witnesses = 2;
-/** A single peer is believed after this long. */
+/** One peer's claim is accepted after this long. */
 const soleWitnessMs = 30_000;
 /** The limit on ranges remembered. Overflow policy: all claims are forgotten and must be made again. */
 const maxRanges = 262_144;
@@ -27,7 +27,7 @@ interface Claim {
 interface Claims {
   /** Claims old enough to be believed without a second witness. */
   readonly old: IntervalSet;
-  /** Oldest first. */
+  /** The claims that are not old enough yet, oldest first. */
   readonly recent: Claim[];
 }
 

@@ -58,7 +58,7 @@ export interface SealCounts {
   remembered: number;
 }
 
-/** The least time between two inline checks, so that they take at most a few percent of a core. */
+/** The minimum time between two inline checks, so that they take at most a few percent of a core. */
 const atOnceEveryMs = 2;
 
 /** The limit on marks kept of recently proven chunks, since broadcast delivers some twice. About 5 MiB. */

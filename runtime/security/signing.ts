@@ -24,7 +24,7 @@ export const sealBytes = signatureAt + signatureBytes;
 const signedPrefix = Buffer.from("patina seal\0", "latin1");
 const digestBytes = 32;
 
-/** Prefix, cluster, link, actor, version, index, count, stamp. */
+/** The size of the signed header: prefix, cluster, link, actor, version, index, count and stamp. */
 const headerBytes = 16 + 4 + linkBytes + 16 + 8 + 4 + 4 + 8;
 /** Payloads up to this are hashed in one call together with the header. */
 const oneCallBytes = 64 * 1024;
@@ -37,7 +37,7 @@ scratch.write("patina version 1", 0, "latin1");
 const noLink = Buffer.alloc(linkBytes);
 
 export interface Seal {
-  /** 16 hex digits. */
+  /** The key's id, as 16 hex digits. */
   readonly keyId: string;
   readonly link: Buffer;
   readonly signature: Buffer;

@@ -55,7 +55,7 @@ const longestMs = 2 ** 31 - 1;
 
 export interface ClientServiceOptions {
   readonly node: NodeService;
-  /** Its tokens and limits apply to every front end. */
+  /** The API's tokens and limits, which apply to every front end. */
   readonly config: Pick<ApiConfig, "tokens" | "maxConcurrent" | "maxStreams">;
   /** While there are no tokens, true admits every client and false admits none. See `FrontEnds.mayBeOpen`. */
   readonly mayBeOpen: boolean;
@@ -65,14 +65,14 @@ export interface ClientServiceOptions {
 
 export interface WriteRequest {
   readonly statements: readonly Statement[];
-  /** Null: no limit. */
+  /** The timeout in ms; null for no limit. */
   readonly timeoutMs: number | null;
   readonly idempotencyKey: string | null;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange: boolean;
   /** The peers to wait for after the commit, and for how long (null: no limit). */
   readonly wait: { readonly peers: PeersWanted; readonly timeoutMs: number | null } | null;
-  /** Null if the write is not traced. */
+  /** Receives the write's progress; null if the write is not traced. */
   readonly observer: WriteObserver | null;
 }
 
@@ -92,13 +92,13 @@ export type WriteAnswer = TransactResult & { readonly peers: PeersReached | null
 
 export interface ReadRequest {
   readonly statement: Statement;
-  /** Null: no limit. */
+  /** The timeout in ms; null for no limit. */
   readonly timeoutMs: number | null;
   /** Read-your-writes: nothing is read before this version is applied here. */
   readonly version: {
     readonly actorId: string;
     readonly version: number;
-    /** Null: as long as it takes. */
+    /** How long to wait for the version, in ms; null for no limit. */
     readonly waitMs: number | null;
   } | null;
   /** Called only if the answer is not immediate. The signal aborts when the client stops waiting. */
@@ -108,7 +108,7 @@ export interface ReadRequest {
 /** Rows that come in batches. The caller must always close it, even after an error. */
 export interface OpenAnswer extends QueryResult {
   readonly type: "open";
-  /** Lost when the caller may no longer read these rows, which also ends the answer. */
+  /** The caller's permission to read these rows. Losing it ends the answer. */
   readonly right: HeldRight;
   close(): void;
 }
@@ -118,9 +118,9 @@ export type ReadAnswer = (WholeResult & { readonly type: "whole" }) | OpenAnswer
 export class ClientService {
   readonly node: NodeService;
   readonly tokens: Authenticator;
-  /** Requests that touch the database. */
+  /** The limit on concurrent requests that use the database. */
   readonly running: ConcurrencyLimit;
-  /** Live streams and held requests, which stay open for as long as their clients like. */
+  /** The limit on live streams and long-polling requests, which may stay open indefinitely. */
   readonly streams: ConcurrencyLimit;
   readonly mayBeOpen: boolean;
   readonly permissions: Permissions;

@@ -6,7 +6,7 @@ import { ServiceError } from "./node-service.ts";
 
 /** `isNear` is true from an eighth of the limit upward. */
 const nearPart = 8;
-/** The limit while memory is short. This many use too little memory to matter. */
+/** The limit while memory is short. So few requests use too little memory to matter. */
 const loweredMax = 100;
 
 export class ConcurrencyLimit {

@@ -1,4 +1,4 @@
-/** Text as a field of a CSV file. */
+/** Escapes text as a CSV field. */
 
 /** Follows RFC 4180. An empty string is "", which distinguishes it from a missing value. */
 export function csvText(text: string): string {

@@ -24,7 +24,7 @@ export interface WatchedRight {
 export class HeldRights {
   readonly #entries = new Set<WatchedRight>();
 
-  /** @param check is not called before the next change. */
+  /** Holds a permission until it is released. @param check is first called at the next change of tokens or schema. */
   hold(check: Check): HeldRight {
     const lost = new AbortController();
     const entry = this.watch(check, (why) => lost.abort(why));
@@ -89,7 +89,7 @@ export async function whileHeld<T>(
   }
 }
 
-/** Far more than the schema changes that can occur during one request. */
+/** The retry limit, far above the number of schema changes that can occur during one request. */
 const maxTries = 10;
 
 /**

@@ -37,7 +37,7 @@ export interface LiveStart {
 
 /** `cells`: the row as a JSON list (`value-text.ts`), which most front ends pass on as it is. */
 export interface LiveRow {
-  /** Stays the same as long as the row is in the result. */
+  /** The row's number, which stays the same as long as the row is in the result. */
   readonly row: number;
   readonly cells: string;
 }
@@ -45,7 +45,7 @@ export interface LiveRow {
 export interface LiveChange extends LiveRow {
   /** For a delete, `cells` holds the row's last values. */
   readonly type: "insert" | "update" | "delete";
-  /** Increases by one with each change. */
+  /** The change number, which increases by one with each change. */
   readonly change: number;
   /**
    * Null unless the subscription is `ordered`. Otherwise the row's position, from 0, after the changes up to this one;
@@ -83,7 +83,7 @@ export interface LiveSink {
 }
 
 export interface LiveSubscription {
-  /** A UUID, by which it can be found again. */
+  /** The subscription's UUID, by which a client can resume it. */
   readonly id: string;
   /** A 16-digit hash of the statement and its parameters. */
   readonly hash: string;
@@ -98,13 +98,13 @@ export interface RowUpdate {
   readonly type: "insert" | "update" | "delete";
   /** The primary key as a JSON list. */
   readonly key: string;
-  /** Increases by one with each update of the table. */
+  /** The update's number, which increases by one with each update of the table. */
   readonly change: number;
 }
 
 /** A listener to the row updates of a table. Works like `LiveSink`. */
 export interface UpdateSink {
-  /** All listeners get the same object. */
+  /** Receives a batch of updates. All listeners get the same array. */
   take(updates: readonly RowUpdate[]): void | Promise<void>;
   end(why: ServiceError): void;
 }
@@ -117,11 +117,11 @@ export interface LiveInfo {
   readonly ordered: boolean;
   readonly listeners: number;
   readonly rows: number;
-  /** The number of its last change. */
+  /** The number of the subscription's last change. */
   readonly change: number;
   /** How long a change has been waiting to be processed, in seconds; 0 if none is waiting. */
   readonly lagSeconds: number;
-  /** Its share of a core in the last minute, from 0 to 1. */
+  /** The subscription's share of a core in the last minute, from 0 to 1. */
   readonly cost: number;
   /** How changes are found: by querying only the written rows, or by rerunning the whole query. */
   readonly asks: "keys" | "all";

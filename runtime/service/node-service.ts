@@ -32,7 +32,7 @@ export type ServiceErrorCode =
   | "forbidden"
   /** The version that a query waits for has not been applied in time. */
   | "version_timeout"
-  /** For example, the path for a backup is not usable. */
+  /** A parameter is invalid, such as a backup path that cannot be used. */
   | "bad_parameter"
   /** A statement changed no rows in a transaction with `mustChange`. */
   | "nothing_changed"
@@ -57,7 +57,7 @@ export type ServiceErrorCode =
 export class ServiceError extends Error {
   override name = "ServiceError";
   readonly code: ServiceErrorCode;
-  /** Such as SQLITE_CONSTRAINT_UNIQUE. */
+  /** SQLite's error code, such as SQLITE_CONSTRAINT_UNIQUE. */
   readonly sqlite: string | null;
   /** What the client can do about the error. */
   readonly hint: string | null;
@@ -83,7 +83,10 @@ export type PeersWanted = number | "all" | "decided";
 /** The changed rows of a table. */
 export interface TableChange {
   readonly table: string;
-  /** Primary keys; null: any row of the table, as after a large transaction or in a local table. */
+  /**
+   * The primary keys of the changed rows. Null if any row may have changed, as after a large transaction or in a local
+   * table.
+   */
   readonly keys: readonly (readonly Value[])[] | null;
   /** What happened to each row. Present if the listener asked for `exact` changes. */
   readonly fates?: readonly ("insert" | "update" | "delete")[];
@@ -91,7 +94,7 @@ export interface TableChange {
 
 /** The tables whose changes a listener wants. Other tables cost nothing. */
 export interface ChangeFilter {
-  /** In lower case; null: all. */
+  /** The table names in lower case; null for all tables. */
   readonly tables: ReadonlySet<string> | null;
   /** Whether to list every row, however many there are, with what happened to it. */
   readonly exact?: boolean;
@@ -117,9 +120,9 @@ export interface TransactRequest {
  * much, and there are thousands of transactions a second.
  */
 export class Withdrawal {
-  /** Null unless withdrawn. */
+  /** Why the transaction was withdrawn; null if it was not. */
   why: ServiceError | null = null;
-  /** Called once. */
+  /** Called once, when the transaction is withdrawn. */
   withdrawn: () => void = () => {};
 
   withdraw(why: ServiceError): void {
@@ -139,7 +142,7 @@ export interface StatementResult {
 export type TransactResult =
   | {
       readonly type: "committed";
-      /** Null when nothing replicated changed. */
+      /** The committed version; null if no replicated table changed. */
       readonly version: number | null;
       /** The version's author, if it is not the node's `actorId` because the transaction wrote regional tables. */
       readonly author?: string;
@@ -187,7 +190,7 @@ export interface MemberInfo {
   /** When the member started, in ms since 1970 by its own clock, or a little later. */
   readonly epoch: number;
   readonly region: string;
-  /** Null where not measured. */
+  /** The round-trip time to the member; null if it was not measured. */
   readonly rttMs: number | null;
 }
 
@@ -224,7 +227,7 @@ export interface NodeStatus {
   readonly catalog?: CatalogStatus | null;
   readonly members: Readonly<Record<MemberInfo["state"], number>>;
   readonly lag: readonly PeerLag[];
-  /** 99th percentile over all authors, seconds. */
+  /** The 99th percentile of replication lag over all authors, in seconds. */
   readonly p99Lag: number;
   /** Versions known to be missing, including those that the store failed to write. */
   readonly gaps: number;
@@ -240,7 +243,7 @@ export interface NodeStatus {
     readonly bytes: number;
     readonly walBytes: number;
     readonly conflicts: number;
-    /** Entries of `patina_left_out`. */
+    /** The number of rows in `patina_left_out`. */
     readonly leftOut?: number;
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
@@ -274,9 +277,9 @@ export interface SchemaPlan {
   readonly steps: readonly string[];
   /** The rows and values that would be dropped, replaced, filled in or set aside, one line each. */
   readonly loses: readonly string[];
-  /** The same as counts, in the same order. */
+  /** The entries of `loses` as counts, in the same order. */
   readonly effects?: readonly RowEffect[];
-  /** Warnings that need no permission. */
+  /** Warnings that do not require `destructive`. */
   readonly notes?: readonly string[];
   /** Tables that cannot be altered in place: each node recreates them. */
   readonly anew: readonly string[];

@@ -148,7 +148,7 @@ function findVariables(sql: string): Variables {
     : { ...common, sql: rewritten(sql, places, bindName), slots, plain: false, renamed: true };
 }
 
-/** @param next is one above the highest so far. */
+/** @param next the highest variable number so far, plus one. */
 function numberOf(text: string, numbers: ReadonlyMap<string, number>, next: number): number {
   if (text === "?") return next;
   return text.startsWith("?") ? Number(text.slice(1)) : (numbers.get(text) ?? next);

@@ -1,4 +1,7 @@
-/** Lets processes tell whether they know the same tables and views. SQLite's schema version changes with statistics too. */
+/**
+ * Lets processes check whether they know the same tables and views. SQLite's schema version changes with statistics
+ * too.
+ */
 import { hash } from "node:crypto";
 
 const digests = new WeakMap<readonly string[], string>();

@@ -12,20 +12,20 @@ const faultKinds = [...harmlessKinds, "power-loss", "disk-loss"] as const;
 export type FaultName = (typeof faultKinds)[number];
 
 export interface FaultConstraints {
-  /** All but `power-loss` and `disk-loss` by default. */
+  /** The kinds of faults to draw. Default: all but `power-loss` and `disk-loss`. */
   readonly kinds?: readonly FaultName[];
-  /** 3 by default. */
+  /** The maximum number of faults. Default: 3. */
   readonly maxFaults?: number;
-  /** 3000 by default. */
+  /** The duration of a run, in ms. Default: 3000. */
   readonly durationMs?: number;
 }
 
 export interface ClusterConstraints extends FaultConstraints {
-  /** 2 by default. */
+  /** The minimum number of nodes. Default: 2. */
   readonly minNodes?: number;
-  /** 3 by default, or `minNodes`. */
+  /** The maximum number of nodes. Default: 3, or `minNodes` if that is more. */
   readonly maxNodes?: number;
-  /** `networks()` by default. */
+  /** The network, or an arbitrary that draws one. Default: `networks()`. */
   readonly network?: fc.Arbitrary<Network> | Network;
 }
 
@@ -35,7 +35,7 @@ export interface ClusterConstraints extends FaultConstraints {
  */
 interface Plan {
   readonly kind: FaultName;
-  /** In steps of the duration. */
+  /** When the fault starts, in steps (see `steps`). */
   readonly from: number;
   readonly length: number;
   readonly node: number;
@@ -47,7 +47,7 @@ export const steps = 30;
 const faultKeys = ["kinds", "maxFaults", "durationMs"];
 const jumpsMs = [5000, -5000, 3_600_000, -3_600_000];
 
-/** From a LAN without loss to 200 ms one way with a fifth of the packets lost. */
+/** Draws networks, from a LAN without loss to one with 200 ms one-way latency and 20% packet loss. */
 export function networks(): fc.Arbitrary<Network> {
   return fc.record(
     {
@@ -59,7 +59,7 @@ export function networks(): fc.Arbitrary<Network> {
   );
 }
 
-/** The `faults` of a scenario with so many nodes. @throws ScenarioError */
+/** Draws the `faults` of a scenario with the given number of nodes. @throws ScenarioError */
 export function faults(
   constraints: FaultConstraints & { readonly nodes: number },
 ): fc.Arbitrary<OfFile<Fault>[]> {

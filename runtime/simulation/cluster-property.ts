@@ -51,9 +51,9 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
   /** `CREATE` statements, or the texts of schema files. */
   readonly schema: string | readonly string[];
   readonly transactions: fc.Arbitrary<Transaction>;
-  /** The maximum per test case; 10 by default. */
+  /** The maximum number of transactions per test case. Default: 10. */
   readonly maxTransactions?: number;
-  /** `clusters()` by default. */
+  /** The cluster, or an arbitrary that draws one. Default: `clusters()`. */
   readonly cluster?: fc.Arbitrary<ScenarioFile> | ScenarioFile;
   /** Which of Patina's own checks run; none by default. */
   readonly checks?: RunOptions["checks"];
@@ -61,11 +61,11 @@ export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State
   readonly trace?: string;
 }
 
-/** One case. fast-check prints a failed one as its story. */
+/** One test case. If it fails, fast-check prints a summary of its run. */
 export interface ClusterCase {
   readonly cluster: ScenarioFile;
   readonly transactions: readonly {
-    /** Its time, in thirtieths of the duration. */
+    /** When the transaction starts, in thirtieths of the run's duration. */
     readonly step: number;
     readonly node: number;
     readonly transaction: unknown;
@@ -79,7 +79,7 @@ const testKeys = ["transactions", "maxTransactions", "cluster", "checks", "trace
 /** The least common multiple of 1 to 6: taken modulo their number, the nodes of small clusters are equally likely. */
 const nodeDraws = 60;
 
-/** For `await fc.assert(…)`. @throws ScenarioError if the test is not valid */
+/** Returns a property to pass to `await fc.assert(…)`. @throws ScenarioError if the test is not valid */
 export function clusterProperty<Params = Record<string, never>, State = undefined>(
   test: Omit<ClusterTest<Params, State>, "sometimes">,
 ): ClusterProperty {
@@ -99,7 +99,7 @@ export async function assertCluster<Params = Record<string, never>, State = unde
     for (const name of never) if (sometimes?.[name] === true) never.delete(name);
   });
   try {
-    // fast-check 5 returns a promise, 4 nothing.
+    // `fc.assert` returns a promise in fast-check 5, and may return nothing in version 4.
     await Promise.resolve<unknown>(fc.assert(property, parameters));
   } catch (error) {
     const { cause, message } = error as Error;
@@ -194,7 +194,7 @@ function propertyOf<Params, State>(
   });
 }
 
-/** One entry for each object, as scenarios have them. */
+/** Splits schema files into one statement per object, the form that scenarios use. */
 function statementsOf(files: string | readonly string[]): readonly string[] {
   const split = splitSchema([files].flat().map((text, i) => ({ name: `schema[${i}]`, text })));
   if (!split.ok) throw new ScenarioError("", formatRefusal(split.refusal));

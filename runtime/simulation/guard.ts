@@ -3,7 +3,7 @@ import { createContext, Script } from "node:vm";
 import type { RunOptions } from "../../sim/run.ts";
 import { ScenarioError } from "../../sim/scenario/json-reader.ts";
 
-/** Far more than a thousand events take on a busy machine. */
+/** The time limit for a batch of a thousand events: far more than they take on a busy machine. */
 const usualLimitMs = 20_000;
 /** Starting and checking a cluster takes time in proportion to its size. */
 const moreMsPerNode = 50;

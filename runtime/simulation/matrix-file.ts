@@ -15,7 +15,7 @@ interface Cell {
   readonly text: string;
 }
 
-/** By row and column. Undefined where the file has nothing. */
+/** The file's cells by row and column; undefined where a cell is empty. */
 interface Grid {
   readonly regions?: string[];
   readonly cells: readonly (readonly (Cell | undefined)[])[];
@@ -142,7 +142,7 @@ function squareOf(lines: readonly Line[]): Grid {
     (rows !== lines && isNumbered(lefts) && rows.some(({ cells }) => cells.length > rows.length));
   const skip = Number(hasLeft);
   const width = Math.max(...rows.map(({ cells }) => cells.length)) - skip;
-  // The corner may be left out.
+  // The header row may omit its top-left cell.
   const columns = rows === lines ? null : top.slice(-Math.max(width, top.length - skip));
   const names = [hasLeft ? lefts : null, columns].find((list) => list && !isNumbered(list)) ?? null;
   const order = lefts.map((name, i) =>
@@ -194,7 +194,7 @@ function matrixOf({ regions, cells }: Grid): LatencyMatrix {
   return regions === undefined ? { ms } : { regions, ms };
 }
 
-/** "1,234" may be either, and "1.234" too if other cells have a decimal comma. */
+/** Detects the decimal separator. "1,234" is ambiguous, and so is "1.234" if other cells have a decimal comma. */
 function decimalPointOf(cells: readonly Cell[]): "." | "," {
   const hasDecimal = (sign: string): boolean =>
     cells.some(({ text }) =>

@@ -56,7 +56,7 @@ function watch(owner: object, ownerName: string, names: readonly string[], mend:
 }
 
 function record(call: string, mend: string): void {
-  // Without the message, this function and the wrapper.
+  // Skip the stack's first lines: the message, this function and the wrapper.
   const caller = callerOf((new Error(call).stack ?? "").split("\n").slice(3).join("\n"));
   if (caller !== null) found.add(`${caller} calls ${call}; ${mend}`);
 }

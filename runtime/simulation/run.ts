@@ -31,7 +31,7 @@ function disposeAll(): void {
   for (const stores of open) dispose(stores);
 }
 
-/** Null if the caller provides stores, or the memory store is sufficient. */
+/** The SQLite stores for the run; null if the caller provides stores, or the memory store is sufficient. */
 function storesFor(scenario: Scenario, { storeFactory, use }: RunOptions): SqliteStores | null {
   const module = use === undefined ? undefined : readModule(use);
   if (storeFactory !== undefined || storeFor(scenario, module) === "memory") return null;
@@ -89,11 +89,11 @@ export function runScenario(scenario: Scenario, options: RunOptions): RunResult 
 }
 
 export interface Sweep {
-  /** Whether no run failed, and every `sometimes` happened. */
+  /** Whether no run failed, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
   readonly results: readonly RunResult[];
   readonly failed: readonly RunResult[];
-  /** The names of the `sometimes` that happened in no run. */
+  /** The names of the `sometimes` properties that were never true in any run. */
   readonly never: readonly string[];
   /** The names of the filters that acted on no message in any run. */
   readonly idleFilters: readonly string[];

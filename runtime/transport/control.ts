@@ -16,11 +16,11 @@ const kinds = { hello: 1, welcome: 2, refused: 3, bye: 4, done: 5, ping: 6, pong
 export interface Introduction {
   readonly version: number;
   readonly clusterId: number;
-  /** What this node advertises. */
+  /** The address that the node advertises. */
   readonly address: Address;
   /** 32 random hex digits chosen at process start, so that peers can detect a restart. */
   readonly instance: string;
-  /** See `stateless-reset.ts`; empty where not needed. */
+  /** The stateless reset token (see `stateless-reset.ts`); empty if the carrier needs none. */
   readonly resetToken: Uint8Array;
 }
 

@@ -29,7 +29,7 @@ export class Dial {
   /** The intent sent in its hellos. */
   readonly intent: Intent;
   readonly #owner: DialOwner;
-  /** In the order in which they are tried. */
+  /** The carriers, in the order in which they are tried. */
   readonly #carriers: readonly Carrier[];
   /** Each session, with a function that dials it again. */
   readonly #sessions = new Map<Session, () => void>();

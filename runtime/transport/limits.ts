@@ -1,6 +1,6 @@
 /** Limits of the network layer, each with its reason. Times are milliseconds. */
 
-/** Connections to peers, dialled and accepted: three times the largest fleet that is tested. */
+/** The limit on connections to peers, dialled and accepted: three times the largest tested cluster. */
 export const maxConnections = 1024;
 
 /** Accepted connections that have not identified themselves yet. More are rejected. */
@@ -17,7 +17,9 @@ export const handshakeBurst = 100;
 /** The handshakes per second that one source address may start after its burst. */
 export const handshakesPerSecond = 50;
 
-/** From dialling to the peer's welcome. As in the simulator: a handshake with its retries takes about 2 s. */
+/**
+ * The timeout from dialling until the peer's welcome. As in the simulator, a handshake with retries takes about 2 s.
+ */
 export const dialTimeoutMs = 3000;
 
 /** With kind `auto`: UDP's head start before TCP is tried as well. */

@@ -67,7 +67,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   readonly #arbitration = new ConnectionArbitration(this);
   readonly #sessions = new Set<Session>();
   readonly #dials = new Map<Session, Dial>();
-  /** In the order of preference. Set once, before anything else happens. */
+  /** The carriers, most preferred first. Set once, at startup. */
   #carriers: readonly RotatingCarrier[] = [];
   #migration: ConnectionMigration;
   #credentials: Credentials | null;

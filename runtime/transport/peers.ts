@@ -12,7 +12,7 @@ export interface PeerState {
   readonly outbox: SendQueue;
   /** The session that messages travel on: ready, or ending. */
   session: Session | null;
-  /** Takes over once `session` has closed gracefully. */
+  /** The session that takes over once `session` has closed gracefully. */
   next: Session | null;
   dial: Dial | null;
   /** The dial for a better connection than `session`; see `connection-migration.ts`. */

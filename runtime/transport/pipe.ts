@@ -26,7 +26,7 @@ export interface Pipe {
   readonly certificate: X509Certificate | null;
   /** The largest datagram that can currently be sent. */
   readonly maxDatagramBytes: number;
-  /** Null until measured, or where the carrier cannot tell. */
+  /** The round-trip time; null until it is measured, or if the carrier does not measure it. */
   readonly rttMs: number | null;
   /** When something was last received that must have come from the peer, by `performance.now()`. */
   readonly heardMs: number;
@@ -34,7 +34,7 @@ export interface Pipe {
   readonly bufferedBytes: number;
   /** How many bytes can be written to a lane now. */
   capacity(lane: number): number;
-  /** At most `capacity(lane)` bytes; they are copied. */
+  /** Writes at most `capacity(lane)` bytes to a lane. The bytes are copied. */
   write(lane: number, bytes: Uint8Array): void;
   /** @returns whether the datagram was accepted; it may still be lost. */
   datagram(bytes: Uint8Array): boolean;
@@ -50,9 +50,9 @@ export interface Pipe {
 export interface PipeEvents {
   /** The handshake is complete: lanes may be written. */
   opened(): void;
-  /** `bytes` are valid during the call only. */
+  /** Called with data from a lane. `bytes` is valid only during the call. */
   data(lane: number, bytes: Uint8Array): void;
-  /** `bytes` belong to the receiver. */
+  /** Called with a datagram. The callee may keep `bytes`. */
   datagramReceived(bytes: Uint8Array): void;
   /** More can be written, or `wake` was called. */
   writable(): void;
@@ -70,7 +70,7 @@ export const closeCodes = {
   broken: 2,
   /** Another connection between the two is used instead. */
   duplicate: 3,
-  /** The node stops. */
+  /** The node is shutting down. */
   going: 4,
 } as const;
 

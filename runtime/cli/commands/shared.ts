@@ -66,7 +66,7 @@ export function seconds(option: string): (text: string) => number {
   };
 }
 
-/** A parser for --shard. */
+/** Parses the value of --shard. */
 export function shardOf(text: string): readonly [shard: number, of: number] {
   const [, i = "", n = ""] = /^(\d{1,6})\/(\d{1,6})$/.exec(text) ?? [];
   const shard = Number(i);

@@ -34,7 +34,7 @@ export interface ClusterStory {
   readonly spreadMs: { readonly median: number; readonly max: number };
   readonly killed: {
     readonly name: string;
-    /** Rows written to the other nodes while it was down. */
+    /** The number of rows written to the other nodes while the killed node was down. */
     readonly missed: number;
     /** Time from its restart until it held those rows, in ms. */
     readonly caughtUpMs: number;

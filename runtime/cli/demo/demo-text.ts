@@ -10,7 +10,7 @@ import { outcomeOf } from "../sim/sim-text.ts";
 import { slots } from "../sim/timeline.ts";
 import type { Moment } from "../sim/timeline.ts";
 
-/** Strips wider than this are no easier to read. */
+/** The maximum width of a chart, in columns. Wider charts are no easier to read. */
 const widestStrip = 100;
 /** Maximum nodes shown in the picture and the list of hashes; the rest are only counted. */
 const maxNodesShown = 12;

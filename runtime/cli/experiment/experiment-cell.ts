@@ -1,4 +1,4 @@
-/** One cell of an experiment, run and timed. */
+/** Runs and times one cell of an experiment, that is, one combination of its parameters. */
 import type { Flat } from "../../../experiments/framework/experiment.ts";
 import { loadExperiment } from "../../../experiments/framework/registry.ts";
 

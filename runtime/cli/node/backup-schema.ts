@@ -28,7 +28,7 @@ export interface SchemaOutlook {
 
 interface BackupSchema {
   readonly statements: readonly string[];
-  /** Empty unless `patina schema apply` has been used. */
+  /** The rows of the cluster's schema table. Empty unless `patina schema apply` has been used. */
   readonly rows: readonly SchemaRow[];
 }
 
@@ -104,7 +104,7 @@ function schemaOf(backup: string): BackupSchema {
  * next to the database, as a replacement for them.
  */
 export function unfitFilesError(backup: string, path: string, why: string): CliError {
-  // Without .sql, since the database's folder may be one of `db.schema_paths`.
+  // The name has no .sql extension, because the database's folder may be one of `db.schema_paths`.
   const file = `${path}-schema`;
   const { statements } = schemaOf(backup);
   writeFileSync(file, statements.map((sql) => `${sql};\n`).join("\n"));

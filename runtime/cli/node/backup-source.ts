@@ -46,7 +46,10 @@ export interface Source extends SourceFlags {
   readonly region?: string | null;
   /** Ignores backups made since this reseed. */
   readonly beforeReseed?: number | undefined;
-  /** Refuses regional rows of any other region. Null: the node's region is unknown. Absent: any will do. */
+  /**
+   * Refuses a backup with regional rows of any other region. Null if the node's region is unknown; absent to accept any
+   * region.
+   */
   readonly forRegion?: string | null;
   /** If the backups have regional rows, prefers one of this region. */
   readonly preferRegion?: string | null;
@@ -177,7 +180,7 @@ function isBackupTarget(from: string): boolean {
 function refuseLater(file: string, origin: BackupOrigin | null, atMs: number | null): void {
   if (atMs === null) return;
   const why = origin === null ? "has no creation time" : `was made later, at ${origin.made}`;
-  // In whole seconds, as the time is printed.
+  // Compare whole seconds, because times are printed without fractions.
   if (origin !== null && Math.floor(Date.parse(origin.made) / 1000) * 1000 <= atMs) return;
   throw new CliError(exitCodes.notFound, `--at: ${file} ${why}; name another backup`);
 }

@@ -3,7 +3,7 @@ import { usageError } from "../exit-codes.ts";
 
 const timeForm =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?))? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)?$/i;
-/** As in the names of backups, and of databases that were moved aside. */
+/** The time format in the names of backups, and of databases that were moved aside. */
 const compactForm = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(?:\d{3})?Z?(?:-[0-9a-f]{8}-.+)?$/;
 const spanPart = /(\d+(?:\.\d+)?) ?([a-z]+) ?/g;
 const unitsMs: readonly (readonly [RegExp, number])[] = [
@@ -33,7 +33,7 @@ function dateMs(text: string): number | null {
   return !Number.isNaN(ms) && new Date(`${day}`).toISOString().startsWith(`${day}`) ? ms : null;
 }
 
-/** "10m", "1h30m", "2 min 10 s ago". NaN for anything else. */
+/** Parses a duration such as "10m", "1h30m" or "2 min 10 s ago". Returns NaN for anything else. */
 function spanMs(text: string): number {
   let ms = 0;
   const rest = text.replace(/^-| ago$/g, "").replace(spanPart, (_, count: string, unit: string) => {
@@ -43,7 +43,7 @@ function spanMs(text: string): number {
   return rest === "" && /\d/.test(text) ? ms : Number.NaN;
 }
 
-/** "2026-12-24 03:00:00 UTC". */
+/** Formats a time as "2026-12-24 03:00:00 UTC". */
 export function timeText(ms: number): string {
   return new Date(ms)
     .toISOString()

@@ -31,7 +31,7 @@ export interface Checked {
   readonly loaded: LoadedConfig | null;
   /** The number of tables in the schema; 0 if the schema is refused. */
   readonly tables: number;
-  /** One line each, with errors in the configuration itself first. */
+  /** The reasons, one line each. Errors in the configuration itself come first. */
   readonly refusals: readonly string[];
   /** Problems that do not stop a node from starting, one line each. */
   readonly warnings: readonly string[];

@@ -10,7 +10,7 @@ import { wayToNode } from "./find-node.ts";
 import { transientStates } from "../../../core/wait/readiness.ts";
 
 const waitMs = 3000;
-/** The last is the wording of release 0.2.0, which the running node may still be. */
+/** The last entry is the wording of release 0.2.0, which the node may still be running. */
 const transient = [...Object.values(transientStates), "the node catches up"];
 
 interface Health {
@@ -19,7 +19,7 @@ interface Health {
   readonly clock_off_seconds?: number;
   readonly schema_differing_peers?: number;
   readonly catalog_failure?: string;
-  /** Why a running node could not be asked. */
+  /** Why the request to a running node failed. */
   readonly unasked?: string;
 }
 

@@ -4,7 +4,7 @@ import type { Value } from "../../client/values.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 
-/** A row of the table. `key`, `values` and `row` are JSON objects. */
+/** A row of `patina_left_out`. `key`, `values` and `row` are JSON objects. */
 export interface Entry {
   readonly id: number;
   readonly table: string;

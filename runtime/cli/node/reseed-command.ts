@@ -186,7 +186,7 @@ async function fetchBeside(
       ? { forRegion: configuredRegion(loaded) }
       : { region, beforeReseed: flags.join };
   const source = { ...flags, ...where, from, credentialsFile };
-  // Left over from a reseed that was interrupted. Its blocks need not be fetched again.
+  // An interrupted reseed may have left this file. Reuse it, so that its blocks are not fetched again.
   if (existsSync(file)) renameSync(file, partialOf(file));
   removeDatabase(file);
   const accept = acceptOwnCluster(loaded, flags, terminal);

@@ -23,7 +23,7 @@ import { giveToNode } from "./restore-command.ts";
 
 export type RegionBrought = "taken" | "held" | "waits";
 
-/** Null if the database has no regional tables, or cannot be read. */
+/** The database's regional tables and its region. Null if it has no such tables, or cannot be read. */
 export function regionalIn(path: string): Regional | null {
   let db: Database.Database | null = null;
   try {

@@ -43,7 +43,7 @@ export async function restoreCommand(
   return exitCodes.ok;
 }
 
-/** Null if the configuration names none, as on a new machine. */
+/** The configured region; null if the configuration names none, as on a new machine. */
 export function configuredRegion({ config, settings }: LoadedConfig): string | null {
   const isSet = settings.some(({ key, origin }) => key === "gossip.region" && origin !== "default");
   return isSet ? config.gossip.region : null;

@@ -59,7 +59,7 @@ class Without {
 
   /** Whether the refusal only says that an object removed earlier is missing. */
   explains({ why, needs }: SchemaRefusal): boolean {
-    // The text is SQLite's.
+    // The pattern matches SQLite's own error messages.
     const missing = needs ?? /no such (?:table|column|view): (?:main\.)?(.+)$/.exec(why)?.[1];
     return missing !== undefined && this.#removed.has(foldCase(missing));
   }

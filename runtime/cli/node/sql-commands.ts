@@ -8,7 +8,7 @@ import type { Terminal } from "../terminal.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 interface SqlFlags extends NodeFlags {
-  /** Every parameter is text. */
+  /** Passes every parameter as TEXT. */
   readonly text?: true;
 }
 

@@ -15,7 +15,7 @@ import { objectText, tableCell, uniqueNames } from "./row-format.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 export interface SubscribeFlags extends NodeFlags {
-  /** Every parameter is text. */
+  /** Passes every parameter as TEXT. */
   readonly text?: true;
   readonly json?: true;
 }

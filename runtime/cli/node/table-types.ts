@@ -79,7 +79,7 @@ function typeOf({ type, nullable }: Column, bigint: boolean): string {
       case "blob":
         return "Uint8Array";
       default:
-        // Such as DECIMAL, or DATETIME, which mostly holds text.
+        // Other types, such as DECIMAL or DATETIME, may hold numbers or text.
         return bigint ? "bigint | number | string" : "number | string";
     }
   }

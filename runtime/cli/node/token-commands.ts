@@ -25,7 +25,7 @@ export interface TokenFlags {
   readonly json?: true;
 }
 
-/** Needs no node and no configuration. @throws CliError */
+/** Creates a token. This needs neither a running node nor a configuration. @throws CliError */
 export function tokenCreateCommand(
   name: string,
   flags: TokenCreateFlags,

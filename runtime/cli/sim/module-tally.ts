@@ -104,7 +104,7 @@ export class ModuleTally {
   }
 }
 
-/** The names of the `sometimes` that happened in no run. */
+/** The names of the `sometimes` properties that were never true in any run. */
 export function neverHappened({ sometimes = {} }: ModuleTotals): string[] {
   return Object.keys(sometimes).filter((name) => sometimes[name] === 0);
 }

@@ -24,10 +24,10 @@ type Origin =
   | { readonly kind: "drawn"; readonly name: string }
   | {
       readonly kind: "file";
-      /** As typed, for the command that repeats the run. */
+      /** The path as the user typed it, for the command that repeats the run. */
       readonly path: string;
       readonly text: string;
-      /** Its name in error messages. */
+      /** The scenario's name in error messages. */
       readonly title: string;
     };
 
@@ -100,7 +100,7 @@ export function resolveScenario(
   return changed(new ScenarioBase(file, name), set);
 }
 
-/** By path and text, so that a thread reads a latency matrix once. */
+/** Parsed scenarios, cached by path and text, so that a thread reads a latency matrix only once. */
 const bases = new Map<string, ScenarioBase>();
 
 function baseOf({ path, text, title }: Extract<Origin, { kind: "file" }>): ScenarioBase {

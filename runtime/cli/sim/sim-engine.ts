@@ -7,7 +7,7 @@
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** Measured with 5 and 50 nodes. */
+/** Clusters up to this size count as small. Measured with 5 and 50 nodes. */
 const fewNodes = 50;
 const youngMiB = { few: 128, many: 32 } as const;
 

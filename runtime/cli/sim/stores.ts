@@ -15,7 +15,7 @@ interface OpenStores {
 const openers: Readonly<Record<string, () => Promise<OpenStores>>> = {
   memory: () => Promise.resolve({ factory: memoryStores(), clear() {}, dispose() {} }),
   async sqlite() {
-    // Loaded only when asked for: it brings a native library.
+    // Imported lazily, because it loads a native library.
     const { sqliteStores } = await import("../../store/simulated/sqlite-disk.ts");
     const factory = sqliteStores();
     return { factory, clear: () => factory.clear(), dispose: () => factory.dispose() };

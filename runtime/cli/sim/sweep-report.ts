@@ -12,7 +12,7 @@ export interface SweepHead {
   readonly scenario: string;
   readonly seed: string;
   readonly store: string;
-  /** Such as "5" or "3-9". */
+  /** The node count or range, such as "5" or "3-9". */
   readonly nodes: string;
 }
 
@@ -28,7 +28,7 @@ export interface SweepReport extends SweepHead, ModuleTotals {
   readonly writes: RunResult["writes"];
   /** Faults begun, by kind, in alphabetical order. */
   readonly faults: Readonly<Record<string, number>>;
-  /** Over the runs that ended with equal data; null if none did. */
+  /** The time to convergence, over the runs that converged; null if none did. */
   readonly convergedAfterMs: {
     readonly median: number;
     readonly p99: number;
@@ -44,7 +44,7 @@ export interface SweepReport extends SweepHead, ModuleTotals {
 export interface ShardPart {
   readonly index: number;
   readonly of: number;
-  /** Runs of the whole sweep. */
+  /** The number of runs in the whole sweep. */
   readonly runs: number;
   /** `[run, convergedAfterMs]` of every run that converged. */
   readonly samples: readonly (readonly [run: number, ms: number])[];

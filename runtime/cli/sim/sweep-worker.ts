@@ -9,7 +9,7 @@ import type { AnswerMessage, TaskMessage } from "./thread-pool.ts";
 export interface SweepTask {
   readonly run: number;
   readonly seed: string;
-  /** The index of its plan. */
+  /** The index of the run's plan in `plans`. */
   readonly cell: number;
 }
 

@@ -5,7 +5,7 @@ import type { Run } from "../../../sim/run.ts";
 
 type SimNode = Run["world"]["nodes"][number];
 
-/** One moment of a run. */
+/** The state of a run at one sample time. */
 export interface Moment {
   readonly atMs: number;
   /** By node: versions that some running node holds and this one does not; null while it does not run. */
@@ -15,7 +15,7 @@ export interface Moment {
   /** How many rows differ among the running nodes, out of the `rows` that any of them has. */
   readonly rowsApart: number;
   readonly rows: number;
-  /** Different data states among the running nodes. */
+  /** The number of distinct data states among the running nodes. */
   readonly states: number;
 }
 

@@ -83,7 +83,7 @@ function checkPaths({ source, target }: Spec): void {
   }
 }
 
-/** With links resolved, if the file exists. */
+/** The path with symlinks resolved, if the file exists. */
 export function realPath(path: string): string {
   try {
     return realpathSync(path);

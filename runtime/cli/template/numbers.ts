@@ -7,7 +7,9 @@ import { type Engine, type Filter, liquidPackage } from "./liquid.ts";
 const { Drop, Tokenizer } = liquidPackage;
 const { rawJSON } = JSON as unknown as { rawJSON(this: void, text: string): unknown };
 
-/** A float without a fraction, such as 4.0, which JavaScript cannot tell from an integer. It is written as `4`. */
+/**
+ * A float without a fraction, such as 4.0, which JavaScript cannot distinguish from an integer. It is written as `4`.
+ */
 export class WholeFloat extends Drop {
   readonly #value: number;
 
@@ -42,7 +44,7 @@ Tokenizer.prototype.readNumber = function () {
   return token;
 };
 
-/** `digits` / 10^`scale`. */
+/** A decimal number with the value `digits` / 10^`scale`. */
 interface Decimal {
   readonly digits: bigint;
   readonly scale: number;

@@ -40,7 +40,7 @@ export class RowSource<Client extends Node = PatinaClient> {
     return this.#choice.client;
   }
 
-  /** Call with all live queries ended. The next rendering chooses again. */
+  /** Drops the chosen node, so that the next rendering chooses again. End all live queries first. */
   forget(): void {
     this.#choice = null;
   }
@@ -109,7 +109,7 @@ async function readyStatus(client: Node): Promise<Status> {
   throw new NoSourceError(`the node at ${client.url} is not ready: ${status.unready}`);
 }
 
-/** Whether no node could be asked, which is not the template's fault. */
+/** Whether the error means that no node was available, rather than a fault in the template. */
 export function isNodeAway(error: unknown): boolean {
   return (
     error instanceof NoSourceError || (error instanceof PatinaError && error.code === "unreachable")

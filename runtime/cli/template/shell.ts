@@ -5,12 +5,12 @@ import { spawn } from "node:child_process";
 export type Outcome = string | null;
 
 export interface ShellLimits {
-  /** 0 is no limit. */
+  /** The timeout in seconds; 0 means no limit. */
   readonly seconds: number;
   readonly stopped: AbortSignal;
 }
 
-/** From a stop to SIGTERM, and from SIGTERM to SIGKILL. */
+/** The delay between a stop request and SIGTERM, and between SIGTERM and SIGKILL. */
 const graceMs = 2000;
 const longestTimerMs = 2 ** 31 - 1;
 const isWindows = process.platform === "win32";

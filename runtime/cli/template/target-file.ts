@@ -4,7 +4,7 @@ import { open, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import { keepOwner, linkTarget } from "../replaced-file.ts";
 
-/** Null if there is no such file. */
+/** The file's content, or null if it does not exist. */
 export async function textOfFile(path: string): Promise<string | null> {
   try {
     return await readFile(path, "utf8");

@@ -16,10 +16,10 @@ import { shownPath, TemplateError, TemplateFile } from "./template-file.ts";
 
 export interface TemplateFlags extends NodeFlags {
   readonly once?: true;
-  /** Seconds. */
+  /** How long to wait for further changes before rendering, in seconds. */
   readonly gather: number;
   readonly check?: readonly string[];
-  /** Seconds. */
+  /** The timeout for commands, in seconds. */
   readonly commandTimeout: number;
   readonly allowEmpty?: true;
   readonly json?: true;

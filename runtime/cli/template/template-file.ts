@@ -147,7 +147,7 @@ function isIn(folder: string, file: string): boolean {
   return !existsSync(file) || realpathSync(file).startsWith(realpathSync(folder) + sep);
 }
 
-/** What `{{ … }}` writes: nothing is escaped. */
+/** Converts a value to the text that `{{ … }}` outputs. Nothing is escaped. */
 function textOf(value: unknown): string {
   if (value instanceof Drop) return textOf(value.valueOf());
   if (value === null || value === undefined) return "";

@@ -99,7 +99,7 @@ export class JsonText {
     this.#at += text.length;
     if (fraction !== undefined || exponent !== undefined) return realValue(Number(text));
     const number = Number(text);
-    // Safe: an integer that had to be rounded never lands in the safe range.
+    // This check is exact: an integer that was rounded is never within the safe range.
     if (Number.isSafeInteger(number)) return number + 0;
     if (text.length > longestInt64) return realValue(number);
     const long = BigInt(text);

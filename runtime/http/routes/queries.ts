@@ -17,7 +17,7 @@ type Row = WholeResult["rows"][0];
 
 /** A client that reads nothing for this long is disconnected, because its query occupies a database reader. */
 const stalledMs = 30_000;
-/** Text gathered before it is handed to the connection. */
+/** Output is buffered up to this length before it is written to the connection. */
 const pieceLength = 65_536;
 /** The memory counted for a streamed response: rows that were read ahead, and their text. */
 const aheadBytes = 512 * 1024;

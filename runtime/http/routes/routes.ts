@@ -246,7 +246,7 @@ function get(
 
 const methods = ["GET", "HEAD", "POST"] as const;
 
-/** The methods that a path has. */
+/** The HTTP methods that a path accepts. */
 export function methodsOf(app: FastifyInstance, url: string): string[] {
   const path = url.replace(/[?#].*$/s, "");
   return methods.filter((method) => app.findRoute({ url: path, method }) !== null);

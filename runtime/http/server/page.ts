@@ -8,7 +8,7 @@ import { schemas } from "../routes/openapi.ts";
 export async function addPage(app: FastifyInstance): Promise<void> {
   let ui: Promise<Ui> | null = null;
   const options = { config: { access: "open" as const }, schema: schemas.page };
-  // Relative, because a proxy may serve the node under a path.
+  // The redirect is relative, because a proxy may serve the node under a path.
   app.get("/", options, (_request, reply) => reply.redirect("ui/"));
   app.get("/ui", options, (_request, reply) => reply.redirect("ui/"));
   app.get("/ui/*", options, async (request, reply) => {

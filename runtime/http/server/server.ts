@@ -49,7 +49,7 @@ export interface ApiServer extends FrontEnd {
   /** The number of requests whose bodies are still arriving. */
   readonly bodiesArriving: number;
   readonly limits: SharedLimits;
-  /** A connection that another process has accepted. */
+  /** Serves a connection that another process has accepted. */
   take(socket: Socket): void;
   /** Closes this many connections after their next response, so that their clients reconnect. */
   closeAfterAnswer(connections: number): void;

@@ -108,7 +108,7 @@ class SharedStreams implements OpenStream {
     signal.addEventListener("abort", () => this.end(signal.reason as ServiceError));
   }
 
-  /** Always 0: each stream reports its own. */
+  /** Always 0, because each stream reports its own queued bytes. */
   get queuedBytes(): number {
     return 0;
   }

@@ -16,7 +16,7 @@ export class StreamRequests {
     this.#admission = admission;
   }
 
-  /** For a new HTTP/1.1 connection, which costs far less before it is parsed. @param head its first bytes. */
+  /** Queues a new HTTP/1.1 connection before it is parsed, while it still costs little. @param head its first bytes. */
   connection(socket: Socket, head: Buffer, serve: () => void): void {
     const text = head.toString("latin1", 0, comparedBytes);
     if (!streamPath.test(text.slice(text.indexOf(" ") + 1))) {
@@ -29,7 +29,7 @@ export class StreamRequests {
     });
   }
 
-  /** For requests on connections of any kind. */
+  /** Wraps a handler so that stream requests are queued first, on connections of any kind. */
   before(handler: RequestListener): RequestListener {
     return (request, response) => {
       if (!streamPath.test(request.url ?? "")) return handler(request, response);

@@ -46,7 +46,7 @@ export class SubscriberStream implements OpenStream {
     this.#options = options;
   }
 
-  /** Null before the stream opens and after it ends. */
+  /** The stream's wire format; null before the stream opens and after it ends. */
   get form(): Form | null {
     return this.#isOver || this.#sink === null ? null : this.#sink.form;
   }
@@ -90,7 +90,9 @@ export class SubscriberStream implements OpenStream {
     return this.#write(bytes, share, this.id);
   }
 
-  /** As `write`, for a page of first rows. The next would follow at once, so nothing may stay buffered. */
+  /**
+   * Like `write`, for a page of initial rows. Waits until nothing is buffered, because the next page follows at once.
+   */
   writeRows(bytes: Buffer): void | Promise<void> {
     return this.#write(bytes, 0, `rows of ${this.id}`);
   }

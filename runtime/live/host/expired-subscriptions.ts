@@ -16,7 +16,7 @@ interface History {
 }
 
 export class ExpiredSubscriptions {
-  /** By the hash of the query, the least recently left first. */
+  /** The history of each query by its hash, ordered by when its last client left, oldest first. */
   readonly #byHash = new Map<string, History>();
 
   /** Call when a client stops following a subscription. @param change the last that it was sent. */

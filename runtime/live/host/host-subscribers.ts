@@ -3,7 +3,7 @@ import { assert } from "../../../core/base/assert.ts";
 import type { LiveEvent, LiveSink, LiveStart, ShownTables } from "../../service/live.ts";
 import type { ServiceError } from "../../service/node-service.ts";
 
-/** By subscription. */
+/** The subscribers of each subscription. */
 export type HostSubscribers = Map<number, Set<HostSubscriber>>;
 
 interface Callbacks {
@@ -46,7 +46,7 @@ export class HostSubscriber {
   #reading = true;
   /** Whether a broadcast was skipped while the subscriber was busy. */
   #missed = false;
-  /** The process that keeps the subscription has ended, and none has taken over yet. */
+  /** Whether the live query process has exited, and no new one has restored the subscription yet. */
   #isCutOff = false;
   #over = false;
 

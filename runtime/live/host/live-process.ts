@@ -41,10 +41,10 @@ export type StartLive = (answer: (answer: LiveAnswer) => void, ended: () => void
 
 export interface LiveProcessOptions
   extends Pick<LiveOptions, "path" | "logPath" | "keepMs" | "logBytes"> {
-  /** Default: the largest share that any node allows. */
+  /** The memory budget for live queries. Default: the largest that any node allows. */
   readonly room?: LiveRoom;
   readonly node: Pick<NodeService, "onChange" | "onSchema" | "schema">;
-  /** Default: a process. */
+  /** Starts the live query engine. Default: in a child process. */
   readonly start?: StartLive;
   readonly log?: (level: "info" | "warn" | "error", message: string, fields?: object) => void;
 }
@@ -93,7 +93,7 @@ export class LiveProcess implements LiveQueries {
   #ping: Ping | null = null;
   /** Whether the process has answered yet. Until then it is starting, and is not pinged. */
   #hasAnswered = false;
-  /** Whether it has sent anything since the last check. */
+  /** Whether the process has sent any message since the last check. */
   #hasSpoken = false;
   #closed = false;
 
@@ -290,7 +290,7 @@ export class LiveProcess implements LiveQueries {
     const tables = { type: "shown", tables: shown } as const;
     for (const listener of listeners) {
       this.#subscribers.get(listener)?.announce(tables);
-      // That may have ended it.
+      // The subscriber may have been ended by the call above.
       const subscriber = this.#subscribers.get(listener);
       if (subscriber === undefined) continue;
       const { subscription } = subscriber;
@@ -440,7 +440,7 @@ export class LiveProcess implements LiveQueries {
       );
       return;
     }
-    // The answer may be queued behind these.
+    // The reply to the ping may be queued behind the messages that are still arriving.
     if (hasSpoken) this.#ping = { sinceMs: performance.now(), workedMs };
     if (!isStuck(this.#ping, workedMs)) return;
     this.#hasCulprit = this.#stuckQueries.stuck();

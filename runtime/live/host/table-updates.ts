@@ -86,7 +86,7 @@ export class TableUpdates {
     let isBegun = false;
     const unwatchRows = this.#node.onChange(
       (changes) => {
-        // A first null marks the start. Earlier changes predate all followers and need not be sent.
+        // The first call with null marks the start. Earlier changes predate all followers and need not be sent.
         if (!isBegun) isBegun = changes === null;
         else if (changes === null) this.#end(table, missed());
         else for (const change of changes) this.#changed(table, change);
@@ -191,7 +191,7 @@ function tooSlow(): ServiceError {
   return new ServiceError("overloaded", why, { hint: hints.readTableAgain });
 }
 
-/** For example, after the writer process was restarted. */
+/** The error for updates that may have been missed, for example after the writer process was restarted. */
 function missed(): ServiceError {
   const why = "some updates may have been missed";
   return new ServiceError("store_failed", why, { hint: hints.readTableAgain });

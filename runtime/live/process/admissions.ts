@@ -66,7 +66,7 @@ export class Admissions {
       if (!this.#waiting.has(listener)) throw notWanted;
       live = await this.#subscriptionFor(command);
       await live.opening;
-      // Its rows and its change number agree only between runs.
+      // Wait for the current run: a subscription's rows and its change number match only between runs.
       while (background.has(live)) await background.done(live);
       if (!this.#waiting.delete(listener)) throw notWanted;
       if (!subscriptions.has(live)) throw notFound(live.id);

@@ -63,7 +63,7 @@ export class Lifecycle {
   create(request: LiveRequest): Subscription {
     const n = this.#parts.subscriptions.nextNumber;
     const live = this.#add(request, { n, id: randomUUID(), heardMs: Date.now() });
-    // It may wait long for its first run, beside thousands of others.
+    // The subscription may wait a long time for its first run, along with thousands of others.
     this.admit(live, "waiting");
     this.#reportCount();
     return live;
@@ -103,7 +103,7 @@ export class Lifecycle {
     return why === null;
   }
 
-  /** Removes a subscription, and tells its clients why. */
+  /** Removes a subscription, and sends its clients the reason. */
   end(live: Subscription, error: unknown): void {
     wake(live, plainError(error).message);
     this.#parts.listeners.forget(live);

@@ -10,10 +10,10 @@ import type { Subscriptions } from "./subscriptions.ts";
 
 /** When the node is short of memory, subscriptions that use less than this fraction of their share are left alone. */
 const harmlessPart = 1 / 16;
-/** `waiting` for its first run, `new` after it, `known` from then on. */
+/** A subscription is `waiting` before its first run, `new` right after it, and `known` from then on. */
 export type Stage = "waiting" | "new" | "known";
 
-/** How much of the share may be taken. New subscriptions leave some, so that the others can grow. */
+/** The fraction of the memory budget usable at each stage. New subscriptions leave room for existing ones to grow. */
 const usablePart: Readonly<Record<Stage, number>> = { waiting: 0.95, new: 0.9, known: 1 };
 /** A new subscription displaces only one that is this many times larger. */
 const displaceTimes = 2;
@@ -23,7 +23,7 @@ export interface LiveMemoryOptions {
   readonly subscriptions: Subscriptions;
   /** Removes a subscription that has no clients. */
   readonly drop: (live: Subscription) => void;
-  /** Ends a subscription, and tells its clients why. */
+  /** Ends a subscription, and sends its clients the reason. */
   readonly end: (live: Subscription, why: ServiceError) => void;
 }
 

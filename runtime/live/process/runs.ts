@@ -79,14 +79,14 @@ export class Runs {
     scheduler.soon();
   }
 
-  /** Never settles if the engine is closed meanwhile. */
+  /** Runs the steps in the background. The promise never settles if the engine is closed meanwhile. */
   #inBackground(live: Subscription, steps: Steps<unknown>): Promise<void> {
     const { background } = this.#parts;
     background.start(live, steps, live.cost);
     return background.done(live);
   }
 
-  /** Call within a snapshot. */
+  /** Re-runs the subscription's query. Call within a snapshot. */
   again(live: Subscription): void {
     const sinceMs = live.staleMs;
     live.staleMs = null;
@@ -172,7 +172,7 @@ export class Runs {
     this.#end(live);
   }
 
-  /** A changed view may read tables that some clients may not. */
+  /** A changed view may now read tables that some clients have no right to read. */
   #noteTables(live: Subscription): void {
     const { request } = live.query;
     const added = tablesOf(request).filter((table) => !live.shown.includes(table));
@@ -205,7 +205,7 @@ export class Runs {
     const { text } = runner.schema;
     for (const live of subscriptions) {
       const { opening, query } = live;
-      // New statistics count as a schema for SQLite, and follow every large write.
+      // SQLite changes the schema version for new statistics too, and they follow every large write.
       if (opening === null && (query.schemaText !== text || readsSchema(query)))
         scheduler.outdate(live);
     }

@@ -20,13 +20,13 @@ export interface Subscription {
   paging: number;
   readonly cost: CostMeter;
   lastChange: number;
-  /** Its estimated memory, as last measured. */
+  /** The subscription's estimated memory, as last measured. */
   bytes: number;
   /** Whether it had clients when the previous process ended, and they have not rejoined yet. */
   isAwaited: boolean;
   /** The log has the rows as they were after this change. */
   keptChange: number;
-  /** When it last had a listener, by the wall clock. */
+  /** When the subscription last had a listener, by the wall clock. */
   heardMs: number;
   /** When the oldest unprocessed change arrived; null if it is up to date. */
   staleMs: number | null;
@@ -39,7 +39,7 @@ export interface Subscription {
   busy: boolean;
   /** The run in progress, and since when the writes that it covers have waited. */
   running: { readonly staleMs: number | null } | null;
-  /** Settled when it has run for the first time. */
+  /** Settles when the query's first run has finished. */
   opening: Promise<void> | null;
   /** Called once it is up to date again (with null), or with the reason why it ended. */
   readonly waiting: ((whyOver: string | null) => void)[];

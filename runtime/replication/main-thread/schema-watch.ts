@@ -51,7 +51,7 @@ interface Other {
   readonly alike: boolean;
   readonly sinceMs: number;
   askedMs: number;
-  /** Undefined: not asked yet. Null: its release does not answer. */
+  /** How the peer's schema differs. Undefined if it was not asked yet; null if its release does not answer. */
   differences: readonly SchemaDifference[] | null | undefined;
 }
 

@@ -40,7 +40,7 @@ import { afterDamage } from "../../store/file/store-error.ts";
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
 const epochAgainMs = 1000;
-/** The least time between two rounds of collection that this node starts. */
+/** The minimum time between two rounds of tombstone collection that this node starts. */
 const collectEveryMs = 10_000;
 /** The limit to which that interval backs off while rounds fail. */
 const collectEveryMaxMs = 120_000;

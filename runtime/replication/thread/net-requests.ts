@@ -57,7 +57,7 @@ export class NetRequests {
   readonly #parts: NodeParts;
   /** @returns why the new certificates were refused; null if they are in use */
   readonly rotate: (tls: TransportTls) => Promise<string | null>;
-  /** Null until the replica exists. */
+  /** Runs clients' waits; null until the replica exists. */
   #waits: WaitHost | null = null;
   #info: { readonly at: number; readonly info: StoreInfo } | null = null;
 
@@ -168,7 +168,7 @@ export class NetRequests {
     const { store } = this.#parts;
     if (store === null) return this.#info?.info ?? null;
     let asked: Promise<boolean> | undefined;
-    // A status request does not wait behind a long command, also not one that had only just begun.
+    // A status request must not wait behind a long command, even one that has only just begun.
     while (store.busyMs <= storeInfoKeptMs) {
       asked ??= store.call({ type: "info" }).then((answer) => {
         if (answer.type === "info") this.#info = { at: nowMs, info: answer.info };

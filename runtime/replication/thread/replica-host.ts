@@ -170,7 +170,7 @@ export class ReplicaHost {
     return this.replica.ledger.get(this.replica.actor)?.head ?? 0;
   }
 
-  /** The same for its writes to regional tables. */
+  /** Like `ownHead`, for this node's writes to regional tables. */
   get regionalHead(): number {
     const { regional } = this.replica;
     return regional?.ledger.get(regional.author)?.head ?? 0;

@@ -10,7 +10,7 @@ const idleMs = 60_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
-  /** Called on every round, whether or not the store has work. */
+  /** Called on every upkeep round, whether or not the store has work. */
   readonly look: () => void;
   /** Called when there are enough tombstones to be worth a round of collection. */
   readonly forgettable: (regional: boolean) => void;

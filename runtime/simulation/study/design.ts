@@ -21,7 +21,7 @@ export interface StudyDesign {
  */
 export type StudyRow = Readonly<Record<string, unknown>>;
 
-/** All rows are kept in memory. */
+/** The limit on runs in a study, because all rows are kept in memory. */
 const maxRuns = 1_000_000;
 
 /** @throws ScenarioError */
@@ -72,7 +72,7 @@ export function valueText(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-/** Such as "network.loss=0.1, nodes=30". */
+/** Formats a cell's values, such as "network.loss=0.1, nodes=30". */
 export function cellText(cell: Changes): string {
   return Object.entries(cell)
     .map(([key, value]) => `${key}=${valueText(value)}`)

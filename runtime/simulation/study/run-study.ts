@@ -1,4 +1,4 @@
-/** A study from code, on this thread. */
+/** Runs a study from a program, on the calling thread. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule, withModule } from "../../../sim/module/read-module.ts";
 import type { RunResult } from "../../../sim/result.ts";
@@ -17,11 +17,11 @@ import { studyPlot } from "./plot.ts";
 import { type StudyData, studyCsv, summed } from "./summary.ts";
 
 export interface StudyOptions {
-  /** Such as `{ "network.loss": [0, 0.1], nodes: [10, 30] }`. */
+  /** The values to try for each key, such as `{ "network.loss": [0, 0.1], nodes: [10, 30] }`. */
   readonly vary: StudyDesign["vary"];
   /** Each combination runs with the seeds `SEED/1` to `SEED/runs`. */
   readonly runs: number;
-  /** The scenario's by default. */
+  /** The base seed. Default: the scenario's seed. */
   readonly seed?: string | number;
   readonly use?: SimModule;
   /** The columns that the plot shows. */
@@ -31,14 +31,14 @@ export interface StudyOptions {
 }
 
 export interface Study extends StudyData {
-  /** Whether no run failed, and every `sometimes` happened. */
+  /** Whether no run failed, and every `sometimes` property was true at least once. */
   readonly ok: boolean;
   /** Each entry has what `runScenario` and `shrink` need to repeat the run. */
   readonly failed: readonly { readonly scenario: Scenario; readonly result: RunResult }[];
-  /** The names of the `sometimes` that happened in no run. */
+  /** The names of the `sometimes` properties that were never true in any run. */
   readonly never: readonly string[];
   csv(): string;
-  /** An SVG document. */
+  /** Returns the study's plot as an SVG document. */
   plot(): string;
 }
 

@@ -5,7 +5,7 @@ import type { Changes } from "./change.ts";
 import { cellsOf, type StudyDesign, type StudyRow, valueText } from "./design.ts";
 
 export interface StudyData extends StudyDesign {
-  /** In the order of the runs. */
+  /** One row per run, in run order. */
   readonly rows: readonly StudyRow[];
   readonly cells: readonly StudyCell[];
 }
@@ -14,7 +14,7 @@ export interface StudyCell {
   readonly values: Changes;
   readonly runs: number;
   readonly failed: number;
-  /** For every column; null if no run has a value. */
+  /** The estimate for every column; null if no run has a value. */
   readonly measures: Readonly<Record<string, StudyEstimate | null>>;
 }
 

@@ -6,7 +6,7 @@
 import type { Contention } from "../contention.ts";
 import { basePacketBytes } from "./packets.ts";
 
-/** The longest delay on an idle machine, and (below) on a saturated one. */
+/** The longest delay of an acknowledgement on an idle machine. `busyDelayMs` applies on a saturated one. */
 const delayMs = 30;
 const busyDelayMs = 50;
 /**

@@ -9,7 +9,7 @@ import { networkInterfaces } from "node:os";
 import { minInitialBytes } from "./packets.ts";
 
 const ethernetBytes = 1500;
-/** Headers of IPv6 and of UDP; those of IPv4 are shorter. */
+/** The size of the IPv6 and UDP headers together. With IPv4 they are shorter. */
 const headerBytes = 48;
 const narrowestForMs = 10_000;
 const interfaces = "/sys/class/net";
@@ -67,7 +67,7 @@ export function narrowestBytes(nowMs: number): number {
       if (!isDown) least = Math.min(least, carriedBy(name));
     }
   } catch {
-    // Not Linux.
+    // The system does not report the MTU, as on platforms other than Linux.
   }
   const bytes = Math.max(minInitialBytes, least - headerBytes);
   narrowest = { bytes, untilMs: nowMs + narrowestForMs };

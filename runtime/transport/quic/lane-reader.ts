@@ -11,9 +11,9 @@ import { nextDatagram, readPart, streamReadBuffer } from "./streams.ts";
 export interface LaneSink {
   /** Whether reading should stop. */
   readonly ended: boolean;
-  /** `bytes` are valid during the call only. */
+  /** Called with data from a lane. `bytes` is valid only during the call. */
   data(lane: number, bytes: Uint8Array): void;
-  /** `bytes` belong to the callee. */
+  /** Called with a datagram. The callee may keep `bytes`. */
   datagram(bytes: Uint8Array): void;
   /** The peer violated the protocol. Nothing is read after this. */
   broke(why: string): void;

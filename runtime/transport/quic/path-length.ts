@@ -42,7 +42,7 @@ export class PathLength {
     this.#timeouts = 0;
   }
 
-  /** @returns whether it is time to shrink. */
+  /** Records a timeout. @returns whether to fall back to the base packet size. */
   timedOut(): boolean {
     this.#timeouts++;
     return this.#timeouts >= suspiciousTimeouts && this.packetBytes > basePacketBytes;

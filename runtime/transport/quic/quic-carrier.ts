@@ -58,9 +58,9 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   readonly #handshakeLimits = new HandshakeLimits();
   readonly #probes: PathProbes;
   readonly #maxBytes: number;
-  /** Keyed by each of the pipe's connection ids. */
+  /** The pipes, keyed by each of their connection ids. */
   readonly #pipes = new Map<string, QuicPipe>();
-  /** Keyed by remote address, for stateless resets. */
+  /** The pipes by remote address, for stateless resets. */
   readonly #byRemote = new Map<string, Set<QuicPipe>>();
   readonly #keys = new Map<QuicPipe, string[]>();
   readonly #handshakes = new Set<QuicPipe>();

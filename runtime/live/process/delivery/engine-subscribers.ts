@@ -16,7 +16,7 @@ import { Snapshots } from "../results/snapshots.ts";
 import type { Subscription } from "../subscription.ts";
 import { hints } from "../../../service/hints.ts";
 
-/** In characters. Each group may have a page on its way, so pages get shorter when there are many groups. */
+/** The length of a page, in characters. Each group may have a page in flight, so more groups get shorter pages. */
 const pageLength = { max: 64 * 1024, min: 4096, ofAll: 4 * 1024 * 1024 };
 /** How long a new listener waits for others to join its group, per listener of its query that has not caught up. */
 const gatherMs = { each: 1, max: 250 };
@@ -31,7 +31,7 @@ interface Group {
   readonly live: Subscription;
   /** Null for new listeners, which get the rows as they are at their first page. */
   readonly position: Position | null;
-  /** Its key in `#open`, if others may still join it. */
+  /** The group's key in `#open`, while other listeners may still join it. */
   readonly key?: string;
   readonly sinceMs: number;
   /** The members that have asked for the next page. */
@@ -39,15 +39,15 @@ interface Group {
   /** The number of members that have not asked yet. */
   missing: number;
   timer: NodeJS.Timeout | null;
-  /** Whether its page is about to be made. */
+  /** Whether the group's next page is already scheduled. */
   isDue: boolean;
 }
 
 interface Listener {
   readonly live: Subscription;
-  /** The change after which it wanted to begin; null if it wants the rows. */
+  /** The listener wants the changes after this number; null if it wants the rows first. */
   readonly from: number | null;
-  /** Null before it has asked for a page, and while it receives broadcasts. */
+  /** The listener's group; null before it has requested a page, and while it receives broadcasts. */
   group: Group | null;
 }
 
@@ -146,7 +146,7 @@ export class EngineSubscribers {
       this.#serveIn(group, Math.min(gatherMs.max, gatherMs.each * (live.paging - 1)));
   }
 
-  /** @param after null for the rows. */
+  /** @param after the change to continue after; null to start with the rows. */
   #openGroup(live: Subscription, after: number | null): Group {
     const key = `${live.n} ${after}`;
     const group = this.#open.get(key) ?? {

@@ -10,7 +10,7 @@ import { hints } from "../../../service/hints.ts";
 const pageRows = 1000;
 
 export type Position =
-  /** Before the row with this index. */
+  /** The listener's next page starts at this row of the snapshot. */
   | { readonly snapshot: Snapshot; readonly at: number }
   /** The listener has everything up to this change. */
   | { readonly after: number };

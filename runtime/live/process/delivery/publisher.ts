@@ -11,7 +11,7 @@ export class Publisher {
   readonly #log: LiveLog;
   readonly #send: (answer: LiveAnswer) => void;
   readonly #changesOfMessage: number;
-  /** To be sent once the log is written. */
+  /** Messages that are sent once the log has been written. */
   #unsent: LiveAnswer[] = [];
 
   constructor(log: LiveLog, send: (answer: LiveAnswer) => void, changesOfMessage: number) {

@@ -23,7 +23,7 @@ export const visitFunction = "patina_visit";
 export const widthFunction = "patina_width";
 
 export interface KeyedSource {
-  /** In lower case. */
+  /** The table's name, in lower case. */
   readonly table: string;
   readonly keyWidth: number;
   /** SQL for the result rows that come from the row with the key `patina_0`, `patina_1`… */
@@ -36,7 +36,7 @@ export interface Constant {
   readonly column: string;
   /** Whether the column is the whole primary key. */
   readonly isKey: boolean;
-  /** As `encodeKeyText` writes it. */
+  /** The value, encoded by `encodeKeyText`. */
   readonly value: string;
 }
 
@@ -54,7 +54,7 @@ export interface KeyedQuery {
 }
 
 export interface SortTerm {
-  /** Which column of `full` it is. */
+  /** The index of the sort column in `full`. */
   readonly column: number;
   readonly isDescending: boolean;
 }

@@ -64,7 +64,7 @@ export class SubscribedQuery implements QueryDependencies {
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
-  /** The schema that it was analyzed for; null until it has adopted the current one. */
+  /** The schema that the query was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
   /** The rows written since the last run, by table; null if any row may have changed. */
@@ -79,7 +79,7 @@ export class SubscribedQuery implements QueryDependencies {
   ranAll = true;
   /** The CPU time of the last full run; null before the first. */
   #fullRunMs: number | null = null;
-  /** Where its last run was, or its current one is. */
+  /** Where the query's current or last run takes place. */
   place: LiveInfo["runs"] = "shared";
   /** When a reader started its current run; null if no reader is running it. */
   readingSinceMs: number | null = null;
@@ -88,11 +88,11 @@ export class SubscribedQuery implements QueryDependencies {
   /** Whether a re-run by key cannot block others, whatever the tables hold. */
   #areKeysSafe = false;
   #callsFunctions = true;
-  /** The length of its bytecode, if this process prepares it. */
+  /** The length of the query's bytecode, if this process prepares it. */
   instructions = 0;
   /** The schema version for which `#boundWork` last ran. */
   #boundUnder = -1;
-  /** Counts schemas, so that the rows of a run under an earlier one are not used. */
+  /** The number of schema changes so far. Rows from a run under an earlier schema are discarded. */
   #schemas = 0;
   #isRecursive = false;
   /** Whether any client is waiting for its runs. */
@@ -236,7 +236,7 @@ export class SubscribedQuery implements QueryDependencies {
     return this.#written === null;
   }
 
-  /** Whether it is re-run by key. */
+  /** Whether the query is re-run only for the written keys. */
   get asksKeys(): boolean {
     return this.#areKeysSafe;
   }
@@ -354,7 +354,7 @@ export class SubscribedQuery implements QueryDependencies {
 
   get #timeoutMs(): number {
     if (!this.#isRecursive) return againMs;
-    // After a restart there is no last run to go by.
+    // After a restart, the duration of the last run is unknown.
     return this.#fullRunMs === null ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
   }
 

@@ -12,12 +12,12 @@ export interface LiveTable {
   readonly name: string;
   /** Whether this is a local table. Changes to those are reported without row keys. */
   readonly local: boolean;
-  /** In the order of the PRIMARY KEY clause. */
+  /** The primary key columns, in the order of the PRIMARY KEY clause. */
   readonly keyColumns: readonly string[];
   readonly hasRowid: boolean;
   /** Whether some column may compare different texts as equal. */
   readonly hasCollations: boolean;
-  /** As declared, generated ones included. */
+  /** The columns in declaration order, including generated ones. */
   readonly columns: readonly {
     readonly name: string;
     readonly type: string;
@@ -42,7 +42,7 @@ export class LiveSchema {
   readonly #tables = new Map<string, LiveTable | null>();
   #inspector: SqlInspector | null = null;
 
-  /** @param db within a snapshot. */
+  /** @param db must have a read transaction open. */
   constructor(db: { prepare(sql: string): Statement }) {
     this.#db = db;
     this.#statements = storedStatements(db);

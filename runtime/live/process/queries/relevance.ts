@@ -15,7 +15,7 @@ import { keyValues, type QueryRunner, type PreparedQuery } from "../scheduling/q
 export type Written = readonly [text: string, key: readonly Value[]];
 
 export interface QueryDependencies {
-  /** Tables that it reads, in lower case; null: any. */
+  /** The tables that the query reads, in lower case; null if it may read any table. */
   readonly sources: ReadonlySet<string> | null;
   readonly keyed: KeyedQuery | null;
 }
@@ -74,7 +74,7 @@ export class Relevance<T extends QueryDependencies> {
         undo.push(() => interest.all.delete(one));
         continue;
       }
-      // A change of the primary key leaves queries of both kinds here until all have adopted it.
+      // After a primary key change, queries with the old and the new key coexist until all have adopted the schema.
       const id = `${constant.isKey} ${constant.column}`;
       let column = interest.columns.get(id);
       if (column === undefined) {

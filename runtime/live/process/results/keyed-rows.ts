@@ -12,7 +12,7 @@ import { mapped, type Steps } from "../../steps.ts";
 /** A result row from the latest run. */
 export interface FreshRow {
   readonly cells: string;
-  /** One for each table. */
+  /** The key of the source row in each of the query's tables. */
   readonly keys: readonly string[];
   /** The sort values, encoded as strings that compare in the same order. */
   readonly sort: readonly string[];
@@ -100,7 +100,7 @@ export class KeyedRows {
       const row = was?.row ?? ++this.#lastRow;
       return { from, one, row: was?.cells === one.cells ? was : { row, cells: one.cells } };
     });
-    // SQLite has sorted them but for ties, so this takes about one pass.
+    // SQLite has already sorted the rows except for ties, so this sort takes about one pass.
     all.sort((a, b) => this.#compare(a.one, a.row.row, b.one, b.row.row));
     const from = new Int32Array(all.length);
     this.#rows = yield* mapped(all, ({ from: was, one, row }, i) => {
@@ -152,7 +152,7 @@ export class KeyedRows {
     const { ordered } = this.#options;
     const known = yield* mapped(before, ({ row }) => this.#known.get(row) as Known);
     const identity = ({ keys }: Known): string => keys.join("\0,");
-    // Rows with equal cells are told apart by their keys, which stay the same then.
+    // Rows with equal cells are distinguished by their keys.
     const mark = (cells: string, one: Known): string =>
       [cells, identity(one), ...one.sort].join("\n");
     const from = yield* matchRows(

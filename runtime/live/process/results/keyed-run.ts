@@ -14,7 +14,9 @@ export type WrittenRows = Map<string, Map<string, readonly Value[]>>;
 export class KeyedRun {
   readonly #sources: readonly KeyedSource[];
   readonly #asked: readonly Set<string>[];
-  /** By the keys of all their tables, because a result row is found once for each written row that it comes from. */
+  /**
+   * The result rows found, keyed by all their source keys, because each written source row finds the same result row.
+   */
   readonly #found = new Map<string, FreshRow>();
   /** The estimated memory of all rows found, those found twice included. */
   bytes = 0;
@@ -29,7 +31,7 @@ export class KeyedRun {
     return this.#asked;
   }
 
-  /** The result rows that come from them. */
+  /** The result rows that come from the queried keys. */
   get found(): readonly FreshRow[] {
     return [...this.#found.values()];
   }

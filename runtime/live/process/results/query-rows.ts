@@ -19,7 +19,7 @@ export class CurrentRows {
   readonly #holds: Holds;
   /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
   #list: ResultList;
-  /** Holds the rows otherwise. For any keyed query it also tracks which table rows contribute. */
+  /** Holds the rows if `#list` does not. For any keyed query it also tracks which table rows contribute. */
   #byKey: KeyedRows | null = null;
   /** The query for which `#byKey` was built. */
   #keyed: KeyedQuery | null = null;
@@ -31,7 +31,7 @@ export class CurrentRows {
     this.#list = list;
   }
 
-  /** Null until a keyed query has run in full. */
+  /** The rows indexed by key; null until a keyed query has run in full. */
   get byKey(): KeyedRows | null {
     return this.#byKey;
   }
@@ -40,7 +40,7 @@ export class CurrentRows {
     return this.#keyed?.sort == null ? this.#list : (this.#byKey as KeyedRows);
   }
 
-  /** Immutable: the next run creates a new array. */
+  /** The current rows. The array is never modified: the next run creates a new one. */
   get rows(): readonly LiveRow[] {
     return this.#holder.rows;
   }
@@ -54,7 +54,7 @@ export class CurrentRows {
     return this.#holder.lastRow;
   }
 
-  /** The estimated memory. */
+  /** The estimated memory of the rows, in bytes. */
   get bytes(): number {
     return this.#byKey?.bytes ?? this.#list.bytes;
   }

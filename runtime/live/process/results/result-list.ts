@@ -35,7 +35,7 @@ export class ResultList {
     return this.#bytes;
   }
 
-  /** Immutable: the next run creates a new array. */
+  /** The current rows. The array is never modified: the next run creates a new one. */
   get rows(): readonly LiveRow[] {
     return this.#rows;
   }
@@ -57,7 +57,7 @@ export class ResultList {
     return finish(this.replacing(fresh, ordered, identities));
   }
 
-  /** As `replace`, in steps. */
+  /** Like `replace`, but in steps that can be paused. */
   *replacing(
     fresh: readonly string[],
     ordered: boolean,

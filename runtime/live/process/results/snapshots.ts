@@ -8,12 +8,12 @@ import type { Subscription } from "../subscription.ts";
 export interface Snapshot {
   readonly live: Subscription;
   readonly rows: readonly LiveRow[];
-  /** The rows are those after this change. */
+  /** The number of the last change that the rows include. */
   readonly change: number;
   /** The estimated memory of the rows. */
   readonly bytes: number;
   readonly listeners: Set<number>;
-  /** When a page of it was last asked for. */
+  /** When a page of this snapshot was last requested. */
   readMs: number;
 }
 
@@ -22,14 +22,14 @@ const slotBytes = 8;
 
 export class Snapshots {
   readonly #maxBytes: number;
-  /** The oldest first. */
+  /** All snapshots, oldest first. */
   readonly #all = new Set<Snapshot>();
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }
 
-  /** Call between the subscription's runs. */
+  /** Takes a snapshot of the subscription's rows. Call it only between runs. */
   take(live: Subscription, listeners: Iterable<number>): Snapshot {
     const { rows, bytes } = live.query.result;
     const snapshot = {

@@ -17,7 +17,7 @@ interface Job {
 export class Background {
   readonly #sliceMs: number;
   readonly #paused: () => void;
-  /** By owner. */
+  /** The pending job of each owner. */
   readonly #jobs = new Map<object, Job>();
   readonly #slices: TaskQueue;
 

@@ -37,11 +37,11 @@ export interface ReaderRun<T> {
   readonly schemaVersion?: () => number;
   readonly timeoutMs: number | null;
   readonly maxRowBytes: number;
-  /** The CPU time of its last run; null before the first. */
+  /** The CPU time of the query's last run; null before the first. */
   readonly lastMs: number | null;
   /** Whether it belongs in the lane for scans. */
   readonly isScan: boolean;
-  /** Queries on different tables take turns. Null if unknown. */
+  /** The tables that the query reads; null if unknown. Queries on different tables take turns. */
   readonly tables: readonly string[] | null;
   /** See `SlotRequest`. A run that has begun is not stopped: its client may be about to come back. */
   readonly givesUp: () => ServiceError | null;
@@ -87,7 +87,7 @@ export class LiveReaders {
     for (const { pool } of Object.values(this.#lanes)) pool.endTooLarge(pid);
   }
 
-  /** Call periodically. */
+  /** Refuses the queued runs that should stop waiting. Call it periodically. */
   dropGivenUp(): void {
     for (const { slots } of Object.values(this.#lanes)) slots.dropGivenUp();
   }
@@ -109,11 +109,11 @@ export class LiveReaders {
   }
 }
 
-/** This machine, with readers at the lowest priority. */
+/** A reader host whose processes run at the lowest priority. */
 function lowPriorityHost(): ReaderHost {
   const start: ReaderHost["start"] = (events) => {
     const reader = thisMachine.start(events);
-    // Only once it has started, or a busy machine would take minutes to start it.
+    // Lower the priority only after the reader has started, or a busy machine would take minutes to start it.
     let isLowered = false;
     return {
       pid: reader.pid,

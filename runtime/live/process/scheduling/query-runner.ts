@@ -43,7 +43,7 @@ export type NamedValues = Readonly<Record<string, SqlValue>>;
 export class QueryRunner {
   readonly memory: RunMemory;
   readonly limits: RunLimits;
-  /** Null if every query runs inline, however slow. */
+  /** The reader processes; null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
   readonly #connection: ReadConnection;
   #schema: LiveSchema | null = null;
@@ -115,7 +115,7 @@ export class QueryRunner {
     }
   }
 
-  /** Call before an inline run. */
+  /** Resets the work limits. Call it before an inline run. */
   beginRun(): void {
     if (this.readers === null) return;
     this.#visitsLeft = this.limits.visitsOfRun;

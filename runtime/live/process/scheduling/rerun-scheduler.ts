@@ -45,7 +45,9 @@ export class RerunScheduler {
   readonly #stale = new Set<Subscription>();
   /** The order in which stale queries run. Entries that are no longer stale are skipped. */
   readonly #queue = new FairQueue<Subscription>();
-  /** Stale only because the schema has changed. Their rows are probably the same, so they run last. */
+  /**
+   * Subscriptions that are stale only because the schema changed. Their rows are probably the same, so they run last.
+   */
   readonly #outdated = new Set<Subscription>();
   /** The last commit whose changed rows have all been reported. */
   #commit = 0;

@@ -3,7 +3,7 @@ import { FairQueue } from "../../../process/fair-queue.ts";
 import type { ServiceError } from "../../../service/node-service.ts";
 
 export interface SlotRequest {
-  /** Groups take turns. */
+  /** The run's group. Groups are served round-robin. */
   readonly group: string;
   /** @returns an error if the run should stop waiting; otherwise null. */
   readonly givesUp: () => ServiceError | null;

@@ -50,7 +50,7 @@ export class LagWindow {
     }
   }
 
-  /** In seconds; 0 where nothing was measured. */
+  /** The quantiles of an author's lag, in seconds; 0 if nothing was measured. */
   quantiles(nowMs: number, author: ActorId): { readonly p50: number; readonly p99: number } {
     const sorted = (this.#authors.get(author)?.within(nowMs) ?? []).sort((a, b) => a - b);
     return { p50: quantile(sorted, 0.5) / 1000, p99: quantile(sorted, 0.99) / 1000 };
@@ -65,7 +65,7 @@ export class LagWindow {
   }
 }
 
-/** Nearest rank. */
+/** The quantile `q` of sorted values, by the nearest-rank method. */
 export function quantile(sorted: readonly number[], q: number): number {
   if (sorted.length === 0) return 0;
   return sorted[Math.min(sorted.length - 1, Math.ceil(q * sorted.length) - 1)] as number;

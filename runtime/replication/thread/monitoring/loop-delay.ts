@@ -21,7 +21,7 @@ export class LoopDelay {
     if (delayMs > this.max) this.max = delayMs;
   }
 
-  /** Over the last minute. */
+  /** The event loop delay over the last minute. */
   recent(nowMs: number): { readonly p99: number; readonly max: number } {
     const delays: number[] = [];
     for (let i = 0; i < Math.min(this.#count, samplesKept); i++) {

@@ -1,7 +1,7 @@
 /**
  * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
  * that all others name as their seed can find the cluster. The file is optional: if anything is wrong with it, the node
- * starts without it. It also tells how long each absent member has been waited for.
+ * starts without it. It also records how long each absent member has been waited for.
  */
 import { open, rename } from "node:fs/promises";
 import { readFileSync } from "node:fs";
@@ -44,9 +44,9 @@ export interface KnownPeersOptions {
   readonly clusterId: number;
   /** The other members that are alive. */
   alive(): readonly Address[];
-  /** Null while the replica has not started. */
+  /** The absent members; null until the replica has started. */
   absent(): readonly AbsentMember[] | null;
-  /** The members that `wait=decided` must hear of after a restart. */
+  /** The members that `wait=decided` must still wait for after a restart. */
   members(): readonly FormerMember[];
   failed(why: string): void;
 }

@@ -16,7 +16,7 @@ import { sharedStatements } from "../../unique-differences.ts";
 const limits = {
   /** A whole cluster may be asking the one node that differs. */
   schema: { timeoutMs: 10_000, perSecond: 20 },
-  /** Only operators' commands ask, once each. */
+  /** Only operator commands send this request, once per command. */
   live: { timeoutMs: 2000, perSecond: 5 },
 };
 /** Marks a hint: no question has this id. */

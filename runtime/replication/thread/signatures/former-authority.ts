@@ -13,7 +13,7 @@ import type { Peer } from "../../../transport/transport.ts";
 
 /** How many members must offer a version beyond those that this node holds. */
 const witnesses = 2;
-/** A single member is believed after this long, if the author's own node is not up. */
+/** One member's claim is accepted after this long, if the author's own node is not up. */
 const soleWitnessMs = 30_000;
 /** A node that started empty has finished fetching history once none has arrived for this long. */
 const fetchedMs = 600_000;
@@ -27,11 +27,11 @@ const maxPasts = 65_536;
 export interface PastsOptions {
   /** This node held nothing when it started. */
   readonly isEmpty: boolean;
-  /** Monotonic. */
+  /** A monotonic clock, in ms. */
   readonly nowMs: () => number;
-  /** The highest version held of an author, by whatever key; 0: none. */
+  /** The highest version held of an author, signed with any key; 0 if there is none. */
   readonly head: (actor: ActorId) => number;
-  /** Other members that are believed to be up. */
+  /** The number of other members that are believed to be up. */
   readonly others: () => number;
   /** Whether the member that writes as this author is up. */
   readonly isUp: (actor: ActorId) => boolean;

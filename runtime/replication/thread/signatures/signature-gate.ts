@@ -25,9 +25,9 @@ export type GatedChannel = "gossip" | "sync";
 
 export interface GateOptions {
   readonly check: SealCheck;
-  /** Shared with `check`. */
+  /** The budget for signature checks, which is shared with `check`. */
   readonly pace: VerifyBudget;
-  /** Monotonic. */
+  /** A monotonic clock, in ms. */
   readonly nowMs: () => number;
   /** Passes a message to the replica. `more`: whether others follow at once. */
   readonly deliver: (from: Peer, channel: GatedChannel, bytes: Uint8Array, more: boolean) => void;
@@ -60,7 +60,7 @@ interface Item {
 /** A message whose chunks are being checked. */
 interface Checked {
   readonly item: Item;
-  /** Null if the peer is under penalty: its chunks are not even decoded. */
+  /** The message's chunks. Null if the peer is under penalty, in which case they are not decoded. */
   readonly chunks: readonly Chunk[] | null;
 }
 
@@ -86,7 +86,7 @@ const firstPenaltyMs = 1000;
 const maxPenaltyMs = 60_000;
 /** How long to wait for a key's credential. If none comes, that peer is not asked for it again for as long. */
 export const proofWaitMs = 2000;
-/** Keys that peers did not prove. Overflow policy: all are forgotten, and are asked for again. */
+/** The limit on remembered keys that peers did not prove. On overflow all are forgotten, and are requested again. */
 const maxUnprovenKeys = 4096;
 const maxPeers = 4096;
 
