@@ -21,7 +21,7 @@ export interface ContinuousOptions {
 /** Retry delay after the first failure; doubles with each further one, up to the interval. */
 const againMs = 60_000;
 /** How often a node that is not ready is checked again. */
-const lookMs = 5000;
+const pollMs = 5000;
 /** Tolerance on the interval, so that a backup that starts slightly early is not skipped. */
 const slackMs = 2000;
 
@@ -30,7 +30,7 @@ const slackMs = 2000;
  * all later backups, and its open read transaction would keep the write-ahead log growing.
  */
 const stalledMs = 600_000;
-const leastWorkMs = 5;
+const minWorkMs = 5;
 
 export class ContinuousBackup {
   readonly #options: ContinuousOptions;
@@ -53,7 +53,7 @@ export class ContinuousBackup {
 
   constructor(options: ContinuousOptions) {
     this.#options = options;
-    this.#schedule(lookMs);
+    this.#schedule(pollMs);
   }
 
   get counts(): Readonly<Record<string, number>> {
@@ -80,7 +80,7 @@ export class ContinuousBackup {
   #begin(): void {
     const { config, db, origin, unready } = this.#options;
     if (unready() !== null) {
-      this.#schedule(lookMs);
+      this.#schedule(pollMs);
       return;
     }
     const { version, node, cluster } = origin();
@@ -96,7 +96,7 @@ export class ContinuousBackup {
     const watching = setInterval(() => {
       const before = workedMs;
       workedMs = child.workedMs() ?? Infinity;
-      if (workedMs === Infinity || workedMs - before >= leastWorkMs) return;
+      if (workedMs === Infinity || workedMs - before >= minWorkMs) return;
       const why = `no progress for ${stalledMs / 60_000} minutes; check that ${target} is reachable`;
       answer = { type: "failed", why };
       child.kill();

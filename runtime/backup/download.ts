@@ -12,7 +12,7 @@ const pauseMs = 1000;
 /** Timeout for each piece of the response. */
 const waitMs = 20_000;
 
-const mends: Readonly<Record<number, string>> = {
+const remedies: Readonly<Record<number, string>> = {
   401: "check the user name and password",
   403: "check the credentials, and whether a presigned address has expired",
 };
@@ -72,8 +72,8 @@ export async function download(
       const headers = { ...login, ...rest };
       const answer = await within(fetch(url, { headers, signal: stop.signal }), stop);
       if (answer.status >= 400 && answer.status < 500 && ![408, 429].includes(answer.status)) {
-        const mend = mends[answer.status] ?? "check the address";
-        const what = `${place}: the server returned status ${answer.status}; ${mend}`;
+        const remedy = remedies[answer.status] ?? "check the address";
+        const what = `${place}: the server returned status ${answer.status}; ${remedy}`;
         throw new BackupError(answer.status === 404 ? "missing" : "refused", what);
       }
       if (!answer.ok || answer.body === null)

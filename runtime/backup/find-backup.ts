@@ -104,8 +104,8 @@ export async function findBackup(target: Target, wish: BackupSelector): Promise<
       oldest === undefined ? "" : ` from before that time; the oldest was made ${oldest}`;
     const where = region === null ? "" : ` made in region "${region}"`;
     const other = due[0]?.head.node.region;
-    const mend = other === undefined || wish.region === region ? "" : `; ${asNodeOf(other)}`;
-    throw new BackupError("missing", `${place} holds no backup${where}${what}${mend}`);
+    const remedy = other === undefined || wish.region === region ? "" : `; ${asNodeOf(other)}`;
+    throw new BackupError("missing", `${place} holds no backup${where}${what}${remedy}`);
   }
   const clusters = new Set(whole.map(({ head }) => clusterText(head.cluster)));
   if (clusters.size > 1) {

@@ -116,14 +116,14 @@ export class FolderTarget implements Target {
       return await act();
     } catch (error) {
       const { code = "", message } = error as NodeJS.ErrnoException;
-      const mend = mends[code] ?? (code || message);
+      const remedy = remedies[code] ?? (code || message);
       const kind = code === "ENOENT" ? "missing" : "failed";
-      throw new BackupError(kind, `cannot ${what} ${this.place}: ${mend}`);
+      throw new BackupError(kind, `cannot ${what} ${this.place}: ${remedy}`);
     }
   }
 }
 
-const mends: Readonly<Record<string, string>> = {
+const remedies: Readonly<Record<string, string>> = {
   ENOENT: "the folder does not exist; create it, or mount its disk",
   ENOTDIR: "not a folder",
   EACCES: "permission denied; give the node's user access to the folder",

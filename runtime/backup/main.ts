@@ -50,9 +50,9 @@ async function tryCollect(target: Target): Promise<string | null> {
 }
 
 function reasonOf(error: unknown): string {
-  const isTold = error instanceof BackupError || error instanceof StoreOpenError;
+  const isExpected = error instanceof BackupError || error instanceof StoreOpenError;
   const { message, stack } = error as Error;
-  return isTold ? message : (stack ?? message);
+  return isExpected ? message : (stack ?? message);
 }
 
 serveParent({

@@ -71,7 +71,7 @@ export interface Made {
 }
 
 /** A pack with less than this share still in use is not reused, so that it can eventually be removed. */
-const leastUsed = 0.5;
+const minUsedShare = 0.5;
 /** How many recent backups are tried as a base. */
 const maxBases = 3;
 /** Blocks processed before yielding to the event loop. */
@@ -163,7 +163,7 @@ async function confirm(target: Target, shelf: Shelf, name: string, bytes: number
     if (!(error instanceof BackupError) || error.kind !== "missing") throw error;
   }
   const what = `${target.place} accepted ${shelf}/${name}, but did not store it completely`;
-  throw new BackupError("failed", `${what}, so there is no new backup; check the store`);
+  throw new BackupError("failed", `${what}, so no backup was made; check the store`);
 }
 
 /** The name, made safe for file names. */
@@ -244,7 +244,7 @@ function worthReusing(
   const kept = [...used.keys()]
     .filter((pack) => {
       const { name, bytes } = head.packs[pack] as Head["packs"][number];
-      return stored.get(name) === bytes && (used.get(pack) as number) >= bytes * leastUsed;
+      return stored.get(name) === bytes && (used.get(pack) as number) >= bytes * minUsedShare;
     })
     .sort((a, b) => (used.get(b) as number) - (used.get(a) as number));
   const worthy =
@@ -336,7 +336,7 @@ class Packs {
     // Give the spool the database's owner, so that the node can remove it if this process is killed.
     copyOwner(this.#database, this.#spool);
     const { bavail, blocks, bsize } = statfsSync(this.#spool);
-    if (bavail * bsize - bytes < Math.min(blocks * bsize * leastFree, leastFreeBytes)) {
+    if (bavail * bsize - bytes < Math.min(blocks * bsize * minFreeShare, minFreeBytes)) {
       const why = `${this.#spool}: the disk is nearly full; free some space, and the backup will be retried`;
       throw new BackupError("failed", why);
     }
@@ -380,6 +380,6 @@ class Packs {
   }
 }
 
-/** The node needs disk space too, so this share of the disk stays free, up to `leastFreeBytes`. */
-const leastFree = 0.05;
-const leastFreeBytes = 2 ** 30;
+/** The node needs disk space too, so this share of the disk stays free, up to `minFreeBytes`. */
+const minFreeShare = 0.05;
+const minFreeBytes = 2 ** 30;

@@ -59,8 +59,8 @@ export function failureIn({ status, headers, body }: Answer, asked: string): S3F
   const text = body.toString();
   const [, code = ""] = /<Code>([A-Za-z0-9.]{1,64})<\/Code>/.exec(text) ?? [];
   const shown = code === "" ? `status ${status}` : `${code}, status ${status}`;
-  const told = String(headers["x-amz-bucket-region"] ?? /<Region>(.*?)</.exec(text)?.[1] ?? "");
-  const region = /^[a-z0-9-]{1,40}$/.test(told) && told !== asked ? told : null;
+  const reportedRegion = String(headers["x-amz-bucket-region"] ?? /<Region>(.*?)</.exec(text)?.[1] ?? "");
+  const region = /^[a-z0-9-]{1,40}$/.test(reportedRegion) && reportedRegion !== asked ? reportedRegion : null;
   const failure = (kind: S3Failure["kind"], advice = ""): S3Failure => {
     return { shown, kind, advice, region: null };
   };
@@ -70,8 +70,8 @@ export function failureIn({ status, headers, body }: Answer, asked: string): S3F
   if (status >= 500 || status === 429 || status === 408) return failure("passing");
   if (status === 404) return failure("missing");
   if (status < 400 || wrongRegion.test(code) || (status === 400 && region !== null)) {
-    const mend = `name its region with ?region=${region ?? (told === asked ? told : "…")}, or its endpoint`;
-    return { ...failure("refused", mend), region };
+    const remedy = `name its region with ?region=${region ?? (reportedRegion === asked ? reportedRegion : "…")}, or its endpoint`;
+    return { ...failure("refused", remedy), region };
   }
   if (status === 401 || status === 403)
     return failure("refused", "check the credentials and their permissions on the bucket");

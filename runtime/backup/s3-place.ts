@@ -42,15 +42,15 @@ export function s3Place(
     url.searchParams.get(key) ?? names.map((name) => env[name]).find((text) => text);
   const bucket = url.host;
   const region = option("region", "AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1";
-  const told = option("endpoint", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-  if (told !== undefined && !isEndpoint(told)) {
+  const givenEndpoint = option("endpoint", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+  if (givenEndpoint !== undefined && !isEndpoint(givenEndpoint)) {
     throw new BackupError("refused", "AWS_ENDPOINT_URL is not an http(s) URL");
   }
-  if (told === undefined && !/^[a-z0-9-]+$/i.test(region)) {
+  if (givenEndpoint === undefined && !/^[a-z0-9-]+$/i.test(region)) {
     throw new BackupError("refused", "the S3 region is not valid; write a name such as eu-west-1");
   }
   // Self-hosted stores rarely have a host name per bucket, and certificates do not cover bucket names with dots.
-  const usual = told === undefined && hostLabel.test(bucket) ? "host" : "path";
+  const usual = givenEndpoint === undefined && hostLabel.test(bucket) ? "host" : "path";
   const prefix = prefixOf(target, url).replace(/^\/+|\/+$/g, "");
   const within = prefix === "" ? "" : `${prefix}/`;
   const known = {
@@ -60,7 +60,7 @@ export function s3Place(
   };
   const inRegion = (name: string): S3Place => {
     const domain = name.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
-    const bucketUrl = new URL(told ?? `https://s3.${name}.${domain}`);
+    const bucketUrl = new URL(givenEndpoint ?? `https://s3.${name}.${domain}`);
     const folder = bucketUrl.pathname.replace(/\/*$/, "/");
     if ((option("style") ?? usual) === "host") {
       bucketUrl.host = `${bucket}.${bucketUrl.host}`;
@@ -98,11 +98,11 @@ function credentialsOf(env: NodeJS.ProcessEnv, file: string | null): S3Credentia
   const said = sectionOf(path, wanted, file !== null || Boolean(shared));
   const [key, code] = [said.get("aws_access_key_id"), said.get("aws_secret_access_key")];
   if (key && code) return credentials(key, code, said.get("aws_session_token"));
-  const mend =
+  const remedy =
     file === null
       ? "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
       : `${path} has no aws_access_key_id and aws_secret_access_key under [${wanted}]`;
-  throw new BackupError("refused", `no S3 credentials found: ${mend}`);
+  throw new BackupError("refused", `no S3 credentials found: ${remedy}`);
 }
 
 function credentials(id: string, secret: string, token: string | undefined): S3Credentials {

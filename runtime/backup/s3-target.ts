@@ -99,7 +99,7 @@ export class S3Target implements Target {
       next = textOf(text, "NextContinuationToken");
       if (next === null) break;
     }
-    throw new BackupError("failed", `${this.place}: the listing of ${shelf} does not end`);
+    throw new BackupError("failed", `${this.place}: the listing of ${shelf} has too many pages`);
   }
 
   async read(shelf: Shelf, name: string, from: number, length: number): Promise<Buffer> {
@@ -143,8 +143,8 @@ export class S3Target implements Target {
         if (error instanceof TimeoutError) timeouts++;
         const why = `${this.place}: ${error.message}`;
         if (attempt >= attempts || timeouts >= maxTimeouts) {
-          const mend = "check the endpoint, the network and the store";
-          throw new BackupError("failed", `${why}; gave up after ${attempt} attempts: ${mend}`);
+          const remedy = "check the endpoint, the network and the store";
+          throw new BackupError("failed", `${why}; gave up after ${attempt} attempts: ${remedy}`);
         }
         this.#retrying(`${why}; trying again`);
       }

@@ -10,7 +10,7 @@ import { thresholds } from "../process/thresholds.ts";
 export type Pack = Head["packs"][number];
 
 /** Each backup reads this share of what it reuses, or `backupVerifyBytes` if that is more. */
-const leastShare = 0.01;
+const minShare = 0.01;
 
 export interface VerifiedPacks {
   /** The packs that may be reused, by name. */
@@ -29,7 +29,7 @@ export async function verifyPacks(
   const lastMs = ({ name, verifiedMs }: Pack): number => verifiedMs ?? timeOf(name);
   const usable = new Map<string, Pack>();
   const damaged: string[] = [];
-  let left = Math.max(budgetBytes, leastShare * packs.reduce((sum, { bytes }) => sum + bytes, 0));
+  let left = Math.max(budgetBytes, minShare * packs.reduce((sum, { bytes }) => sum + bytes, 0));
   for (const pack of packs.toSorted((a, b) => lastMs(a) - lastMs(b))) {
     if (left <= 0) {
       usable.set(pack.name, pack);

@@ -235,11 +235,11 @@ export class PatinaClient {
     try {
       for await (const { lines } of linesWithHeartbeat(stream)) {
         for (const line of lines) {
-          const told = parseResponse(
+          const parsed = parseResponse(
             () => JSON.parse(line) as { member?: Member; ready?: true; error?: string },
           );
-          if (told.error !== undefined) throw errorFrom(200, told);
-          if (told.member !== undefined || told.ready === true) yield told.member ?? "ready";
+          if (parsed.error !== undefined) throw errorFrom(200, parsed);
+          if (parsed.member !== undefined || parsed.ready === true) yield parsed.member ?? "ready";
         }
       }
     } catch (error) {

@@ -23,7 +23,7 @@ export interface Followed<Row> {
   readonly rows: LiveRows<Row>;
   readonly retries: number;
   /** Called when there is a result to take, or the query has ended. */
-  readonly tell: () => void;
+  readonly notify: () => void;
   readonly onConnection?: ((state: LiveConnection) => void) | undefined;
 }
 
@@ -110,7 +110,7 @@ export class LiveFollower<Row> {
     this.#unregister();
     this.#stream.abort();
     this.#clearTimer();
-    this.#followed.tell();
+    this.#followed.notify();
   }
 
   async #run(): Promise<void> {
@@ -222,7 +222,7 @@ export class LiveFollower<Row> {
   }
 
   #handleLine(line: LiveLine, home: Home, hasMarks: boolean): void {
-    const { rows, tell } = this.#followed;
+    const { rows, notify } = this.#followed;
     switch (line.type) {
       case "columns":
         rows.begin(line.columns);
@@ -235,7 +235,7 @@ export class LiveFollower<Row> {
         home.change = line.change;
         this.#wasLive = true;
         this.#connected();
-        tell();
+        notify();
         return;
       case "applied":
         this.#marking = home.node;
@@ -290,7 +290,7 @@ export class LiveFollower<Row> {
     }
     home.change = changes.at(-1)?.change ?? home.change;
     this.#failures = this.#endings = 0;
-    this.#followed.tell();
+    this.#followed.notify();
   }
 
   #clearTimer(): void {

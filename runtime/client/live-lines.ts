@@ -46,15 +46,15 @@ export function readLiveLine(line: string): LiveLine {
       place: place === undefined ? null : Number(place),
     };
   }
-  const told = JSON.parse(line) as {
+  const parsed = JSON.parse(line) as {
     readonly columns?: readonly string[];
     readonly eoq?: { readonly change_id?: number };
     readonly applied?: unknown;
   } & ErrorFields;
-  if (told.columns !== undefined) return { type: "columns", columns: told.columns };
-  if (told.eoq !== undefined) return { type: "ready", change: told.eoq.change_id ?? 0 };
-  if (told.error !== undefined) return { ...told, type: "error" };
-  return { type: told.applied === undefined ? "other" : "applied" };
+  if (parsed.columns !== undefined) return { type: "columns", columns: parsed.columns };
+  if (parsed.eoq !== undefined) return { type: "ready", change: parsed.eoq.change_id ?? 0 };
+  if (parsed.error !== undefined) return { ...parsed, type: "error" };
+  return { type: parsed.applied === undefined ? "other" : "applied" };
 }
 
 /** Returns a function that parses the cells of a row. */

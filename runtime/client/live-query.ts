@@ -48,10 +48,10 @@ export class LiveQuery<Row = List> implements AsyncIterable<LiveResult<Row>> {
   }
 
   /**
-   * A callback alternative to `for await`: `tell` is called when there is a result to take.
+   * A callback alternative to `for await`: `notify` is called when there is a result to take.
    * @param retries overrides the client's `retries` for the first connection.
    */
-  follow(tell: () => void, retries = this.#request.retries): LiveFollower<Row> {
+  follow(notify: () => void, retries = this.#request.retries): LiveFollower<Row> {
     const { body, options } = this.#request;
     const read = cellsReader(options, valueReader(options));
     const rows = new LiveRows<Row>((columns) => {
@@ -60,16 +60,16 @@ export class LiveQuery<Row = List> implements AsyncIterable<LiveResult<Row>> {
       return (cells) => name(read(cells)) as Row;
     });
     const { onConnection } = options;
-    return new LiveFollower(this.#connection, { body, rows, retries, tell, onConnection });
+    return new LiveFollower(this.#connection, { body, rows, retries, notify, onConnection });
   }
 
   [Symbol.asyncIterator](): AsyncIterator<LiveResult<Row>, undefined> {
-    return new LiveIterator((tell) => this.follow(tell), this.#request.options.signal);
+    return new LiveIterator((notify) => this.follow(notify), this.#request.options.signal);
   }
 }
 
 class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
-  readonly #follow: (tell: () => void) => LiveFollower<Row>;
+  readonly #follow: (notify: () => void) => LiveFollower<Row>;
   readonly #signal: AbortSignal | undefined;
   readonly #abort = (): void => this.#follower?.stop();
   #follower: LiveFollower<Row> | null = null;
@@ -78,7 +78,7 @@ class LiveIterator<Row> implements AsyncIterator<LiveResult<Row>, undefined> {
   #queue: Promise<unknown> = Promise.resolve();
   #ended = false;
 
-  constructor(follow: (tell: () => void) => LiveFollower<Row>, signal: AbortSignal | undefined) {
+  constructor(follow: (notify: () => void) => LiveFollower<Row>, signal: AbortSignal | undefined) {
     this.#follow = follow;
     this.#signal = signal;
   }

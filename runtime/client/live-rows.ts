@@ -105,13 +105,13 @@ export class LiveRows<Row> {
     if (type !== "insert" && old === undefined) throw new OutOfStepError(`row ${id} is unknown`);
     const value = old?.cells === cells ? old.value : (this.#make as (cells: string) => Row)(cells);
     const entry = { row: old?.row ?? ++this.#lastRow, id, cells, value };
-    const told = applyChange(list, type, entry, from, place);
-    if (told.type === "update" && told.from === told.at) this.#values[told.at] = value;
+    const applied = applyChange(list, type, entry, from, place);
+    if (applied.type === "update" && applied.from === applied.at) this.#values[applied.at] = value;
     else {
-      if (told.type !== "insert") this.#values.splice(from, 1);
-      if (told.type !== "delete") this.#values.splice(told.at, 0, value);
+      if (applied.type !== "insert") this.#values.splice(from, 1);
+      if (applied.type !== "delete") this.#values.splice(applied.at, 0, value);
     }
-    this.#bufferChanges([told]);
+    this.#bufferChanges([applied]);
   }
 
   /** Returns the rows and the changes since the last call, or null if nothing changed. */

@@ -127,17 +127,17 @@ export function notOfNode(status: number, what: string, node = "the node"): Pati
 export function errorOf(status: number, text: string, node = "the node"): PatinaError {
   const body = (jsonOf(text) ?? {}) as ErrorFields & { readonly results?: readonly ErrorFields[] };
   const result = Array.isArray(body.results) ? ((body.results as ErrorFields[]).at(-1) ?? {}) : {};
-  const told = typeof body.error === "string" ? { ...result, ...body } : result;
-  const isOfNode = typeof told.code === "string" && status !== 502;
+  const errorFields = typeof body.error === "string" ? { ...result, ...body } : result;
+  const isOfNode = typeof errorFields.code === "string" && status !== 502;
   if (!isOfNode && (isGatewayError(status) || status === 429)) {
-    const why = told.error ?? `a proxy answered ${status}`;
+    const why = errorFields.error ?? `a proxy answered ${status}`;
     return new PatinaError("unreachable", `${node} cannot be reached: ${why}`, status, {
       hint: "is the node running, and can the proxy reach it?",
       mayHaveRun: status !== 429,
     });
   }
   if (text !== "" && isCutShort(text)) return brokenOff("the response is incomplete");
-  if (typeof told.error !== "string") {
+  if (typeof errorFields.error !== "string") {
     if (!refusals.has(status))
       return notOfNode(status, `a proxy or another server answered ${status}`, node);
     return new PatinaError(
@@ -149,7 +149,7 @@ export function errorOf(status: number, text: string, node = "the node"): Patina
       },
     );
   }
-  return errorFrom(status, told, isUndecided(status, told.code, body.results !== undefined));
+  return errorFrom(status, errorFields, isUndecided(status, errorFields.code, body.results !== undefined));
 }
 
 /** Whether the request may have run despite the error. @param begun whether the statements were passed to the store. */

@@ -20,13 +20,13 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
   readonly columns: readonly string[];
   readonly #lines: AsyncGenerator<string>;
   readonly #make: (row: List) => Row;
-  readonly #seconds: { told: number | null };
+  readonly #seconds: { value: number | null };
 
   private constructor(
     columns: readonly string[],
     lines: AsyncGenerator<string>,
     make: (row: List) => Row,
-    seconds: { told: number | null } = { told: null },
+    seconds: { value: number | null } = { value: null },
   ) {
     this.columns = columns;
     this.#lines = lines;
@@ -43,12 +43,12 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     const first = await lines.next();
     try {
       if (first.done === true) throw brokenOff("the response is empty");
-      const told = parseResponse(() => readLine(first.value));
-      if (told.type === "columns") {
-        return new QueryRows(told.columns, lines, (row: List) => row.map(read));
+      const parsed = parseResponse(() => readLine(first.value));
+      if (parsed.type === "columns") {
+        return new QueryRows(parsed.columns, lines, (row: List) => row.map(read));
       }
       // For a line of unknown form, the line itself becomes the error message.
-      if (told.type === "error" && told.error !== first.value) throw errorFrom(200, told);
+      if (parsed.type === "error" && parsed.error !== first.value) throw errorFrom(200, parsed);
       throw notOfNode(200, "the response does not begin with column names");
     } catch (error) {
       await lines.return(undefined);
@@ -58,7 +58,7 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
 
   /** Seconds the query took on the node; null until all rows have been read. */
   get seconds(): number | null {
-    return this.#seconds.told;
+    return this.#seconds.value;
   }
 
   /** The same rows as objects keyed by column name. @throws PatinaError if two columns have the same name. */
@@ -77,11 +77,11 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
   async *[Symbol.asyncIterator](): AsyncGenerator<Row> {
     try {
       for await (const line of this.#lines) {
-        const told = parseResponse(() => readLine(line));
-        if (told.type === "row") yield this.#make(told.row);
-        else if (told.type === "error") throw errorFrom(200, told);
-        else if (told.type === "end") {
-          this.#seconds.told = told.seconds;
+        const parsed = parseResponse(() => readLine(line));
+        if (parsed.type === "row") yield this.#make(parsed.row);
+        else if (parsed.type === "error") throw errorFrom(200, parsed);
+        else if (parsed.type === "end") {
+          this.#seconds.value = parsed.seconds;
           return;
         }
       }

@@ -135,8 +135,8 @@ async function* oneStream(
         const update = { type: type as "insert" | "update" | "delete", key: read(key) };
         yield { update, place: { id, change: Number(change ?? 0) } };
       } else {
-        const told = parseResponse(() => JSON.parse(line) as ErrorFields, nameOf(node));
-        if (told.error !== undefined) throw errorFrom(200, told);
+        const parsed = parseResponse(() => JSON.parse(line) as ErrorFields, nameOf(node));
+        if (parsed.error !== undefined) throw errorFrom(200, parsed);
       }
     }
   }

@@ -16,7 +16,7 @@ export class ConfigErrors {
   readonly #unknownKeys = new Set<string>();
 
   /** @param keys settings whose values are now unknown. Cross-checks skip them, to avoid confusing follow-on errors. */
-  tell(message: string, ...keys: readonly string[]): void {
+  add(message: string, ...keys: readonly string[]): void {
     this.#messages.push(message);
     for (const key of keys) this.#unknownKeys.add(key);
   }
@@ -30,7 +30,7 @@ export class ConfigErrors {
       return found();
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      for (const line of error.all) this.tell(line, ...keys);
+      for (const line of error.all) this.add(line, ...keys);
       return fallback;
     }
   }

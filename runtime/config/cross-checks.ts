@@ -21,12 +21,12 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
     keys.every((key) => !complaints.doubts(key));
   for (const keys of [tlsKeys, ["api.tls.cert_file", "api.tls.key_file"]]) {
     const why = known(...keys) ? missingOf(keys, value, origin) : null;
-    if (why !== null) complaints.tell(why, ...keys);
+    if (why !== null) complaints.add(why, ...keys);
   }
   const tls = value("gossip.tls.cert_file") !== null;
   const plaintext = value("gossip.plaintext");
   if (known(...tlsKeys, "gossip.plaintext") && tls && plaintext !== false) {
-    complaints.tell(
+    complaints.add(
       `${origin("gossip.plaintext")}gossip.plaintext and [gossip.tls] cannot both be set; ` +
         "remove one of them",
     );
@@ -34,16 +34,16 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   const workers = value("api.workers");
   if (known("api.workers", "limits.memory") && typeof workers === "number") {
     const tooMany = whyTooManyWorkers(workers, memoryOf(value("limits.memory") as number | "auto"));
-    if (tooMany !== null) complaints.tell(origin("api.workers") + tooMany);
+    if (tooMany !== null) complaints.add(origin("api.workers") + tooMany);
   }
   const place = value("backup.target") as string | null;
   const why = place !== null && isAddress(place) ? whyNotS3(place) : null;
-  if (why !== null) complaints.tell(`${origin("backup.target")}backup.target ${why}`);
+  if (why !== null) complaints.add(`${origin("backup.target")}backup.target ${why}`);
   if (!known("gossip.addr", "gossip.external_addr")) return;
   const addr = value("gossip.addr") as string;
   const external = value("gossip.external_addr") as string | null;
   if (isUnspecified(hostOf(addr)) && external === null) {
-    complaints.tell(
+    complaints.add(
       `${origin("gossip.addr")}gossip.addr: peers cannot connect to ${addr}; set ` +
         "gossip.external_addr to an address that they can reach",
     );
@@ -54,7 +54,7 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
     plaintext !== "force" &&
     !(isLoopback(hostOf(addr)) && isLoopback(hostOf(external ?? addr)))
   ) {
-    complaints.tell(
+    complaints.add(
       `${origin("gossip.addr", "gossip.external_addr")}gossip.addr: without certificates a ` +
         "node can only use loopback; create them with patina tls init and patina tls node, " +
         "and set them under [gossip.tls]",

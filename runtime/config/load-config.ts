@@ -182,8 +182,8 @@ function complaint(key: string, origin: string, issue: BaseIssue<unknown>): stri
   if (issue.expected === "never") {
     const known = ["name", "hash", "hash_file", "read", "write", "admin"];
     const near = nearest(String(path.at(-1)), known);
-    const mend = near === null ? `valid keys are ${known.join(", ")}` : `did you mean ${near}?`;
-    return `${origin}: unknown setting ${where}; ${mend}`;
+    const remedy = near === null ? `valid keys are ${known.join(", ")}` : `did you mean ${near}?`;
+    return `${origin}: unknown setting ${where}; ${remedy}`;
   }
   const isMissing = path.length > 0 && issue.input === undefined;
   const isSecret = key === "api.tokens" && path.length > 0;

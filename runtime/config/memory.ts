@@ -10,9 +10,9 @@ const mib = 1024 * 1024;
 /** Memory of an idle node: the program, which its processes share, plus their private memory. */
 const idleBytes = 144 * mib;
 /** The minimum memory limit. With less, a node can do its own work but cannot also serve clients. */
-export const leastMemoryBytes = 256 * mib;
+export const minMemoryBytes = 256 * mib;
 /** The minimum amount that is divided into budgets, even on a machine that has less free. */
-const leastRoomBytes = 16 * mib;
+const minRoomBytes = 16 * mib;
 /** By default a node takes half of the machine's memory, but at least this much if the machine can spare it. */
 const usualBytes = 1024 * mib;
 
@@ -28,17 +28,17 @@ const streamBytes = 16 * 1024;
 const readerBytes = 48 * mib;
 const openQueryBytes = 6 * mib;
 const maxOpenPerReader = 32;
-const leastOpen = 4;
+const minOpen = 4;
 const workerBytes = 128 * mib;
 
 /** The memory of an API worker under load, with one reader process. */
-const leastWorkerBytes = 64 * mib;
+const minWorkerBytes = 64 * mib;
 
 /** Why a fixed number of API workers does not fit in the memory limit, or null if it fits. */
 export function whyTooManyWorkers(workers: number, memoryBytes: number): string | null {
-  const needed = leastMemoryBytes + workers * leastWorkerBytes;
+  const needed = minMemoryBytes + workers * minWorkerBytes;
   if (workers === 0 || memoryBytes >= needed) return null;
-  const formula = `${leastMemoryBytes / mib} MB and ${leastWorkerBytes / mib} MB per worker`;
+  const formula = `${minMemoryBytes / mib} MB and ${minWorkerBytes / mib} MB per worker`;
   return `api.workers = ${workers} needs limits.memory of at least ${needed / mib} MB (${formula}), but the limit is ${Math.floor(memoryBytes / mib)} MB; raise it or use fewer workers`;
 }
 
@@ -49,9 +49,9 @@ export function whyTooManyWorkers(workers: number, memoryBytes: number): string 
  */
 export function memoryOf(wanted: number | "auto", machineBytes = machineMemory()): number {
   if (wanted !== "auto") return wanted;
-  if (machineBytes < leastMemoryBytes) return Math.max(machineBytes, idleBytes + leastRoomBytes);
+  if (machineBytes < minMemoryBytes) return Math.max(machineBytes, idleBytes + minRoomBytes);
   const some = Math.min(usualBytes, (machineBytes / 4) * 3);
-  return Math.max(leastMemoryBytes, Math.floor(Math.max(machineBytes / 2, some)));
+  return Math.max(minMemoryBytes, Math.floor(Math.max(machineBytes / 2, some)));
 }
 
 /** Why the system may kill the node for lack of memory; null if the limit fits the machine. */
@@ -60,9 +60,9 @@ export function whyTooLittleMemory(
   machineBytes = machineMemory(),
 ): string | null {
   const has = `the machine or container has ${Math.floor(machineBytes / mib)} MB of memory`;
-  if (machineBytes < leastMemoryBytes)
+  if (machineBytes < minMemoryBytes)
     return (
-      `${has}, and a node needs ${leastMemoryBytes / mib} MB; it may refuse requests or be ` +
+      `${has}, and a node needs ${minMemoryBytes / mib} MB; it may refuse requests or be ` +
       "killed: add memory"
     );
   if (memoryBytes <= machineBytes) return null;
@@ -107,10 +107,10 @@ export interface ReaderRoom {
  */
 export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
   const room = (memoryBytes - idleBytes) / 2;
-  const one = readerBytes + leastOpen * openQueryBytes;
+  const one = readerBytes + minOpen * openQueryBytes;
   const readers = Math.max(1, Math.min(most, Math.floor(room / one)));
   const open = Math.floor((room / readers - readerBytes) / openQueryBytes);
-  return { maxReaders: readers, maxOpen: Math.max(leastOpen, Math.min(maxOpenPerReader, open)) };
+  return { maxReaders: readers, maxOpen: Math.max(minOpen, Math.min(maxOpenPerReader, open)) };
 }
 
 /** The memory that live queries may keep, in bytes as `live/process/results/row-bytes.ts` estimates them. */

@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import * as v from "valibot";
 import { parseNetwork } from "./networks.ts";
 import { isUnspecified } from "../transport/address.ts";
-import { leastMemoryBytes } from "./memory.ts";
+import { minMemoryBytes } from "./memory.ts";
 
 /** How a setting is parsed from plain text, in the environment and on the command line. */
 type Form = "text" | "number" | "flag" | "list" | "tables";
@@ -84,7 +84,7 @@ const token = v.strictObject({
   admin: v.optional(flag, false),
 });
 
-const sizeForm = `must be "auto" or a size of at least ${leastMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
+const sizeForm = `must be "auto" or a size of at least ${minMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
 const units: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
 /** "512MB", "512M" and "512MiB" are the same. */
 function bytesOf(text: string): number {
@@ -95,11 +95,11 @@ function bytesOf(text: string): number {
 const memorySize = v.union(
   [
     v.literal("auto"),
-    v.pipe(v.number(), v.safeInteger(sizeForm), v.minValue(leastMemoryBytes, sizeForm)),
+    v.pipe(v.number(), v.safeInteger(sizeForm), v.minValue(minMemoryBytes, sizeForm)),
     v.pipe(
       v.string(),
       v.regex(/^\s*\d+(\.\d+)?\s*[kmgt](i?b)?\s*$/i, sizeForm),
-      v.check((text) => bytesOf(text) >= leastMemoryBytes, sizeForm),
+      v.check((text) => bytesOf(text) >= minMemoryBytes, sizeForm),
       v.transform(bytesOf),
     ),
   ],

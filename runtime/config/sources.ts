@@ -38,8 +38,8 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
     if (!(error instanceof TomlError)) throw error;
     const why = (error.message.split("\n")[0] ?? "").replace(/^Invalid TOML document: /, "");
     const odd = oddSignIn(text.split("\n")[error.line - 1] ?? "");
-    const mend = odd === null ? "" : `; the line contains ${odd}: retype it`;
-    throw new ConfigError(`${shown}:${error.line}: invalid TOML: ${why}${mend}`);
+    const remedy = odd === null ? "" : `; the line contains ${odd}: retype it`;
+    throw new ConfigError(`${shown}:${error.line}: invalid TOML: ${why}${remedy}`);
   }
   const folder = dirname(resolve(path));
   const given: Given[] = [];
@@ -53,7 +53,7 @@ export function fromFile(path: string, shown: string, complaints: ConfigErrors):
         value["enabled"] = true;
       if (Object.hasOwn(settings, key)) given.push({ key, value, origin, folder, file: path });
       else if (sections.has(key) && isTable(value)) walk(value, key);
-      else complaints.tell(unknown(key, origin, sections.has(key)), sectionOf(key));
+      else complaints.add(unknown(key, origin, sections.has(key)), sectionOf(key));
     }
   };
   walk(tree, "");
@@ -85,7 +85,7 @@ export function fromFlags(
   return texts.flatMap((text) => {
     const at = text.indexOf("=");
     if (at < 1) {
-      complaints.tell(`--set ${text}: must be KEY=VALUE, such as --set log.level=debug`);
+      complaints.add(`--set ${text}: must be KEY=VALUE, such as --set log.level=debug`);
       return [];
     }
     const key = text.slice(0, at).trim();
@@ -99,7 +99,7 @@ export function fromFlags(
 function settingOf(key: string, origin: string, complaints: ConfigErrors): Setting | null {
   const setting = ownValue(settings, key);
   if (setting !== undefined) return setting;
-  complaints.tell(unknown(key, origin, false), sectionOf(key));
+  complaints.add(unknown(key, origin, false), sectionOf(key));
   return null;
 }
 
@@ -135,9 +135,9 @@ function fromText({ form }: Setting, text: string): unknown {
 function unknown(key: string, origin: string, isSection: boolean): string {
   if (isSection) return `${origin}: ${key} is a section; write [${key}] and its settings`;
   const near = nearest(key, [...Object.keys(settings), ...sections]) ?? nearestByLastPart(key);
-  const mend =
+  const remedy =
     near === null ? "see docs/configuration.md for all settings" : `did you mean ${near}?`;
-  return `${origin}: unknown setting ${key}; ${mend}`;
+  return `${origin}: unknown setting ${key}; ${remedy}`;
 }
 
 /** Finds a setting whose name was put in the wrong section. */

@@ -85,7 +85,7 @@ const briefLeaveMs = 50;
 const spanGraceMs = 1000;
 /** The limit on reader processes of the main process. */
 const maxReaders = 8;
-const expiryLookMs = 12 * 3_600_000;
+const expiryCheckMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
 
 /** @throws AgentError, ConfigError, ListenError */
@@ -97,10 +97,10 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
   if (other !== null && other !== process.pid && isLocked(config.db.path)) {
-    const mend = "stop that node, or give this one its own file";
+    const remedy = "stop that node, or give this one its own file";
     throw new AgentError(
       "open",
-      `db.path: ${config.db.path} is in use by another node (process ${other}); ${mend}`,
+      `db.path: ${config.db.path} is in use by another node (process ${other}); ${remedy}`,
     );
   }
   finishInstall(config.db.path);
@@ -163,13 +163,13 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const api = fronts.running(httpApi);
   const workers = api?.workers ?? null;
   if (workers !== null) node.joinWorkers(workers);
-  const lookAtExpiry = (): void => reportExpiry(reloading.config, fronts, log, metrics);
-  reloading.begin(options.loaded, { node, fronts, catalog, rotated: lookAtExpiry });
-  lookAtExpiry();
+  const checkExpiry = (): void => reportExpiry(reloading.config, fronts, log, metrics);
+  reloading.begin(options.loaded, { node, fronts, catalog, rotated: checkExpiry });
+  checkExpiry();
   const backups = backupsOf(config, node, log);
   const guard = guardMemory(config, node, fronts, workers, log);
   metrics.watchCounts(() => ({ ...backups?.counts, ...guard.counts, ...catalog?.checks.counts }));
-  const expiry = setInterval(lookAtExpiry, expiryLookMs);
+  const expiry = setInterval(checkExpiry, expiryCheckMs);
   expiry.unref();
   return {
     node,
@@ -242,7 +242,7 @@ function guardMemory(
   if (tooLittle !== null) log.warn(tooLittle);
   const guard = new MemoryGuard({
     limitBytes: config.memoryBytes,
-    look: measureMemory,
+    measure: measureMemory,
     short: (shortage) => fronts.short(shortage),
     isWriting: () => node.isWriting(),
     endTransaction: () => node.endTransaction(),

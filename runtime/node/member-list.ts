@@ -15,7 +15,7 @@ export class MemberList {
     for (const member of list) {
       if (!this.#members.has(member.addr)) this.#since.set(member.addr, performance.now());
       this.#members.set(member.addr, member);
-      for (const told of this.#listeners) told(member);
+      for (const listener of this.#listeners) listener(member);
     }
   }
 

@@ -57,7 +57,7 @@ const logEveryMs = 60_000;
 export interface MemoryGuardOptions {
   readonly limitBytes: number;
   /** Measures the node's memory. Null if the system does not report it. */
-  readonly look: () => NodeMemory | null;
+  readonly measure: () => NodeMemory | null;
   /** Whether a client's write is running or queued. */
   readonly isWriting: () => boolean;
   /** Called when the guard starts or stops refusing streams or requests. */
@@ -82,7 +82,7 @@ export class MemoryGuard {
   #askedMs = -Infinity;
   #bytes = 0;
   /** The lowest memory use since processes were last asked to release memory. */
-  #leastBytes = Infinity;
+  #minBytes = Infinity;
   #ends = 0;
 
   constructor(options: MemoryGuardOptions) {
@@ -92,14 +92,14 @@ export class MemoryGuard {
   /** Counters for the metrics. */
   get counts(): Readonly<Record<string, number>> {
     return {
-      memory_bytes: this.#options.look()?.bytes ?? this.#bytes,
+      memory_bytes: this.#options.measure()?.bytes ?? this.#bytes,
       memory_limit_bytes: this.#options.limitBytes,
       memory_ends_total: this.#ends,
     };
   }
 
   start(): void {
-    const nextMs = this.look(performance.now());
+    const nextMs = this.poll(performance.now());
     if (nextMs !== null) this.#schedulePoll(nextMs);
   }
 
@@ -115,8 +115,8 @@ export class MemoryGuard {
   }
 
   /** Polls once and acts on the result. @returns ms until the next poll; null if memory cannot be measured */
-  look(nowMs: number): number | null {
-    const memory = this.#options.look();
+  poll(nowMs: number): number | null {
+    const memory = this.#options.measure();
     if (memory === null) return null;
     const { bytes, parts } = memory;
     const before = this.#bytes;
@@ -124,12 +124,12 @@ export class MemoryGuard {
     // A killed process is gone in a moment, so its memory must not cause requests to be refused.
     if (this.#isPast(over)) this.#bytes -= this.#killLargest(memory);
     const isShort = this.#judge(nowMs) === "requests";
-    this.#leastBytes = Math.min(this.#leastBytes, bytes);
-    const hasGrown = bytes - this.#leastBytes > grown.bytes;
+    this.#minBytes = Math.min(this.#minBytes, bytes);
+    const hasGrown = bytes - this.#minBytes > grown.bytes;
     const everyMs = hasGrown ? grown.everyMs : isShort ? askEveryShortMs : askEveryMs;
     if (this.#isPast(tight) && nowMs - this.#askedMs >= everyMs) {
       this.#askedMs = nowMs;
-      this.#leastBytes = bytes;
+      this.#minBytes = bytes;
       for (const { pid, part, ownBytes } of parts) {
         if (ownBytes >= worthAsking || ownsReaders.has(part)) this.#options.giveBack(pid);
       }

@@ -141,8 +141,8 @@ export class RebuildingAgent implements Agent {
       signing,
       region: gossip.region,
     });
-    const { regionLeft, ...told } = installed;
-    log.warn(told, "the node was rebuilt from a peer's snapshot");
+    const { regionLeft, ...logFields } = installed;
+    log.warn(logFields, "the node was rebuilt from a peer's snapshot");
     if (installed.leftOut > 0) {
       log.warn(
         { changes: installed.leftOut, file: installed.aside },

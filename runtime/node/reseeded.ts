@@ -12,19 +12,19 @@ import { StoreOpenError } from "../store/engine/open-database.ts";
  * @throws ConfigError, StoreOpenError
  */
 export async function reseedIdFor({ db: { path }, gossip }: NodeConfig): Promise<number | null> {
-  const told = gossip.reseedId;
-  if (told !== null && !holdsDatabase(path)) await makeEmpty(path, told);
+  const configured = gossip.reseedId;
+  if (configured !== null && !holdsDatabase(path)) await makeEmpty(path, configured);
   let own: number | null;
   try {
     own = reseedIdOf(path);
   } catch (error) {
     // The writer reports the problem when it opens the file.
-    if (error instanceof StoreOpenError) return told;
+    if (error instanceof StoreOpenError) return configured;
     throw error;
   }
-  if (told === null || told === own) return own;
-  const what = `gossip.reseed_id: ${path} predates reseed ${told}, and its old rows would spread to the cluster`;
-  throw new ConfigError(`${what}; run patina reseed --join ${told}, which moves it aside`);
+  if (configured === null || configured === own) return own;
+  const what = `gossip.reseed_id: ${path} predates reseed ${configured}, and its old rows would spread to the cluster`;
+  throw new ConfigError(`${what}; run patina reseed --join ${configured}, which moves it aside`);
 }
 
 /** Creates an empty database for the peers of the reseeded cluster to fill. @throws StoreOpenError */

@@ -1,8 +1,8 @@
 /** Help texts for the metrics that a node's components count themselves, by name without `patina_`. */
 export const counterHelp: Readonly<Record<string, string>> = {
   applied_versions_total: "Versions of other nodes that were applied here.",
-  applied_cells_total: "Cells of those versions that changed a table.",
-  lost_cells_total: "Cells of those versions that lost against newer values.",
+  applied_cells_total: "Cells from other nodes' versions that changed a table.",
+  lost_cells_total: "Cells from other nodes' versions that were superseded by newer values.",
   commits_total: "Local transactions that made a version.",
   committed_bytes_total: "Bytes of the versions of local transactions.",
   quarantined_versions_total: "Versions that arrived before the schema that they need.",
@@ -11,7 +11,7 @@ export const counterHelp: Readonly<Record<string, string>> = {
   rejected_at_the_door_total: "Connections and packets from unknown senders that were rejected.",
   far_future_stamps_total: "Timestamps ahead of this machine's clock by more than the bound.",
   overflows_total: "Times that a queue was full and its changes were left to anti-entropy.",
-  divergences_total: "Times that a peer held the same versions but other rows.",
+  divergences_total: "Times that a peer held the same versions but different rows.",
   collections_total: "Rounds, led by this node, in which all members purged deleted rows.",
   begun_anew_total: "The former name of patina_rebuilds_total.",
   rebuilds_total: "Times that this node was rebuilt from a snapshot of a peer's database.",

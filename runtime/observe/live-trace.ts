@@ -119,7 +119,7 @@ export class LiveTrace {
   }
 
   record(event: LiveEvent): void {
-    for (const listener of this.#listeners) listener.tell(event);
+    for (const listener of this.#listeners) listener.deliver(event);
   }
 
   /**
@@ -169,7 +169,7 @@ class Listener {
     }
     const schema = options.schema();
     line(traceLine({ trace: traceFormat, source: "live", options: {}, nodes, schema }));
-    for (const event of present) this.tell(event);
+    for (const event of present) this.deliver(event);
   }
 
   stop(): void {
@@ -177,7 +177,7 @@ class Listener {
     this.#timer = null;
   }
 
-  tell(event: LiveEvent): void {
+  deliver(event: LiveEvent): void {
     switch (event.k) {
       case "send":
       case "recv":

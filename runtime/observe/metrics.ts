@@ -17,7 +17,7 @@ import { RequestCounts } from "./request-counts.ts";
 
 const nanosecondsPerSecond = 1e9;
 /** The sampling interval for event loop delay, in ms. Each sample wakes the process. */
-const loopLookMs = 100;
+const loopSampleMs = 100;
 /** A valid Prometheus name. */
 const nameForm = /^[a-z][a-z0-9_]*$/;
 
@@ -44,7 +44,7 @@ export interface OpenNow {
 
 export class NodeMetrics {
   readonly #registry = new Registry();
-  readonly #loop = monitorEventLoopDelay({ resolution: loopLookMs });
+  readonly #loop = monitorEventLoopDelay({ resolution: loopSampleMs });
   readonly #requests = new RequestCounts(this.#registry);
   readonly #refused: Counter<"why">;
   readonly #rows: Counter;
@@ -177,7 +177,7 @@ export class NodeMetrics {
     this.#set("patina_db_rows", "Rows of replicated tables.", db.rows);
     this.#set(
       "patina_db_conflicts",
-      "Rows that break a constraint after a merge, or stand aside because of one.",
+      "Rows that violate a constraint after a merge, or were set aside because of one.",
       db.conflicts,
     );
     this.#set(
@@ -200,7 +200,7 @@ export class NodeMetrics {
     if (status.catalog) this.#takeCatalog(status.catalog);
     this.#takeQueues(status.queues);
     for (const [name, value] of Object.entries(status.counters)) this.#takeCounter(name, value);
-    const info = this.#labelled("patina_info", "Always 1; the labels say what runs here.", [
+    const info = this.#labelled("patina_info", "Always 1; the labels describe this node and its build.", [
       "version",
       "name",
       "actor",
@@ -214,7 +214,7 @@ export class NodeMetrics {
   #takeLag(lag: NodeStatus["lag"]): void {
     const seconds = this.#labelled(
       "patina_peer_lag_seconds",
-      "Time from the commit at an author to the apply here.",
+      "Time from a version's commit on its author until it is applied here.",
       ["actor", "quantile"],
     );
     const behind = this.#labelled(
@@ -249,7 +249,7 @@ export class NodeMetrics {
 
   #takeQueues(queues: NodeStatus["queues"]): void {
     const sizes = this.#labelled("patina_queue_size", "Entries in a queue.", ["queue"]);
-    const bounds = this.#labelled("patina_queue_max", "Entries that a queue may hold.", ["queue"]);
+    const bounds = this.#labelled("patina_queue_max", "Capacity of each queue, in entries.", ["queue"]);
     for (const { name: queue, size, max } of queues) {
       sizes.set({ queue }, size);
       bounds.set({ queue }, max);
@@ -340,5 +340,5 @@ function helpOf(name: string): string {
 
 /** @param nanoseconds between two samples; anything beyond the sampling interval is delay. */
 function lateSeconds(nanoseconds: number): number {
-  return Math.max(0, nanoseconds / nanosecondsPerSecond - loopLookMs / 1000);
+  return Math.max(0, nanoseconds / nanosecondsPerSecond - loopSampleMs / 1000);
 }

@@ -8,30 +8,30 @@ import { performance } from "node:perf_hooks";
 /** Asks a Patina process to release memory now. A process without a handler ignores this signal. */
 export const giveBackSignal = "SIGWINCH";
 
-const lookEveryMs = 5000;
+const pollEveryMs = 5000;
 /** A thread that runs for this fraction of the time is busy, and leaves garbage worth collecting. */
 const busyPart = 0.2;
 /** Below this fraction a thread is idle. A light, steady load lies between the two and is left alone. */
 const quietPart = 0.03;
 /** Startup code is not needed again: it may be dropped after this many idle polls in a row. */
-const looksAfterStart = 2;
+const pollsAfterStart = 2;
 /** After real work, wait a minute: clients that only pause should find the code still compiled. */
-const looksAfterWork = 12;
+const pollsAfterWork = 12;
 
 /** Decides when to release memory: once after each busy period. */
 export class IdleWatch {
   /** Startup counts as work. */
   #worked = true;
-  #wanted = looksAfterStart;
+  #wanted = pollsAfterStart;
   #quiet = 0;
 
   /** @param part the fraction of the time since the last poll in which the thread ran, 0 to 1 */
-  look(part: number): boolean {
+  poll(part: number): boolean {
     if (part >= busyPart) this.#worked = true;
     this.#quiet = part < quietPart ? this.#quiet + 1 : 0;
     if (!this.#worked || this.#quiet < this.#wanted) return false;
     this.#worked = false;
-    this.#wanted = looksAfterWork;
+    this.#wanted = pollsAfterWork;
     return true;
   }
 }
@@ -46,15 +46,15 @@ export function freeWhenIdle(alsoGive: () => void = () => {}): void {
   freeWhenAsked(alsoGive);
   const watch = new IdleWatch();
   let before = performance.eventLoopUtilization();
-  const look = (): void => {
+  const poll = (): void => {
     const now = performance.eventLoopUtilization();
     const { utilization } = performance.eventLoopUtilization(now, before);
     before = now;
-    if (!watch.look(utilization)) return;
+    if (!watch.poll(utilization)) return;
     alsoGive();
     void collect();
   };
-  setInterval(look, lookEveryMs).unref();
+  setInterval(poll, pollEveryMs).unref();
 }
 
 /** Releases memory on `giveBackSignal`, which is sent when the node is short of memory (`node/memory-guard.ts`). */

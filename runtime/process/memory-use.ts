@@ -27,12 +27,12 @@ let pageBytes = 0;
 export function measureMemory(root = process.pid): NodeMemory | null {
   const parts: PartMemory[] = [];
   let shared = 0;
-  const look = (pid: number, part: string): void => {
+  const measure = (pid: number, part: string): void => {
     const pages = pagesOf(pid);
     if (pages === null) return;
     shared = Math.max(shared, pages.shared);
     parts.push({ pid, part, ownBytes: (pages.resident - pages.shared) * pageBytes });
-    for (const child of childrenOf(pid)) look(child, scriptFolderOf(child));
+    for (const child of childrenOf(pid)) measure(child, scriptFolderOf(child));
   };
   const own = pagesOf(process.pid);
   if (own === null || own.resident === 0) return null;
@@ -40,7 +40,7 @@ export function measureMemory(root = process.pid): NodeMemory | null {
   if (pageBytes === 0) {
     pageBytes = 2 ** Math.round(Math.log2(process.memoryUsage.rss() / own.resident));
   }
-  look(root, "");
+  measure(root, "");
   for (const pid of partOf.keys()) if (!parts.some((one) => one.pid === pid)) partOf.delete(pid);
   const bytes = parts.reduce((sum, { ownBytes }) => sum + ownBytes, shared * pageBytes);
   return { bytes, parts };

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 
 const gives = 5;
-export const leastPriority = 19;
+export const lowestPriority = 19;
 
 /**
  * If Linux divides CPU time among sessions first (sched(7), autogroup), a priority counts only within a session, and a
@@ -32,7 +32,7 @@ export function lowerPriority(pid: number | undefined, by = gives): void {
 }
 
 function lower(priority: number, by: number): number {
-  return Math.min(priority + by, leastPriority);
+  return Math.min(priority + by, lowestPriority);
 }
 
 function lowerSession(pid: number, by: number, attempts: number): void {

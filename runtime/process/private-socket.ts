@@ -67,10 +67,10 @@ function freePath(): string {
 
 function checkSecret(socket: Socket, secret: Buffer, entered: (socket: Socket) => void): void {
   socket.setTimeout(secretMs, () => socket.destroy());
-  const look = (): void => {
+  const onReadable = (): void => {
     const shown = socket.read(secretBytes) as Buffer | null;
     if (shown === null) return;
-    socket.off("readable", look);
+    socket.off("readable", onReadable);
     if (shown.length !== secretBytes || !timingSafeEqual(shown, secret)) {
       socket.destroy();
       return;
@@ -78,7 +78,7 @@ function checkSecret(socket: Socket, secret: Buffer, entered: (socket: Socket) =
     socket.setTimeout(0);
     entered(socket);
   };
-  socket.on("readable", look);
+  socket.on("readable", onReadable);
 }
 
 function ignore(): void {

@@ -82,7 +82,7 @@ class Recorder {
 
   async #follow(url: string, source: number): Promise<void> {
     const { signal } = this.#ending;
-    let told = "";
+    let lastReason = "";
     for (let attempt = 0; !signal.aborted; attempt++) {
       let why = "the node closed the connection";
       try {
@@ -95,11 +95,11 @@ class Recorder {
       if (signal.aborted || this.#refusal !== null) return;
       this.#merge.note(source, `recording interrupted: ${why}`, nowUs());
       this.#merge.disconnect(source);
-      if (!this.#troubles.has(source)) told = "";
+      if (!this.#troubles.has(source)) lastReason = "";
       this.#troubles.set(source, why);
-      if (this.#beganMs !== null && why !== told) {
+      if (this.#beganMs !== null && why !== lastReason) {
         this.#options.say(`${new URL(url).host}: ${why}; trying again`);
-        told = why;
+        lastReason = why;
       }
       await sleep(retryMs);
     }

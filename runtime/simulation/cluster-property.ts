@@ -150,9 +150,9 @@ function propertyOf<Params, State>(
     )
     .map(([list, drawn]): ClusterCase => {
       const plain = { cluster: drawn, transactions: list };
-      const told = (): string => stories.get(one) ?? fc.stringify(plain);
+      const describe = (): string => stories.get(one) ?? fc.stringify(plain);
       const one: ClusterCase = Object.defineProperty({ ...plain }, fc.toStringMethod, {
-        value: told,
+        value: describe,
       });
       return one;
     });

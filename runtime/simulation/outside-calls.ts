@@ -43,11 +43,11 @@ export function outsideCalls(): string[] {
   return [...found].toSorted();
 }
 
-function watch(owner: object, ownerName: string, names: readonly string[], mend: string): void {
+function watch(owner: object, ownerName: string, names: readonly string[], remedy: string): void {
   for (const name of names) {
     const value = new Proxy(Reflect.get(owner, name) as () => unknown, {
       apply(target, self, args) {
-        record(`${ownerName === "" ? "" : `${ownerName}.`}${name}()`, mend);
+        record(`${ownerName === "" ? "" : `${ownerName}.`}${name}()`, remedy);
         return Reflect.apply(target, self, args) as unknown;
       },
     });
@@ -55,8 +55,8 @@ function watch(owner: object, ownerName: string, names: readonly string[], mend:
   }
 }
 
-function record(call: string, mend: string): void {
+function record(call: string, remedy: string): void {
   // Skip the stack's first lines: the message, this function and the wrapper.
   const caller = callerOf((new Error(call).stack ?? "").split("\n").slice(3).join("\n"));
-  if (caller !== null) found.add(`${caller} calls ${call}; ${mend}`);
+  if (caller !== null) found.add(`${caller} calls ${call}; ${remedy}`);
 }

@@ -17,7 +17,7 @@ import type { Session } from "./session.ts";
 import type { TransportEvents } from "./transport.ts";
 
 /** Failed moves away from TCP before UDP is reported as blocked. A single failure may be due to load at startup. */
-const toldAfter = 2;
+const reportAfterFailures = 2;
 
 export class ConnectionMigration {
   readonly #owner: DialOwner;
@@ -37,7 +37,7 @@ export class ConnectionMigration {
   }
 
   /** Called periodically. Starts at most one move per call, as none is urgent. */
-  look(peers: Iterable<PeerState>, nowMs: number): void {
+  poll(peers: Iterable<PeerState>, nowMs: number): void {
     const quic = this.#quic;
     if (quic === null) return;
     for (const peer of peers) {
@@ -52,7 +52,7 @@ export class ConnectionMigration {
   connected(peer: PeerState, session: Session, nowMs: number): void {
     if (session.pipe.kind === "quic") {
       peer.movesFailed = 0;
-      if (peer.toldTcp) this.#reportUdp(peer, true);
+      if (peer.isTcpReported) this.#reportUdp(peer, true);
     }
     peer.moveAtMs = nowMs + waitMs(peer.movesFailed);
   }
@@ -64,12 +64,12 @@ export class ConnectionMigration {
     peer.movesFailed++;
     peer.moveAtMs = nowMs + waitMs(peer.movesFailed);
     const overTcp = peer.session?.pipe.kind === "tcp";
-    if (overTcp && !peer.toldTcp && peer.movesFailed >= toldAfter) this.#reportUdp(peer, false);
+    if (overTcp && !peer.isTcpReported && peer.movesFailed >= reportAfterFailures) this.#reportUdp(peer, false);
     return true;
   }
 
   #reportUdp(peer: PeerState, passes: boolean): void {
-    peer.toldTcp = !passes;
+    peer.isTcpReported = !passes;
     this.#events.udp?.(peer.address, passes);
   }
 }

@@ -17,7 +17,7 @@ const busyWaitMs = 1;
 /** Cores that are idle for this fraction of the time can keep up. With no idle time they cannot. */
 const calmIdlePart = 0.1;
 /** The minimum interval between reads of the system's counters. */
-const lookEveryMs = 250;
+const pollEveryMs = 250;
 /** The minimum number of waits in a sample. */
 const minWaits = 8;
 
@@ -80,7 +80,7 @@ export class Contention {
   /** From 0 on an idle machine to 1 on a saturated one. */
   get busy(): number {
     const nowMs = this.#now();
-    if (this.#seen !== null && nowMs - this.#sampledMs >= lookEveryMs) this.#sample(nowMs);
+    if (this.#seen !== null && nowMs - this.#sampledMs >= pollEveryMs) this.#sample(nowMs);
     return Math.min(1, Math.max(0, this.#busy * this.#decayFactor(nowMs)));
   }
 

@@ -208,12 +208,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     why: string,
     cause: Cause = "other",
   ): void {
-    const told = [...about];
-    if (told.length === 0) return;
+    const affected = [...about];
+    if (affected.length === 0) return;
     const names = this.peers.namesOf(peer);
     setImmediate(() => {
       for (const name of names) {
-        for (const channel of told) this.#events.unreachable(name, channel, why, cause);
+        for (const channel of affected) this.#events.unreachable(name, channel, why, cause);
       }
     });
   }
@@ -398,7 +398,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     // If this process was stalled, that time must not count as its peers' silence.
     const slackMs = Math.max(0, now - this.#lastTickMs - 2 * tickMs);
     this.#lastTickMs = now;
-    for (const carrier of this.#carriers) carrier.look();
+    for (const carrier of this.#carriers) carrier.poll();
     for (const session of this.#sessions) {
       try {
         this.#checkSession(session, now, slackMs);
@@ -410,14 +410,14 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     for (const peer of this.peers.all()) {
       if (peer.overflowing.size > 0 && peer.outbox.bytes === 0) peer.overflowing.clear();
     }
-    if (!this.#closing) this.#migration.look(this.peers.all(), now);
+    if (!this.#closing) this.#migration.poll(this.peers.all(), now);
     this.peers.prune(now);
     this.#reportDatagramBytes();
     if (this.#closing) this.#endQuietSessions();
   }
 
   #checkSession(session: Session, now: number, slackMs: number): void {
-    session.look(now, slackMs);
+    session.poll(now, slackMs);
     if (!session.usable) return;
     if (now - session.lastUsedMs > idleMs) session.end();
     else if (now >= session.nextRttMs && session.lastUsedMs > session.nextRttMs - rttEveryMs) {

@@ -19,7 +19,7 @@ export interface PeerState {
   move: Dial | null;
   movesFailed: number;
   /** Whether we have reported that UDP does not reach this peer. */
-  toldTcp: boolean;
+  isTcpReported: boolean;
   moveAtMs: number;
   /** The peer's dial that crossed ours. It is answered once our own dial succeeds or fails. */
   held: { readonly session: Session; readonly who: Introduction } | null;
@@ -49,7 +49,7 @@ export class Peers {
         dial: null,
         move: null,
         movesFailed: 0,
-        toldTcp: false,
+        isTcpReported: false,
         moveAtMs: 0,
         held: null,
         failures: 0,

@@ -85,7 +85,7 @@ export interface Carrier {
   /** Begins a connection. Events begin after the call has returned. */
   dial(ip: string, port: number, events: PipeEvents): Pipe;
   /** Called every second, for checks that no event triggers. */
-  look(): void;
+  poll(): void;
   close(): Promise<void>;
 }
 

@@ -34,7 +34,7 @@ export type SessionState = "opening" | "meeting" | "ready" | "ending" | "closed"
 export interface SessionOwner {
   introduction(pipe: Pipe): Introduction;
   opened(session: Session): void;
-  /** The side that dialled says who it is. */
+  /** Called when the side that dialled has identified itself. */
   hello(session: Session, who: Introduction, intent: Intent): void;
   welcome(session: Session, who: Introduction): void;
   /** A ping was answered. */
@@ -110,7 +110,7 @@ export class Session implements PipeEvents {
     return this.state === "ready";
   }
 
-  /** See `keepalive.ts`. */
+  /** Whether the carrier's round-trip estimate is persistently far too high (see `keepalive.ts`). */
   get late(): boolean {
     return this.#keepalive.late;
   }
@@ -154,7 +154,7 @@ export class Session implements PipeEvents {
     this.#pump();
     this.state = "ending";
     this.#endingSinceMs = performance.now();
-    // The peer closes after reading the refusal. If it does not, `look` times the session out.
+    // The peer closes after reading the refusal. If it does not, `poll` times the session out.
     this.pipe.wake();
   }
 
@@ -192,7 +192,7 @@ export class Session implements PipeEvents {
   }
 
   /** The periodic timeout check. @param slackMs how long this process itself was stalled. */
-  look(nowMs: number, slackMs: number): void {
+  poll(nowMs: number, slackMs: number): void {
     if (this.state === "ending") {
       const sinceMs = this.#endingSinceMs;
       // A rejected peer has no messages to finish, so its traffic does not extend the timeout.
@@ -324,7 +324,7 @@ export class Session implements PipeEvents {
       this.#earlyBytes += bytes.length;
       // Only the accepting side's messages can arrive early, and only those sent together with its welcome.
       if (!this.dialled || this.#earlyBytes > maxFrameBytes)
-        this.#abortForViolation("a message before the welcome");
+        this.#abortForViolation("the peer sent a message before the connection was accepted");
       else this.#early.push([channel, bytes]);
       return;
     }
@@ -408,7 +408,7 @@ export class Session implements PipeEvents {
   #advanceClose(): void {
     if (this.#byeReceived === null || this.state !== "ending") return;
     if (this.#framesReceived > this.#byeReceived) {
-      this.#abortForViolation("more frames than the peer's bye announced");
+      this.#abortForViolation("the peer sent more frames than its closing message announced");
       return;
     }
     if (this.#framesReceived === this.#byeReceived && this.#byeSent && !this.#doneSent) {

@@ -15,7 +15,7 @@ export type Channel = Plane | "host";
 export interface Peer {
   /** The advertised address, at which the peer can be dialled. */
   readonly address: Address;
-  /** Name in its certificate; null without TLS. */
+  /** The node name in the peer's certificate; null without TLS. */
   readonly name: string | null;
 }
 
@@ -28,7 +28,7 @@ export type Cause = "closed" | "refusedByPeer" | "refusedHere" | "other";
 export interface TransportEvents {
   /** A dial was refused. Unlike `unreachable`, this is also reported when only datagrams were waiting. */
   refused?(to: Address, why: string, cause: Cause): void;
-  /** `bytes` belong to the receiver. */
+  /** Called with a message. The callee may keep `bytes`. */
   message(from: Peer, channel: Channel, bytes: Uint8Array): void;
   /**
    * A reliable message to `to` was not delivered: refused, broken or timed out. Reported once per connection and
@@ -57,7 +57,7 @@ export interface TransportEvents {
 export interface TransportStats {
   readonly kind: "quic" | "tcp" | "plaintext";
   readonly connections: number;
-  /** Of these, how many go over TCP: with kind `auto`, peers whom UDP does not reach. */
+  /** How many connections use TCP. With kind `auto`, these go to peers that UDP does not reach. */
   readonly connectionsOverTcp: number;
   readonly handshakes: number;
   readonly handshakesRefused: number;
@@ -68,7 +68,7 @@ export interface TransportStats {
   /** Bytes that wait to be sent, over all peers. */
   readonly queuedBytes: number;
   readonly rejected: number;
-  /** Handlers that threw. */
+  /** The number of exceptions thrown by handlers. */
   readonly faults: number;
 }
 
@@ -90,7 +90,7 @@ export interface Transport {
   close(graceMs: number): Promise<void>;
 }
 
-/** PEM texts. */
+/** The node's TLS certificates and key, in PEM format. */
 export interface TransportTls {
   readonly ca: string;
   readonly cert: string;
@@ -101,13 +101,13 @@ export interface TransportTls {
 export type TransportKind = "auto" | "quic" | "tcp";
 
 export interface TransportOptions {
-  /** "host:port"; port 0 takes a free one. */
+  /** The listen address, as "host:port". Port 0 picks a free port. */
   readonly listen: string;
   /** The address that peers dial. Default: `listening`. */
   readonly advertise?: Address;
   /** Peers of another cluster are refused. */
   readonly clusterId: number;
-  /** Null: plaintext. */
+  /** The certificates; null for plaintext. */
   readonly tls: TransportTls | null;
   /** QUIC packets are never longer, whatever the path seems to carry. */
   readonly maxPacketBytes?: number;

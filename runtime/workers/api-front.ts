@@ -14,11 +14,11 @@ import type { SpanOptions } from "../observe/spans.ts";
 import { ApiWorkers, maxWorkers } from "./api-workers.ts";
 
 export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed"> {
-  /** The database. */
+  /** The path of the database file. */
   readonly path: string;
   /** The number of cores available to the node. */
   readonly cores: number;
-  /** How workers log. */
+  /** The log settings for the workers. */
   readonly logged: NodeConfig["log"] & { readonly name: string };
   /** Where workers send their spans; null if tracing is off. */
   readonly collected: SpanOptions | null;
@@ -47,7 +47,7 @@ export function startApiFront(
 
 export class ApiFront implements FrontEnd {
   readonly #api: ApiServer;
-  /** Null if this process serves all clients. */
+  /** The API workers; null if this process serves all clients. */
   readonly workers: ApiWorkers | null;
 
   private constructor(options: ApiFrontOptions, api: ApiServer, most: number) {

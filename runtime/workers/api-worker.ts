@@ -32,15 +32,15 @@ export class ApiWorker {
     counts: noCounts,
     counted: null,
   };
-  /** Its metrics from the last time they were requested. */
+  /** The worker's metrics, as last reported. */
   counted: CountedMetrics = [];
   counts: Counts = noCounts;
-  /** Connections given to it since it last reported its count. */
+  /** The number of connections given to the worker since it last reported its count. */
   #given = 0;
   /** Connections that are being handed over. */
   readonly #handing = new Set<Socket>();
   isUp = false;
-  /** Whether it is draining: it gets no new connections, and stops after its last one closes. */
+  /** Whether the worker is draining: it gets no new connections, and stops after its last one closes. */
   isLeaving = false;
   #isClosing = false;
   #pendingPolls: (() => void)[] = [];
@@ -111,11 +111,11 @@ export class ApiWorker {
   }
 
   /** Polls the worker. Resolves when it answers, by which time all earlier messages are in effect, or exits. */
-  look(counted: boolean, isScraped: boolean): Promise<void> {
+  poll(counted: boolean, isScraped: boolean): Promise<void> {
     this.#askedMs ??= performance.now();
     return new Promise((done) => {
       this.#pendingPolls.push(done);
-      this.#child.send({ type: "look", counted, isScraped });
+      this.#child.send({ type: "poll", counted, isScraped });
     });
   }
 

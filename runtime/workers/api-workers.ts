@@ -57,9 +57,9 @@ export function maxWorkers(workers: ApiConfig["workers"], cores: number): number
 const maxHanding = 16;
 const noHandingMs = 100;
 
-const lookMs = 1000;
+const pollMs = 1000;
 /** Every this many polls, fetch a worker's metrics too, in case it dies without reporting them. */
-const looksToCount = 10;
+const pollsPerMetricsFetch = 10;
 /** A worker that does not answer for this long is killed. */
 const silentMs = 30_000;
 /** A worker that has not applied a reload within this time is killed. */
@@ -100,7 +100,7 @@ export class ApiWorkers {
     this.#wanted = options.isFixed ? options.most : 0;
     this.#tokens = options.worker.config.tokens;
     this.#level = options.worker.log.level;
-    this.#timer = setInterval(() => this.#poll(), lookMs);
+    this.#timer = setInterval(() => this.#poll(), pollMs);
     this.#timer.unref();
     options.metrics.addOthers(() => this.#collectMetrics());
     this.#scaleTo(this.#wanted);
@@ -111,7 +111,7 @@ export class ApiWorkers {
     return this.#lastSent.size;
   }
 
-  /** Their process ids. */
+  /** The process ids of the workers. */
   get pids(): readonly number[] {
     return [...this.#workers].map(({ pid }) => pid);
   }
@@ -147,7 +147,7 @@ export class ApiWorkers {
     return true;
   }
 
-  /** Tells the workers that the memory guard is killing this reader, so that its owner refuses the query. */
+  /** Notifies the workers that the memory guard is killing this reader, so that its owner refuses the query. */
   readerTooLarge(pid: number): void {
     this.#broadcast({ type: "readerTooLarge", pid });
   }
@@ -177,7 +177,7 @@ export class ApiWorkers {
       // A worker that is still starting applies them before it takes any connection.
       this.#up.map(async (worker) => {
         const timer = setTimeout(() => worker.kill(), reloadMs);
-        await worker.look(false, false);
+        await worker.poll(false, false);
         clearTimeout(timer);
       }),
     );
@@ -211,10 +211,10 @@ export class ApiWorkers {
     const used = this.#use.part();
     // Workers can take over only the load that clients cause.
     const main = this.#options.api.limits.own.connections === 0 ? 0 : used;
-    const counted = ++this.#polls % looksToCount === 0;
+    const counted = ++this.#polls % pollsPerMetricsFetch === 0;
     for (const worker of this.#workers) {
       if (worker.silentMs(performance.now()) > silentMs) worker.kill();
-      else if (worker.isUp) void worker.look(counted, false);
+      else if (worker.isUp) void worker.poll(counted, false);
       if (worker.isLeaving && worker.connections === 0 && worker.use.counts.connections === 0) {
         worker.close(0);
       }
@@ -222,7 +222,7 @@ export class ApiWorkers {
     const staying = [...this.#workers].filter(({ isLeaving }) => !isLeaving);
     if (!this.#options.isFixed) {
       const busy = staying.map(({ use }) => use.busy);
-      this.#wanted = this.#need.look(main, busy);
+      this.#wanted = this.#need.poll(main, busy);
     }
     this.#scaleTo(this.#wanted);
   }
@@ -326,8 +326,8 @@ export class ApiWorkers {
         const others = there.filter((other) => other !== worker).map(({ counts }) => counts);
         const counts = sumOf([api.limits.own, ...others]);
         const news = { counts, readers: readers - worker.use.readers };
-        const told = this.#lastSent.get(worker) ?? null;
-        if (told !== null && told.readers === news.readers && areSame(counts, told.counts))
+        const sinkEvent = this.#lastSent.get(worker) ?? null;
+        if (sinkEvent !== null && sinkEvent.readers === news.readers && areSame(counts, sinkEvent.counts))
           continue;
         this.#lastSent.set(worker, news);
         worker.send({ type: "elsewhere", ...news, maxReaders });
@@ -341,7 +341,7 @@ export class ApiWorkers {
     const late = new Promise<void>((resolve) => {
       timer = setTimeout(resolve, scrapeMs);
     });
-    await Promise.race([Promise.all(up.map((worker) => worker.look(true, true))), late]);
+    await Promise.race([Promise.all(up.map((worker) => worker.poll(true, true))), late]);
     if (timer !== null) clearTimeout(timer);
     const counted = [...this.#workers].map((worker) => worker.counted);
     const all = [...counted, ...this.#ended.all].filter(({ length }) => length > 0);

@@ -5,13 +5,13 @@
 import type { LiveSubscription, LiveSink, UpdateSink } from "../service/live.ts";
 import type { ServiceError } from "../service/node-service.ts";
 import { plainError } from "../service/result.ts";
-import type { Found, SinkNumber, Told, ToWorker } from "./messages.ts";
+import type { Found, SinkNumber, SinkEvent, ToWorker } from "./messages.ts";
 
 /** With more unacknowledged frames than this, followers get backpressure. */
 const maxFrames = 32;
 
 interface Follower {
-  /** Ends its subscription, or the wait for it. */
+  /** Ends the follower's subscription, or cancels it if it has not started yet. */
   stop: () => void;
   isBehind: boolean;
   /** Promises that resolve once the worker has acknowledged `frame` and the client is not behind. */
@@ -22,7 +22,7 @@ export class LiveEndpoint {
   readonly #send: (message: ToWorker) => void;
   readonly #followers = new Map<SinkNumber, Follower>();
   /** The events of this turn, each with its recipients. */
-  #batch = new Map<Told, SinkNumber[]>();
+  #batch = new Map<SinkEvent, SinkNumber[]>();
   #frame = 0;
   #taken = 0;
 
@@ -40,8 +40,8 @@ export class LiveEndpoint {
     this.#followers.set(sink, follower);
     try {
       const to = {
-        take: (told: Told) => this.#enqueue(sink, follower, told),
-        announce: (told: Told) => void this.#enqueue(sink, follower, told),
+        take: (sinkEvent: SinkEvent) => this.#enqueue(sink, follower, sinkEvent),
+        announce: (sinkEvent: SinkEvent) => void this.#enqueue(sink, follower, sinkEvent),
         end: (why: ServiceError) => this.#end(sink, why),
       };
       const found = await follow(to, left.signal);
@@ -93,13 +93,13 @@ export class LiveEndpoint {
     for (const { done } of over) done();
   }
 
-  #enqueue(sink: SinkNumber, follower: Follower, told: Told): void | Promise<void> {
+  #enqueue(sink: SinkNumber, follower: Follower, sinkEvent: SinkEvent): void | Promise<void> {
     if (this.#batch.size === 0) queueMicrotask(() => this.#flush());
-    const all = this.#batch.get(told);
-    if (all === undefined) this.#batch.set(told, [sink]);
+    const all = this.#batch.get(sinkEvent);
+    if (all === undefined) this.#batch.set(sinkEvent, [sink]);
     else all.push(sink);
     // Always wait for a page of rows, since the next follows at once. Wait for changes only if the receiver is behind.
-    const isPage = "type" in told && told.type === "rows";
+    const isPage = "type" in sinkEvent && sinkEvent.type === "rows";
     const isLate = this.#frame - this.#taken > maxFrames;
     if (!isPage && !isLate && !follower.isBehind) return;
     const frame = this.#frame + 1;
@@ -108,9 +108,9 @@ export class LiveEndpoint {
 
   #flush(): void {
     if (this.#batch.size === 0) return;
-    const told = [...this.#batch];
+    const sinkEvent = [...this.#batch];
     this.#batch = new Map();
-    this.#send({ type: "tell", frame: ++this.#frame, told });
+    this.#send({ type: "deliver", frame: ++this.#frame, events: sinkEvent });
   }
 
   #end(sink: SinkNumber, why: ServiceError): void {

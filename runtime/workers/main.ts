@@ -44,7 +44,7 @@ let parts: Parts | null = null;
 let early: ToWorker[] = [];
 const use = new ThreadUse();
 /** Chains polls, so that they are answered in order. */
-let looks = Promise.resolve();
+let polls = Promise.resolve();
 
 async function open(options: WorkerOptions): Promise<void> {
   const { path, config, mayBeOpen, tls, log: logged, spans: wanted, timeouts } = options;
@@ -100,8 +100,8 @@ function take(message: ToWorker, all: Parts): void {
     case "closeAfterAnswer":
       api.closeAfterAnswer(message.connections);
       break;
-    case "look":
-      looks = looks.then(() => look(all, message));
+    case "poll":
+      polls = polls.then(() => poll(all, message));
       break;
     case "close":
       void close(all, message.graceMs);
@@ -109,9 +109,9 @@ function take(message: ToWorker, all: Parts): void {
   }
 }
 
-async function look(
+async function poll(
   { node, metrics, api }: Parts,
-  { counted: isCounted, isScraped }: Omit<Extract<ToWorker, { type: "look" }>, "type">,
+  { counted: isCounted, isScraped }: Omit<Extract<ToWorker, { type: "poll" }>, "type">,
 ): Promise<void> {
   const busy = use.part();
   const { size: readers, kills, queued: queries } = node.readers;
@@ -126,7 +126,7 @@ async function close(all: Parts, graceMs: number): Promise<void> {
   const { node, service, spans, api } = all;
   await api.close(graceMs);
   service.close();
-  await look(all, { counted: true, isScraped: false });
+  await poll(all, { counted: true, isScraped: false });
   node.close();
   await Promise.race([spans.close().catch(() => {}), new Promise((done) => setTimeout(done, 500))]);
   pipe.flush(() => process.exit(0));

@@ -27,7 +27,7 @@ import type { PlainError, PlainResult } from "../service/result.ts";
 import type { Call, Reply } from "../process/rpc.ts";
 
 export interface WorkerOptions {
-  /** The database. */
+  /** The path of the database file. */
   readonly path: string;
   /** The configuration at the node's start. */
   readonly config: ApiConfig;
@@ -36,7 +36,7 @@ export interface WorkerOptions {
   /** The certificate as the main process has read it: the files may be about to change. */
   readonly tls: TlsPem | null;
   readonly log: NodeConfig["log"] & { readonly name: string };
-  /** Null if tracing is off. */
+  /** The options for exporting spans; null if tracing is off. */
   readonly spans: SpanOptions | null;
   readonly timeouts: Partial<ClientTimeouts>;
 }
@@ -48,7 +48,7 @@ export interface NodeFacts {
   readonly clockOffSeconds: number | null;
   readonly schemaDifferingPeers: number;
   readonly catalogFailure: string | null;
-  /** By address. */
+  /** The cluster's members, sorted by address. */
   readonly members: readonly MemberInfo[];
 }
 
@@ -94,7 +94,7 @@ export interface AdaptedCalls extends Pick<LiveQueries, "find" | "list"> {
 export type MainCalls = AdaptedCalls & Required<Omit<NodeService, keyof AdaptedCalls>>;
 
 /** An event for subscribers. All its recipients share the same object. */
-export type Told = LiveEvent | ShownTables | readonly RowUpdate[];
+export type SinkEvent = LiveEvent | ShownTables | readonly RowUpdate[];
 
 /** A worker's load. */
 export interface WorkerUse {
@@ -104,7 +104,7 @@ export interface WorkerUse {
   readonly kills: number;
   readonly queries: number;
   readonly counts: Counts;
-  /** Null unless metrics were requested. */
+  /** The worker's metrics; null unless they were requested. */
   readonly counted: CountedMetrics | null;
 }
 
@@ -124,7 +124,7 @@ export type ToMain =
   /** For each subscriber, whether it has fallen behind or caught up. */
   | { readonly type: "pace"; readonly behind: ReadonlyMap<SinkNumber, boolean> }
   /** Acknowledges that all events of this frame were delivered. */
-  | { readonly type: "told"; readonly frame: number }
+  | { readonly type: "delivered"; readonly frame: number }
   | { readonly type: "counts"; readonly counts: Counts }
   | { readonly type: "use"; readonly use: WorkerUse };
 
@@ -141,18 +141,18 @@ export type ToWorker =
       readonly type: "elsewhere";
       readonly counts: Counts;
       readonly readers: number;
-      /** The limit for all processes together. */
+      /** The limit on reader processes, for all processes together. */
       readonly maxReaders: number;
     }
   | {
-      readonly type: "tell";
+      readonly type: "deliver";
       readonly frame: number;
-      readonly told: readonly (readonly [Told, readonly SinkNumber[]])[];
+      readonly events: readonly (readonly [SinkEvent, readonly SinkNumber[]])[];
     }
   | { readonly type: "lines"; readonly sink: SinkNumber; readonly lines: readonly string[] }
   | { readonly type: "end"; readonly sink: SinkNumber; readonly error: PlainError }
   /** Polls the worker's load. @param counted include its metrics. @param isScraped the poll is for a metrics scrape. */
-  | { readonly type: "look"; readonly counted: boolean; readonly isScraped: boolean }
+  | { readonly type: "poll"; readonly counted: boolean; readonly isScraped: boolean }
   | { readonly type: "readerTooLarge"; readonly pid: number }
   | { readonly type: "closeAfterAnswer"; readonly connections: number }
   | { readonly type: "close"; readonly graceMs: number };

@@ -89,7 +89,7 @@ export class NodeEndpoint {
       case "pace":
         for (const [sink, isBehind] of message.behind) this.#live.pace(sink, isBehind);
         return true;
-      case "told":
+      case "delivered":
         this.#live.taken(message.frame);
         return true;
       default:

@@ -14,18 +14,18 @@ import type {
 import { onAbortDuring } from "../service/on-abort.ts";
 import { errorOf, type PlainError } from "../service/result.ts";
 import type { Calls } from "../process/rpc.ts";
-import type { Found, MainCalls, SinkNumber, Told, ToMain, ToWorker } from "./messages.ts";
+import type { Found, MainCalls, SinkNumber, SinkEvent, ToMain, ToWorker } from "./messages.ts";
 
 /** Delivers events to one subscriber in order, and asks the main process to wait while it is behind. */
 class Listener {
-  readonly #take: (told: Told) => void | Promise<void>;
+  readonly #take: (sinkEvent: SinkEvent) => void | Promise<void>;
   readonly #end: LiveSink["end"];
   readonly #isBehind: (isBehind: boolean) => void;
-  /** Events that arrived since it fell behind. */
-  #waiting: Told[] | null = null;
+  /** Events that arrived since the subscriber fell behind. */
+  #waiting: SinkEvent[] | null = null;
 
   constructor(
-    take: (told: Told) => void | Promise<void>,
+    take: (sinkEvent: SinkEvent) => void | Promise<void>,
     end: LiveSink["end"],
     isBehind: (isBehind: boolean) => void,
   ) {
@@ -34,22 +34,22 @@ class Listener {
     this.#isBehind = isBehind;
   }
 
-  tell(told: Told): void {
+  deliver(sinkEvent: SinkEvent): void {
     if (this.#waiting !== null) {
-      this.#waiting.push(told);
+      this.#waiting.push(sinkEvent);
       return;
     }
-    const taken = this.#take(told);
+    const taken = this.#take(sinkEvent);
     if (taken !== undefined) void this.#catchUp(taken);
   }
 
   async #catchUp(taken: Promise<void>): Promise<void> {
-    const waiting: Told[] = [];
+    const waiting: SinkEvent[] = [];
     this.#waiting = waiting;
     this.#isBehind(true);
     await taken;
-    for (let told = waiting.shift(); told !== undefined; told = waiting.shift()) {
-      await this.#take(told);
+    for (let sinkEvent = waiting.shift(); sinkEvent !== undefined; sinkEvent = waiting.shift()) {
+      await this.#take(sinkEvent);
     }
     this.#waiting = null;
     this.#isBehind(false);
@@ -60,8 +60,8 @@ class Listener {
   }
 }
 
-function tell(sink: LiveSink, told: LiveEvent | ShownTables): void | Promise<void> {
-  return told.type === "shown" ? sink.announce?.(told) : sink.take(told);
+function deliver(sink: LiveSink, sinkEvent: LiveEvent | ShownTables): void | Promise<void> {
+  return sinkEvent.type === "shown" ? sink.announce?.(sinkEvent) : sink.take(sinkEvent);
 }
 
 export class RemoteLive implements LiveQueries {
@@ -89,7 +89,7 @@ export class RemoteLive implements LiveQueries {
     signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     return this.#follow(
-      (told) => tell(sink, told as LiveEvent | ShownTables),
+      (sinkEvent) => deliver(sink, sinkEvent as LiveEvent | ShownTables),
       sink,
       (number) => this.#calls.call("subscribe", request, start, number),
       signal,
@@ -98,7 +98,7 @@ export class RemoteLive implements LiveQueries {
 
   resume(id: string, start: LiveStart, sink: LiveSink): Promise<LiveSubscription> {
     return this.#follow(
-      (told) => tell(sink, told as LiveEvent | ShownTables),
+      (sinkEvent) => deliver(sink, sinkEvent as LiveEvent | ShownTables),
       sink,
       (number) => this.#calls.call("resume", id, start, number),
     );
@@ -106,7 +106,7 @@ export class RemoteLive implements LiveQueries {
 
   watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription> {
     return this.#follow(
-      (told) => sink.take(told as readonly RowUpdate[]),
+      (sinkEvent) => sink.take(sinkEvent as readonly RowUpdate[]),
       sink,
       (number) => this.#calls.call("watch", table, from, number),
     );
@@ -121,7 +121,7 @@ export class RemoteLive implements LiveQueries {
   }
 
   async #follow(
-    take: (told: Told) => void | Promise<void>,
+    take: (sinkEvent: SinkEvent) => void | Promise<void>,
     sink: Pick<LiveSink, "end">,
     ask: (number: SinkNumber) => Promise<Found>,
     signal?: AbortSignal,
@@ -157,7 +157,7 @@ export class RemoteLive implements LiveQueries {
   }
 
   /** Deferred to a later turn of the event loop, so that a new subscriber opens its stream first. */
-  take(message: Extract<ToWorker, { readonly type: "tell" | "end" }>): void {
+  take(message: Extract<ToWorker, { readonly type: "deliver" | "end" }>): void {
     setImmediate(() => {
       if (message.type === "end") {
         const listener = this.#listeners.get(message.sink);
@@ -165,11 +165,11 @@ export class RemoteLive implements LiveQueries {
         listener?.end(errorOf(message.error));
         return;
       }
-      for (const [told, sinks] of message.told) {
-        for (const sink of sinks) this.#listeners.get(sink)?.tell(told);
+      for (const [sinkEvent, sinks] of message.events) {
+        for (const sink of sinks) this.#listeners.get(sink)?.deliver(sinkEvent);
       }
       this.#reportPace();
-      this.#send({ type: "told", frame: message.frame });
+      this.#send({ type: "delivered", frame: message.frame });
     });
   }
 }

@@ -26,7 +26,7 @@ import { RemoteLive } from "./remote-live.ts";
 /** A worker's readers are stopped after this much idle time, because there may be many workers. */
 const readerIdleMs = 60_000;
 /** A worker may always have this many readers, however many the others have. */
-const leastReaders = 2;
+const minReaders = 2;
 
 export class RemoteNode implements NodeService {
   readonly live: RemoteLive;
@@ -42,7 +42,7 @@ export class RemoteNode implements NodeService {
   #lastTicket = 0;
   #isStopping = false;
   /** This worker's current limit on reader processes. */
-  #maxReaders = leastReaders;
+  #maxReaders = minReaders;
   actorId = "";
   unready: string | null = null;
   clockOffSeconds: number | null = null;
@@ -77,13 +77,13 @@ export class RemoteNode implements NodeService {
       case "reply":
         this.#calls.take(message);
         return true;
-      case "tell":
+      case "deliver":
       case "end":
         this.live.take(message);
         return true;
       case "lines": {
-        const told = this.#traces.get(message.sink);
-        if (told !== undefined) for (const line of message.lines) told(line);
+        const onLine = this.#traces.get(message.sink);
+        if (onLine !== undefined) for (const line of message.lines) onLine(line);
         return true;
       }
       case "readerTooLarge":
@@ -97,7 +97,7 @@ export class RemoteNode implements NodeService {
         return true;
       case "member":
         this.#members.set(message.member.addr, message.member);
-        for (const told of this.#memberListeners) told(message.member);
+        for (const onLine of this.#memberListeners) onLine(message.member);
         return true;
       default:
         return false;
@@ -112,7 +112,7 @@ export class RemoteNode implements NodeService {
 
   /** @param elsewhere how many of the `most` readers the other processes have. */
   shareReaders(most: number, elsewhere: number): void {
-    this.#maxReaders = Math.max(leastReaders, most - elsewhere);
+    this.#maxReaders = Math.max(minReaders, most - elsewhere);
   }
 
   // Answered locally
@@ -172,9 +172,9 @@ export class RemoteNode implements NodeService {
     const { result, actorId } = await answered;
     // The returned version belongs to this actor, which may have changed.
     this.actorId = actorId;
-    const told = resultOf(result);
-    if (told.type === "failed") this.#schema.learnFrom(told.error);
-    return told;
+    const onLine = resultOf(result);
+    if (onLine.type === "failed") this.#schema.learnFrom(onLine.error);
+    return onLine;
   }
 
   async renew(): Promise<void> {

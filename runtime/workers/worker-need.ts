@@ -10,7 +10,7 @@ const aimedPart = 0.5;
 /** Below this total load, the main thread can serve all clients alone. */
 const littlePart = 0.3;
 /** This many busy samples in a row rule out a short burst. */
-const busyLooks = 2;
+const busySamples = 2;
 const calmLooks = 60;
 
 export class WorkerNeed {
@@ -28,12 +28,12 @@ export class WorkerNeed {
    * Call once a second. `main` and `workers` are the fractions of a core that each thread has used since the last call.
    * @returns how many workers should run.
    */
-  look(main: number, workers: readonly number[]): number {
+  poll(main: number, workers: readonly number[]): number {
     const there = workers.length;
     const sum = workers.reduce((all, part) => all + part, 0);
     const isBusy = there === 0 ? main >= busyPart : sum >= busyPart * there;
     this.#busy = isBusy ? this.#busy + 1 : 0;
-    if (this.#busy >= busyLooks && there < this.#max) {
+    if (this.#busy >= busySamples && there < this.#max) {
       this.#busy = 0;
       this.#calm = 0;
       return Math.min(this.#max, Math.max(2, there * 2));

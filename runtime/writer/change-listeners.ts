@@ -132,10 +132,10 @@ export function listenTo(
     return;
   }
   const known = new Map<string, number>();
-  const tell = (changes: TableChanges, commit: number | null): void =>
+  const onChanges = (changes: TableChanges, commit: number | null): void =>
     listeners.take(changes, completeSince(store, known), commit);
-  store.onChanges(tell, order.tables, order.exact);
-  tell(null, store.lastCommit);
+  store.onChanges(onChanges, order.tables, order.exact);
+  onChanges(null, store.lastCommit);
 }
 
 /**

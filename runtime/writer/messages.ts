@@ -27,13 +27,13 @@ export interface OpenStore {
   readonly scrubHours: number;
   /** How long answers are kept under their idempotency keys. */
   readonly idempotencyHours: number;
-  /** Null: keep the schema that the file has. */
+  /** The schema files to apply; null to keep the database's current schema. */
   readonly schema: readonly SchemaSource[] | null;
   /** The region that the node should be in. Absent: the region recorded in its database. */
   readonly region?: string;
   /** The actor for a new database. If versions are signed, one derived from the certificate's name is used instead. */
   readonly freshActor: ActorId;
-  /** Null: versions are not signed. */
+  /** The key that signs versions; null if versions are not signed. */
   readonly signing: SigningKey | null;
   readonly freshNode: NodeId;
   /** The file in which the store records which transaction it is running (`progress.ts`). */
@@ -43,9 +43,9 @@ export interface OpenStore {
 }
 
 export interface StoredSchema {
-  /** `CREATE` statements in order. */
+  /** The schema's `CREATE` statements, in order. */
   readonly statements: readonly string[];
-  /** 16 hex digits over the replicated tables: nodes with equal ones compare rows. */
+  /** A hash of the replicated tables' schema, as 16 hex digits. Only nodes with equal hashes compare rows. */
   readonly hash: string;
   readonly tables: readonly string[];
 }
@@ -53,12 +53,12 @@ export interface StoredSchema {
 /** A transaction in a group. */
 export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
-  /** It must not start at or after this `machineMs`; null: no deadline. */
+  /** The transaction must not start at or after this `machineMs` time; null for no deadline. */
   readonly deadlineMs: number | null;
   readonly key: string | null;
   /** If set, the transaction runs only with this schema version. */
   readonly schemaVersion?: number | undefined;
-  /** Each of its statements has to change a row. */
+  /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean | undefined;
 }
 
@@ -95,7 +95,7 @@ export type StoreCommand =
   | { readonly type: "check" }
   | { readonly type: "close" };
 
-/** From the main thread. */
+/** The main thread's command to run a group of client transactions. */
 export interface GroupCommand {
   readonly type: "group";
   readonly group: number;
@@ -109,7 +109,7 @@ export type TransactCommand =
   /** Sets the tables whose changed rows are reported from now on; null: none. */
   | { readonly type: "listen"; readonly order: ListenOrder | null };
 
-/** To the main thread. */
+/** The messages from the writer process to the main thread. */
 export type TransactAnswer =
   /** The first message, sent when the store is ready, with the results of the last groups. */
   | { readonly type: "hello"; readonly groups: readonly CommittedGroup[] }
@@ -141,7 +141,7 @@ export interface StoreInfo {
   readonly freeBytes: number;
   /** Rows that violate a constraint, such as a CHECK or a foreign key. */
   readonly conflicts: number;
-  /** Entries of `patina_left_out`. */
+  /** The number of rows in `patina_left_out`. */
   readonly leftOut: number;
   readonly tombstones: number;
   readonly quarantined: number;
@@ -150,7 +150,7 @@ export interface StoreInfo {
   /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
   readonly schemaTrouble: readonly string[];
   readonly canaries: readonly CanaryInfo[];
-  /** Idempotency keys remembered. */
+  /** The number of stored idempotency keys. */
   readonly answers: number;
   /** Wall-clock time of the last scan of the log for damage; 0 if none since startup. */
   readonly scrubbedMs: number;
@@ -168,9 +168,9 @@ export interface CommittedGroup {
 export interface SchemaNews {
   readonly schema: StoredSchema;
   readonly summary: StoreSummary;
-  /** What was added, changed and dropped, and which rows stand aside now: a line each. */
+  /** What was added, changed and dropped, and which rows were set aside: one line each. */
   readonly news: readonly string[];
-  /** Versions that still wait for a schema that knows them. */
+  /** Versions that are still quarantined because the schema lacks a table or column that they need. */
   readonly quarantined: readonly HeldVersion[];
 }
 
@@ -206,13 +206,13 @@ export type StoreAnswer =
       readonly aside: readonly string[];
       /** See `StoreInfo`. */
       readonly schemaTrouble: readonly string[];
-      /** Versions that wait for a schema that knows them. */
+      /** Versions that are quarantined because the schema lacks a table or column that they need. */
       readonly quarantined: readonly HeldVersion[];
       /** The credentials that prove authors' keys, including this node's own. */
       readonly credentials: readonly Uint8Array[];
       /** Whether the file may be a disk image of another node's, and so share its author. */
       readonly mayBeImage: boolean;
-      /** Where peers reached the node when the file was last open; "" where that is not known. */
+      /** The node's advertised address when the file was last open; "" if unknown. */
       readonly addressBefore: string;
       /** `region`: the region whose rows the file holds. `movesTo`: the configured region; null if it is the same. */
       readonly region: string;
@@ -228,7 +228,7 @@ export type StoreAnswer =
     }
   | {
       readonly type: "moved";
-      /** As in `renewed`. */
+      /** The node's actor, as in the `renewed` answer. */
       readonly actor: ActorId;
       readonly credential: Uint8Array | null;
       readonly summary: StoreSummary;
@@ -245,7 +245,7 @@ export type StoreAnswer =
       readonly versions: readonly CommittedVersion[];
     })
   | { readonly type: "own"; readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }
-  /** `now`: another slice would find work at once. `later`: something is left to be done in a while. */
+  /** `now` means that more upkeep is ready to run at once; `later` means that some becomes due in a while. */
   | {
       readonly type: "upkeep";
       readonly more: "now" | "later" | "no";

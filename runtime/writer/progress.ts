@@ -17,7 +17,7 @@ import { machineMs } from "../process/clock.ts";
 
 export interface Progress {
   readonly group: number;
-  /** The member that was begun last. */
+  /** The index of the group's most recently started transaction. */
   readonly member: number;
   /** Whether that group is finished and the store is running one of the node's own commands. */
   readonly job: boolean;
@@ -102,7 +102,7 @@ function killOrphan(path: string): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has just exited.
+    // The process has just exited.
   }
 }
 

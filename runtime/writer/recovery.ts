@@ -26,7 +26,7 @@ export const refusals = {
   },
   otherSchema: {
     code: "schema_changed",
-    message: "the tables or views have changed meanwhile; nothing was changed",
+    message: "the schema changed before the transaction could run; nothing was changed",
   },
   shuttingDown: { code: "shutting_down", message: "the node is stopping" },
   crashed: {

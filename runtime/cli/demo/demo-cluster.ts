@@ -220,7 +220,7 @@ export class DemoCluster {
 
   /** Polls each node's row count and state hash until the hashes agree or time runs out. */
   async #waitForAgreement(): Promise<ClusterNode[]> {
-    const look = (): Promise<ClusterNode[]> =>
+    const pollNodes = (): Promise<ClusterNode[]> =>
       Promise.all(
         this.#nodes.map(async (node) => {
           const { db } = await node.get<{ db: { state_hash: string } }>("/v1/status");
@@ -231,7 +231,7 @@ export class DemoCluster {
       );
     const until = performance.now() + agreeWithinMs;
     for (;;) {
-      const nodes = await look();
+      const nodes = await pollNodes();
       const same = nodes.every(({ hash }) => hash === nodes[0]?.hash);
       if (same || performance.now() > until) return nodes;
       await pause();

@@ -16,7 +16,7 @@ import { formatCount, formatDuration, plural } from "../format.ts";
 import { OutputFile, assertWritable } from "../output-file.ts";
 import { resolveScenario } from "../sim/scenario-source.ts";
 import type { Terminal } from "../terminal.ts";
-import { lookAt } from "../sim/timeline.ts";
+import { sampleRun } from "../sim/timeline.ts";
 import type { Moment } from "../sim/timeline.ts";
 
 export interface DemoFlags {
@@ -41,7 +41,7 @@ export interface DemoStory {
 /** The default number of nodes in the real cluster. */
 const usualProcesses = 3;
 /** The sampling interval, in virtual time. */
-const lookEveryUs = 250_000;
+const sampleEveryUs = 250_000;
 
 /**
  * @throws CliError: exit 2 for a number of nodes that is out of range, or a folder that cannot be
@@ -125,18 +125,18 @@ function repeatCommand(flags: DemoFlags): string {
 
 /** Runs to the end, sampling the nodes and printing when a partition begins or heals. */
 function watch(run: Run, terminal: Terminal): Moment[] {
-  const moments: Moment[] = [lookAt(run)];
+  const moments: Moment[] = [sampleRun(run)];
   const healUs = healTimesUs(run.scenario);
   let cuts = 0;
-  for (let nextUs = lookEveryUs; !run.done; nextUs += lookEveryUs) {
+  for (let nextUs = sampleEveryUs; !run.done; nextUs += sampleEveryUs) {
     // Sample just before a partition heals, when the sides are furthest apart.
     for (const atUs of healUs) {
-      if (atUs <= nextUs - lookEveryUs || atUs > nextUs) continue;
+      if (atUs <= nextUs - sampleEveryUs || atUs > nextUs) continue;
       run.step(atUs - 1);
-      moments.push(lookAt(run));
+      moments.push(sampleRun(run));
     }
     run.step(nextUs);
-    const moment = lookAt(run);
+    const moment = sampleRun(run);
     moments.push(moment);
     const inForce = run.faults.active.flatMap(({ fault }) =>
       fault.kind === "partition" ? [fault] : [],

@@ -83,16 +83,16 @@ export async function bringBackup(
   if (isAddress(from) && !isWebAddress(from) && !isS3(from))
     throw usageError("the backup must be a file, a folder, or an http(s):// or s3:// address");
   let contents: BackupContents = { origin: null, tables: [], regional: null };
-  const look = (found: BackupContents): void => {
+  const checkContents = (found: BackupContents): void => {
     contents = found;
     printContents(found, terminal);
     refuseOtherRegion(found.regional, forRegion);
   };
   return withCliErrors(async () => {
     const shown = isWebAddress(from) ? shownAddress(from) : from;
-    const lookAtOne = (found: Candidate): void => {
+    const checkCandidate = (found: Candidate): void => {
       refuseLater(shown, found.origin, atMs);
-      look(found);
+      checkContents(found);
       accept(found.origin ?? found.path);
       if (source.deep === true || !found.hasChecksum) checkRows(found.path, shown);
     };
@@ -112,11 +112,11 @@ export async function bringBackup(
         throw error;
       }
       terminal.clearProgress();
-      const { bytes } = placeBackup(file, to, shown, lookAtOne);
+      const { bytes } = placeBackup(file, to, shown, checkCandidate);
       return { bytes, contents };
     }
     if (!isBackupTarget(from)) {
-      const { bytes } = restoreBackup(from, to, lookAtOne);
+      const { bytes } = restoreBackup(from, to, checkCandidate);
       return { bytes, contents };
     }
     refusePlace(to);
@@ -150,7 +150,7 @@ export async function bringBackup(
     });
     terminal.clearProgress();
     const { bytes } = placeBackup(partial, to, found.name, (candidate) => {
-      look({ ...candidate, origin: head });
+      checkContents({ ...candidate, origin: head });
       const isEmpty = candidate.tables.every(({ rows }) => rows === 0);
       if (source.deep === true) checkRows(partial, found.name);
       else if (isEmpty && found.doubtIfEmpty !== null)

@@ -51,12 +51,12 @@ export function checkConfig(flags: ConfigFlags): Checked {
     const { access } = listener;
     if (complaints.doubts(access.by === "networks" ? access.setting : "api.tokens")) continue;
     const exposed = whyExposed(listener, loaded.config.api);
-    if (exposed !== null) complaints.tell(exposed);
+    if (exposed !== null) complaints.add(exposed);
   }
   // A node still starts with duplicate token names or hashes, and only warns. This check rejects them.
   const tokens = complaints.doubts("api.tokens") ? [] : loaded.config.api.tokens;
   for (const twice of [sameNames(tokens), sameHashes(tokens)]) {
-    if (twice !== null) complaints.tell(twice);
+    if (twice !== null) complaints.add(twice);
   }
   checkCertificates(loaded, complaints);
   const { catalog } = loaded.config;
@@ -180,7 +180,7 @@ function collectErrors(complaints: ConfigErrors, check: () => void): void {
     complaints.catching(check, undefined);
   } catch (error) {
     if (!(error instanceof CertificateError)) throw error;
-    complaints.tell(error.message);
+    complaints.add(error.message);
   }
 }
 

@@ -254,11 +254,11 @@ export function* checkSchemaFiles(config: NodeConfig): Generator<Finding> {
   }
   if (unlike.length === 0) return;
   const what = unlike.map((one) => one.what).join("; ");
-  const mend =
+  const remedy =
     "apply the files to all nodes with patina schema apply FILE…, or remove db.schema_paths";
   yield finding(
     "schema",
     "warning",
-    `the cluster's schema differs from the files: ${what}; ${mend}`,
+    `the cluster's schema differs from the files: ${what}; ${remedy}`,
   );
 }

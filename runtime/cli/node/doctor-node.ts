@@ -78,8 +78,8 @@ export async function askNode(config: NodeConfig, path: string): Promise<Health>
     return (JSON.parse(text) as Health | null) ?? {};
   } catch (error) {
     if (runningPid(config.db.path) === null) return {};
-    const isTold = error instanceof PatinaError || error instanceof CliError;
-    return { unasked: isTold ? error.message : "the node does not respond; try patina status" };
+    const isExpected = error instanceof PatinaError || error instanceof CliError;
+    return { unasked: isExpected ? error.message : "the node does not respond; try patina status" };
   } finally {
     connection?.close();
   }

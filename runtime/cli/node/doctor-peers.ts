@@ -62,9 +62,9 @@ async function peerFinding(
     return finding("peers", "warning", `${seed}: ${what}`);
   }
   const both = why === whyNoTcp ? why : `UDP: ${why}; TCP: ${whyNoTcp}`;
-  const mend =
+  const remedy =
     both === nobody ? "" : "; check that the peer is running and that no firewall blocks the port";
-  return finding("peers", "warning", `${seed}: ${both}${mend}`);
+  return finding("peers", "warning", `${seed}: ${both}${remedy}`);
 }
 
 /** Uses a path probe (`path-probe.ts`), because a node answers those from any sender. */

@@ -19,10 +19,10 @@ export interface StatusFlags extends NodeFlags {
 export async function membersCommand(flags: MembersFlags, terminal: Terminal): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
     if (flags.watch === true) {
-      for await (const told of client.watchMembers()) {
+      for await (const update of client.watchMembers()) {
         if (flags.json === true) {
-          terminal.print(JSON.stringify(told === "ready" ? { ready: true } : { member: told }));
-        } else if (told !== "ready") terminal.print(memberLine(told, terminal));
+          terminal.print(JSON.stringify(update === "ready" ? { ready: true } : { member: update }));
+        } else if (update !== "ready") terminal.print(memberLine(update, terminal));
       }
       return exitCodes.ok;
     }

@@ -31,7 +31,7 @@ import {
   backupContentsJson,
 } from "./restore-command.ts";
 import { bringRegion, forgetRegionRounds, regionalIn, regionalOfBackup } from "./reseed-region.ts";
-import { leastReseedId, maxReseedId } from "../../config/reseed-ids.ts";
+import { minReseedId, maxReseedId } from "../../config/reseed-ids.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {
   /** The reseed id that the first node printed. */
@@ -77,7 +77,7 @@ export async function reseedCommand(
 
 async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   const { path, loaded, terminal } = reseed;
-  const id = randomInt(leastReseedId, maxReseedId);
+  const id = randomInt(minReseedId, maxReseedId);
   const { file, bytes, contents } = await fetchBeside(reseed, from, null);
   const { remarks, unfit } = schemaOutlook(file, loaded.config);
   if (unfit !== null) {

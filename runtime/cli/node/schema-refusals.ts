@@ -26,7 +26,7 @@ export function schemaRefusals(
   stored: readonly string[],
   apply: (sources: readonly SchemaSource[]) => void,
 ): string[] {
-  const told: string[] = [];
+  const reported: string[] = [];
   const without = new Without(sources, stored);
   for (let tries = 0; tries < maxReported; tries++) {
     try {
@@ -37,11 +37,11 @@ export function schemaRefusals(
       const { refusal } = error;
       const line = formatRefusal(refusal);
       // If several statements share a line, the wrong one may have been removed, so a refusal can repeat.
-      if (!without.explains(refusal) && !told.includes(line)) told.push(line);
+      if (!without.explains(refusal) && !reported.includes(line)) reported.push(line);
       if (!without.take(refusal)) break;
     }
   }
-  return told;
+  return reported;
 }
 
 /** Schema files without the statements that were refused. */

@@ -23,7 +23,7 @@ export interface SubscribeFlags extends NodeFlags {
 type Row = readonly Value[];
 
 /** Redrawing faster than this would be unreadable. */
-const leastMsBetweenPictures = 50;
+const minRedrawMs = 50;
 
 /** @throws CliError */
 export async function subscribeCommand(
@@ -108,7 +108,7 @@ async function showTable(client: PatinaClient, statement: Sql, terminal: Termina
     for await (const result of client.subscribe(statement, { exact: true, onConnection })) {
       last = result;
       paint();
-      await new Promise((resolve) => setTimeout(resolve, leastMsBetweenPictures));
+      await new Promise((resolve) => setTimeout(resolve, minRedrawMs));
     }
   } finally {
     process.stdout.off("resize", paint);

@@ -43,9 +43,9 @@ export function openScenario(word: string): ScenarioSource {
   const looksLikePath = /[/\\]|\.json$/.test(word);
   if (!looksLikePath && statSync(word, { throwIfNoEntry: false })?.isFile() !== true) {
     const near = suggestScenario(word);
-    const mend =
+    const remedy =
       near === null ? "see `patina sim --list` for the built-in ones" : `did you mean ${near}?`;
-    throw usageError(`unknown scenario ${word}: ${mend}`);
+    throw usageError(`unknown scenario ${word}: ${remedy}`);
   }
   try {
     return { kind: "file", path: word, text: readText(word), title: word };
@@ -125,9 +125,9 @@ function changed(base: ScenarioBase, changes: Changes): Scenario {
     const { nodes, ...others } = changes;
     const isAlone = typeof nodes === "number" && Object.keys(others).length === 0;
     const what = isAlone ? `--nodes ${nodes}` : cellText(changes);
-    const mend =
+    const remedy =
       error.path?.includes(".groups[") === true ? "; groups may be shares: [0.5, 0.5]" : "";
-    throw usageError(`${what} does not fit: ${error.message}${mend}`);
+    throw usageError(`${what} does not fit: ${error.message}${remedy}`);
   }
 }
 

@@ -27,8 +27,8 @@ export function checkStoreName(name: string): void {
   if (Object.hasOwn(openers, name)) return;
   const names = Object.keys(openers);
   const near = nearest(name, names);
-  const mend = near === null ? `valid stores are ${names.join(" and ")}` : `did you mean ${near}?`;
-  throw usageError(`--store: unknown store ${name}: ${mend}`);
+  const remedy = near === null ? `valid stores are ${names.join(" and ")}` : `did you mean ${near}?`;
+  throw usageError(`--store: unknown store ${name}: ${remedy}`);
 }
 
 /** Does `work` with fresh stores: no run ever sees the disks of another. */

@@ -19,7 +19,7 @@ export interface Moment {
   readonly states: number;
 }
 
-export function lookAt(run: Run): Moment {
+export function sampleRun(run: Run): Moment {
   const { nodes } = run.world;
   const running = nodes.filter((node) => node.live && node.replica !== null && node.store !== null);
   const known = new Map<string, IntervalSet>();

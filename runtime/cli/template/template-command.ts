@@ -36,7 +36,7 @@ interface Shared {
 /** A query that the node rejects may succeed later, for example after a schema change. */
 const firstRetryMs = 1000;
 const longestRetryMs = 30_000;
-const lookEveryMs = 500;
+const pollEveryMs = 500;
 /** With `--once`: a node that has just started is ready within this time, even if no peer answers. */
 const readyWithinMs = 10_000;
 
@@ -96,7 +96,7 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
         return cause instanceof PatinaError ? exitCodeOf(cause) : exitCodes.failure;
       }
       source.forget();
-      await sleep(lookEveryMs);
+      await sleep(pollEveryMs);
     }
   }
 }
@@ -205,7 +205,7 @@ class LiveTemplate {
       this.#source.forget();
     } else if (error instanceof TemplateError) return;
     else this.#answers.end();
-    if (isAway) this.#retryMs = lookEveryMs;
+    if (isAway) this.#retryMs = pollEveryMs;
     setTimeout(() => this.#markDue(), this.#retryMs).unref();
     this.#retryMs = Math.min(2 * this.#retryMs, longestRetryMs);
   }
@@ -214,7 +214,7 @@ class LiveTemplate {
   #watch(files: ReadonlySet<string>): void {
     for (const file of this.#watched) if (!files.has(file)) unwatchFile(file, this.#onFileChange);
     for (const file of files) {
-      if (!this.#watched.has(file)) watchFile(file, { interval: lookEveryMs }, this.#onFileChange);
+      if (!this.#watched.has(file)) watchFile(file, { interval: pollEveryMs }, this.#onFileChange);
     }
     this.#watched = new Set(files);
   }
@@ -239,11 +239,11 @@ async function followUp(
 }
 
 function complain({ target }: Job, error: unknown, { terminal, flags }: Shared): void {
-  const isTold =
+  const isExpected =
     error instanceof TemplateError ||
     error instanceof NoSourceError ||
     error instanceof PatinaError;
-  const why = isTold ? error.message : `${shownPath(target)}: ${systemReason(error)}`;
+  const why = isExpected ? error.message : `${shownPath(target)}: ${systemReason(error)}`;
   if (flags.json === true)
     terminal.print(JSON.stringify({ file: target, changed: false, error: why }));
   else terminal.complain(`patina: ${why}; ${target} was not changed`);

@@ -193,9 +193,9 @@ function textUntil(end: string, from: TagToken, remaining: Token[]): string {
     if (token === undefined) throw new Error(`${from.getText()} has no {% ${end} %}`);
     if (token.kind === TokenKind.Tag && (token as TagToken).name === end) return text;
     if (token.kind !== TokenKind.HTML) {
-      const mend = "write {% sql NAME x: VALUE %}, and :x in the statement";
+      const remedy = "write {% sql NAME x: VALUE %}, and :x in the statement";
       throw new ParseError(
-        new Error(`values must be passed to a statement as parameters: ${mend}`),
+        new Error(`values must be passed to a statement as parameters: ${remedy}`),
         token,
       );
     }

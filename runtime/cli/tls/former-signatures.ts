@@ -15,8 +15,8 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   if (tls === null || !sign) return null;
   const { credentials, written } = signaturesIn(path);
   if (credentials.length === 0) {
-    const mend = "set gossip.sign to false in the whole cluster, or insert the rows again";
-    return written ? `its versions are not signed, so other nodes will reject them: ${mend}` : null;
+    const remedy = "set gossip.sign to false in the whole cluster, or insert the rows again";
+    return written ? `its versions are not signed, so other nodes will reject them: ${remedy}` : null;
   }
   let former: number;
   try {

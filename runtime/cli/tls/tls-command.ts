@@ -233,7 +233,7 @@ function originalsOf(
 
 /** @throws CertificateError if the node's configured authority does not vouch for the new certificate. */
 function checkAuthority(cert: string, caFile: string): void {
-  const text = readTextFile(caFile, "it is the ca_file of the node");
+  const text = readTextFile(caFile, "the file is the node's ca_file");
   const why = refusalOf(parseCertificate(cert), parseCertificates(text), Date.now());
   if (why !== null) throw new CertificateError(`peers would reject the node: ${why}`);
 }

@@ -30,7 +30,7 @@ const parser: ParserCalls = {
   },
   take(id) {
     const portion = parsed.get(id);
-    assert(portion !== undefined, "a portion is taken once");
+    assert(portion !== undefined, "each batch of parsed statements is taken only once");
     parsed.delete(id);
     return portion;
   },

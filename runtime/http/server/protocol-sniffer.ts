@@ -111,13 +111,13 @@ export class ProtocolSniffer {
     socket.setTimeout(this.#timeouts.firstByteMs, stop);
     socket.once("end", stop);
     let held: Buffer = Buffer.alloc(0);
-    const look = (): void => {
+    const onReadable = (): void => {
       const chunk = socket.read() as Buffer | null;
       if (chunk !== null) held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
       const known = Math.min(held.length, prefaceStart.length);
       const alike = held.subarray(0, known).equals(prefaceStart.subarray(0, known));
       if (alike && known < prefaceStart.length) {
-        socket.once("readable", look);
+        socket.once("readable", onReadable);
         return;
       }
       socket.unshift(held);
@@ -128,7 +128,7 @@ export class ProtocolSniffer {
       else
         this.#streamRequests.connection(socket, held, () => this.http1.emit("connection", socket));
     };
-    socket.once("readable", look);
+    socket.once("readable", onReadable);
   }
 
   /**

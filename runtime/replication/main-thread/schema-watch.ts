@@ -29,9 +29,9 @@ export interface SchemaWatchOptions {
   log(level: "info" | "warn", message: string, fields: object): void;
 }
 
-const lookEveryMs = 2000;
+const pollEveryMs = 2000;
 /** Differences that last less than this are not logged. */
-const tellAfterMs = 5000;
+const logAfterMs = 5000;
 /** A rollout is stuck if no node has changed its schema for this long. */
 const stuckAfterMs = 600_000;
 /** Digests also reveal that a peer's schema changed again, but in a large cluster only after minutes. */
@@ -149,13 +149,13 @@ export class SchemaWatch {
     if (this.#timer !== null || this.#others.size === 0) return;
     this.#timer = setTimeout(() => {
       this.#timer = null;
-      void this.look(performance.now()).then(() => this.#schedulePoll());
-    }, lookEveryMs);
+      void this.poll(performance.now()).then(() => this.#schedulePoll());
+    }, pollEveryMs);
     this.#timer.unref();
   }
 
   /** Runs every few seconds while any peer differs. */
-  async look(nowMs: number): Promise<void> {
+  async poll(nowMs: number): Promise<void> {
     const due = [...this.#others]
       .filter(([peer, other]) => isDue(nowMs, other) && this.#options.isHere(peer))
       .sort(([, a], [, b]) => a.askedMs - b.askedMs)
@@ -165,7 +165,7 @@ export class SchemaWatch {
     const isAsked = ([peer, { differences }]: [string, Other]): boolean =>
       differences !== undefined || !this.#options.isHere(peer);
     if (![...this.#others].every(isAsked)) return;
-    for (const group of this.#groups(nowMs - tellAfterMs)) this.#logGroup(nowMs, group);
+    for (const group of this.#groups(nowMs - logAfterMs)) this.#logGroup(nowMs, group);
     this.#logIfResolved();
   }
 

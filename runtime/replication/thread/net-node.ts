@@ -115,7 +115,7 @@ export class NetNode {
   readonly #snapshots: SnapshotExchange;
   readonly #upkeep = new StoreUpkeep({
     store: () => this.#parts.store,
-    look: () => this.#tick(),
+    onRound: () => this.#tick(),
     forgettable: (regional) => this.#collect(regional),
     damaged: (what) => this.#reports.log("error", damageMessage, { what }),
   });
@@ -369,9 +369,9 @@ export class NetNode {
       quarantined: (version, why) => {
         this.#requests.quarantined.add(version);
         if (why === null) return;
-        const told =
+        const description =
           "versions from a peer are not applied yet: this node's schema lacks a table or column that they need";
-        this.#reports.rareLog("warn", told, { why, author: version.actor });
+        this.#reports.rareLog("warn", description, { why, author: version.actor });
       },
       moved: (actor) => this.#requests.moved(actor),
       trace: (event) => this.#reports.trace(event),
@@ -403,8 +403,8 @@ export class NetNode {
     const { why, sinceMs } = fresh;
     store.renew(sinceMs, (answer) => {
       if (answer.type !== "renewed") {
-        const told = answer.type === "failed" ? answer.why : answer.type;
-        if (!this.#stopping) this.#fail(`could not switch to a new author id: ${told}`, "disk");
+        const description = answer.type === "failed" ? answer.why : answer.type;
+        if (!this.#stopping) this.#fail(`could not switch to a new author id: ${description}`, "disk");
         return;
       }
       const { actor, credential } = answer;
@@ -520,7 +520,7 @@ export class NetNode {
     if (member === undefined) return;
     const { name, actor, address, state, incarnation, region, epoch } = member;
     const rttMs = this.#rtts.get(address) ?? null;
-    const told: MemberInfo = {
+    const description: MemberInfo = {
       name,
       actorId: actor,
       addr: address,
@@ -530,13 +530,13 @@ export class NetNode {
       rttMs,
       epoch,
     };
-    this.#reports.send({ type: "members", list: [told] });
+    this.#reports.send({ type: "members", list: [description] });
   }
 
   /** Periodic work: checks clocks, drives snapshots and reports round-trip times. */
   #tick(): void {
     const { host } = this.#parts;
-    if (host !== null) this.#clocks.look(performance.now(), host.clocks);
+    if (host !== null) this.#clocks.poll(performance.now(), host.clocks);
     this.#snapshots.tick();
     if (this.#freshRtts.size === 0) return;
     this.#reports.send({ type: "rtts", list: [...this.#freshRtts] });

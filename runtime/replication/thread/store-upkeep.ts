@@ -11,7 +11,7 @@ const idleMs = 60_000;
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
   /** Called on every upkeep round, whether or not the store has work. */
-  readonly look: () => void;
+  readonly onRound: () => void;
   /** Called when there are enough tombstones to be worth a round of collection. */
   readonly forgettable: (regional: boolean) => void;
   /** Called with one line for each damage that the store found. */
@@ -47,7 +47,7 @@ export class StoreUpkeep {
 
   async #round(): Promise<void> {
     this.#timer = null;
-    this.#options.look();
+    this.#options.onRound();
     const store = this.#options.store();
     const dirty = store?.takeDirty() === true;
     const nowMs = performance.now();

@@ -17,17 +17,17 @@ const interfaces = "/sys/class/net";
 /** Calls `found` once with the largest UDP payload of the interface that routes to this address. */
 export function bytesTo(ip: string, port: number, found: (bytes: number) => void): void {
   const socket = createSocket(isIPv6(ip) ? "udp6" : "udp4");
-  const told = (bytes: number): void => {
+  const finish = (bytes: number): void => {
     socket.close();
     found(bytes - (isIPv6(ip) ? headerBytes : headerBytes - 20));
   };
-  socket.once("error", () => told(ethernetBytes));
+  socket.once("error", () => finish(ethernetBytes));
   try {
     // Connecting a UDP socket sends nothing. It only looks up the route and picks the local address.
-    socket.connect(port, ip, () => told(carriedBy(interfaceOf(socket.address().address))));
+    socket.connect(port, ip, () => finish(carriedBy(interfaceOf(socket.address().address))));
   } catch {
     // The address is not a valid destination.
-    told(ethernetBytes);
+    finish(ethernetBytes);
   }
 }
 

@@ -58,7 +58,7 @@ export class PathLength {
   }
 
   /** Checks the losses since the last call, and retries the larger size when due. @returns whether the size changed. */
-  look(counts: PathCounts, nowMs: number): boolean {
+  poll(counts: PathCounts, nowMs: number): boolean {
     const before = this.#before;
     // Copy the fields: the caller's object may hold more, which would be kept alive.
     this.#before = { sentBytes: counts.sentBytes, lost: counts.lost, lostBytes: counts.lostBytes };

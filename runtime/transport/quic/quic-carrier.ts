@@ -131,7 +131,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     return pipe;
   }
 
-  look(): void {
+  poll(): void {
     const now = performance.now();
     for (const pipe of this.#handshakes) {
       if (now - pipe.startedMs <= helloTimeoutMs) continue;

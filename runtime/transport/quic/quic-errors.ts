@@ -19,7 +19,7 @@ const alerts: Readonly<Partial<Record<number, string>>> = {
   45: "the certificate has expired or is not valid yet",
   46: "the certificate was not accepted",
   48: "the certificate was not issued by the cluster's authority",
-  51: "the certificate's key could not be proven",
+  51: "could not verify that the certificate's private key is held",
   116: "no certificate was presented",
   120: "unsupported application protocol",
 };

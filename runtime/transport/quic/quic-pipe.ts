@@ -118,7 +118,7 @@ export class QuicPipe implements Pipe {
   }
 
   get rttMs(): number | null {
-    // In whole milliseconds, so 0 means under 1 ms.
+    // quiche reports whole milliseconds, so 0 means under 1 ms.
     return this.#connection?.pathStats()[0]?.rtt ?? null;
   }
 
@@ -146,7 +146,7 @@ export class QuicPipe implements Pipe {
         this.#outStreams[lane] as number,
       );
     } catch {
-      // The peer has not opened this shared lane yet, or has stopped it.
+      // The peer has not opened this shared lane yet, or has stopped it, so nothing can be written.
       return 0;
     }
   }
@@ -194,7 +194,7 @@ export class QuicPipe implements Pipe {
       try {
         connection.close(true, code, Buffer.from(reason.slice(0, 200)));
       } catch {
-        // It is closed already.
+        // The connection is already closed.
       }
       this.#transmit(connection);
     }
@@ -279,7 +279,7 @@ export class QuicPipe implements Pipe {
     this.#owner.dirty(this);
   }
 
-  /** The other side has restarted and knows nothing of this connection. */
+  /** Called when the peer has restarted and no longer knows this connection. */
   reset(): void {
     this.#finish(null, "the peer has restarted");
   }
@@ -299,7 +299,7 @@ export class QuicPipe implements Pipe {
     const stats = connection.pathStats()[0];
     if (stats === undefined) return false;
     if (stats.rtt > lateRttMs && this.#lossProbesLeft > 0) this.#sendLossProbes(connection);
-    return this.#path.look(stats, performance.now());
+    return this.#path.poll(stats, performance.now());
   }
 
   /**
@@ -369,7 +369,7 @@ export class QuicPipe implements Pipe {
     try {
       this.#connection?.close(true, 1, Buffer.from(why));
     } catch {
-      // It is closed already.
+      // The connection is already closed.
     }
   }
 

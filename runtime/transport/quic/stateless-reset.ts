@@ -1,8 +1,9 @@
 /**
- * Stateless resets: how a restarted node tells peers that their connections are gone (compare RFC 9000, section 10.3).
- * Peers keep sending on connections that the node no longer knows. It answers such a packet with random bytes that end
- * in a token, derived from its key and the packet's connection id. The peer received that token when the connection was
- * made. QUIC itself sends tokens only from server to client, so here both sides send theirs in their introductions.
+ * Stateless resets: how a restarted node notifies peers that their connections are gone (compare RFC 9000, section
+ * 10.3). Peers keep sending on connections that the node no longer knows. It answers such a packet with random bytes
+ * that end in a token, derived from its key and the packet's connection id. The peer received that token when the
+ * connection was made. QUIC itself sends tokens only from server to client, so here both sides send theirs in their
+ * introductions.
  */
 import { Buffer } from "node:buffer";
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";

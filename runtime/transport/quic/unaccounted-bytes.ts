@@ -15,7 +15,7 @@ export const maxIdleBytes = 64 * 1024 * 1024;
 const maxIdlePart = 2;
 
 export class UnaccountedBytes {
-  /** Bytes received, without overhead and (below) in total. */
+  /** The bytes received, without packet overhead. */
   #payloadBytes = 0;
   #totalBytes = 0;
   #read = 0;

@@ -122,7 +122,7 @@ export class TcpCarrier implements RotatingCarrier {
     return pipe;
   }
 
-  look(): void {
+  poll(): void {
     // Nothing to poll: sockets have events for everything.
   }
 

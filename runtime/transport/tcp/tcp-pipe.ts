@@ -156,7 +156,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
   }
 
   expectReset(_token: Uint8Array): void {
-    // Not needed: TCP itself reports that the peer has restarted.
+    // TCP needs no reset token: it reports a peer's restart itself.
   }
 
   close(_code: CloseCode, _reason: string): void {

@@ -25,7 +25,7 @@ export interface StoreClientOptions {
   readonly path: string;
   /** The highest version of this node that the protocol knows of. */
   ownHead(): number;
-  /** The same for its writes to regional tables. Absent if there are none. */
+  /** Like `ownHead`, for this node's writes to regional tables. Absent if there are none. */
   regionalHead?(): number;
   /** The socket on which client transactions arrive; null if there are none. */
   readonly clientSocket: SocketKey | null;

@@ -44,7 +44,7 @@ export class TransactionClient {
   #pipe: FramePipe<TransactAnswer> | null = null;
   /** Whether the current writer process has sent its `hello`. */
   #ready = false;
-  /** At most two groups, in the order in which the store answers. */
+  /** The groups in flight, at most two, in the order in which the store answers. */
   #inFlight: Group[] = [];
   /** When the store last answered a group. */
   #answeredMs = machineMs();
@@ -80,7 +80,7 @@ export class TransactionClient {
     );
   }
 
-  /** What the writer process needs to connect. */
+  /** The socket path and secret that the writer process needs to connect. */
   get key(): SocketKey {
     return this.#socket.key;
   }
@@ -183,7 +183,7 @@ export class TransactionClient {
   #maySend(): boolean {
     const [first, second] = this.#inFlight;
     if (first === undefined) return true;
-    // After a crash each runs by itself, so that another crash is blamed on the right one.
+    // After a crash each transaction runs alone, so that another crash is attributed to the right one.
     const isSuspect = first.members[0]?.crashes !== 0;
     return second === undefined && !isSuspect && this.#queue.size >= worthSendingAhead;
   }

@@ -12,11 +12,13 @@ export interface Waiting {
   /** The approximate size of the statements. */
   readonly bytes: number;
   readonly withdrawal: Withdrawal | null;
-  /** Called once. */
+  /** Called once, with the transaction's result. */
   readonly done: (result: PlainResult) => void;
-  /** How often the process died while this was in flight. After the first time it runs in a group of its own. */
+  /**
+   * How often the writer process died with this transaction in flight. After the first time it runs in its own group.
+   */
   crashes: number;
-  /** Whether the process was killed because this used too much memory. It is then not retried. */
+  /** Whether the writer process was killed because this transaction used too much memory. It is then not retried. */
   isTooLarge?: boolean;
   answered: boolean;
 }
@@ -50,7 +52,7 @@ export class TransactionQueue {
     return this.#waiting.length;
   }
 
-  /** False if the queue is full. */
+  /** Queues a transaction. Returns false if the queue is full. */
   add(waiting: Waiting): boolean {
     const full =
       this.#waiting.length >= maxWaiting || this.#bytes + waiting.bytes > maxWaitingBytes;

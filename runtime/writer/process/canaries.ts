@@ -24,17 +24,17 @@ export function canariesOf({ engine, schemaChanges }: Ordered): readonly CanaryI
 export function carryOut(
   { engine, schemaChanges }: Ordered,
   { order, tables, first, after = null }: CanaryOrder,
-): { readonly ops: readonly Op[]; readonly told: readonly string[] } {
+): { readonly ops: readonly Op[]; readonly report: readonly string[] } {
   const running = new Map(schemaChanges.canaries().map((canary) => [canary.table, canary]));
   // Later than every stamp that this node holds, and earlier than any write by a node that has seen the order.
   const upTo = formatHlc(engine.clock.last);
   const ops = new Map<string, Op>();
-  const told = new Set<string>();
+  const report = new Set<string>();
   for (const asked of tables) {
     const plans = [...engine.plans.values()];
     const plan = plans.find(({ schema }) => foldCase(schema.name) === foldCase(asked));
     if (plan === undefined) {
-      told.add(`${asked}: the table no longer exists`);
+      report.add(`${asked}: the table no longer exists`);
       continue;
     }
     const { id, schema } = plan;
@@ -42,18 +42,18 @@ export function carryOut(
     if (order === "start") {
       ops.set(id, opOfCanary({ table: id, first, upTo: canary?.upTo ?? upTo, after }));
       const time = after === null ? "" : ` for ${after} s`;
-      told.add(
+      report.add(
         `${schema.name}: applied first by ${first.join(", ")}, held back by all others${time}`,
       );
     } else if (canary === undefined) {
-      told.add(`${schema.name}: not a canary table; nothing is held back`);
+      report.add(`${schema.name}: not a canary table; nothing is held back`);
     } else if (order === "release") {
       ops.set(id, opOfCanary({ ...canary, upTo }));
-      told.add(`${schema.name}: released; later writes are held back again`);
+      report.add(`${schema.name}: released; later writes are held back again`);
     } else {
       ops.set(id, opOfCanary(canary, true));
-      told.add(`${schema.name}: released, and no longer a canary table`);
+      report.add(`${schema.name}: released, and no longer a canary table`);
     }
   }
-  return { ops: [...ops.values()], told: [...told] };
+  return { ops: [...ops.values()], report: [...report] };
 }

@@ -30,7 +30,7 @@ CREATE TABLE IF NOT EXISTS patina_kept_age (
 
 interface Age {
   readonly age: number;
-  /** By the wall clock. */
+  /** When this age began, by the wall clock. */
   readonly since: number;
   answers: number;
 }
@@ -53,7 +53,7 @@ export class KeptAnswers {
   readonly #get: Statement;
   readonly #put: Statement;
   readonly #change: Statement;
-  /** Oldest first. New answers go into the last. */
+  /** The ages, oldest first. New answers go into the last one. */
   #ages: Age[];
 
   constructor(db: Db, keptMs: number) {

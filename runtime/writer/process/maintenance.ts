@@ -26,9 +26,9 @@ export type Forgettable = "shared" | "regional";
 const scrubSliceMs = 4;
 
 export interface ScrubTimes {
-  /** From startup to the first scrub. */
+  /** The delay from startup to the first scrub. */
   readonly firstMs: number;
-  /** From the end of one scrub to the start of the next. */
+  /** The interval from the end of one scrub to the start of the next. */
   readonly everyMs: number;
 }
 
@@ -60,7 +60,7 @@ export class Maintenance {
     this.#scrubTimes = scrub;
     this.#scrubDueMs = scrub === null ? Infinity : machineMs() + scrub.firstMs;
     this.#statistics = new Statistics(store.engine);
-    // So that the first query gets a good plan, even if many writes preceded this start.
+    // Update the statistics now, so that the first query gets a good plan even if many writes preceded this start.
     this.#updateStatistics();
   }
 

@@ -133,7 +133,7 @@ export class NodeStore {
     return versions;
   }
 
-  /** Versions that wait for a schema that knows them. */
+  /** Versions that are quarantined because the schema lacks a table or column that they need. */
   quarantined(): HeldVersion[] {
     return quarantinedVersions(this.sqlite.engine);
   }
@@ -235,7 +235,7 @@ export class NodeStore {
           break;
         }
         const outcome = schemaChanges.undo(wallMs, next);
-        // Not thrown: the versions so far are stored, and must be sent.
+        // Do not throw: the versions written so far are stored, and must still be sent.
         if (outcome.type === "failed") {
           lines.push(
             `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
@@ -256,7 +256,7 @@ export class NodeStore {
     const failures: string[] = [];
     const { news, ...rest } = this.#runAndReport(() => {
       for (const outcome of schemaChanges.adopt(Date.now())) {
-        // Not thrown: the versions so far are stored, and must be sent.
+        // Do not throw: the versions written so far are stored, and must still be sent.
         if (outcome.type === "failed") {
           failures.push(
             `stopped by ${outcome.code}: ${outcome.error}; fix that, and run the command again`,
@@ -266,19 +266,19 @@ export class NodeStore {
         versions.push(...versionsOf(outcome));
       }
     });
-    const told = [...schemaChanges.late.takeTold(), ...news, ...failures];
-    return { ...rest, news: [...told, ...schemaChanges.late.waiting()], versions };
+    const report = [...schemaChanges.late.takeTold(), ...news, ...failures];
+    return { ...rest, news: [...report, ...schemaChanges.late.waiting()], versions };
   }
 
   /** Starts, releases or stops a canary rollout for tables. */
   orderCanary(order: CanaryOrder): Operated {
-    const { ops, told } = carryOut(this.sqlite, order);
+    const { ops, report } = carryOut(this.sqlite, order);
     const versions: CommittedVersion[] = [];
     const { news, ...rest } = this.#runAndReport(() => {
       if (ops.length === 0) return;
       versions.push(...versionsOf(this.sqlite.schemaChanges.orderCanaries(Date.now(), ops)));
     });
-    return { ...rest, news: [...told, ...news], versions };
+    return { ...rest, news: [...report, ...news], versions };
   }
 
   /** If recreating the table would allow a change that SQLite cannot make in place, adds that hint to the error. */
@@ -296,11 +296,11 @@ export class NodeStore {
   /** The changes of the cluster's schema since the last call; null if there were none. */
   takeFollowed(): (SchemaNews & { readonly left: readonly string[] }) | null {
     const { followed, cluster, schemaChanges } = this.sqlite;
-    const told = schemaChanges.late.takeTold();
-    if (followed === this.#followed && told.length === 0) return null;
+    const report = schemaChanges.late.takeTold();
+    if (followed === this.#followed && report.length === 0) return null;
     const before = this.#schema;
     const { news, ...rest } = this.#newsSince(before.objects, before.aside);
-    return { ...rest, news: [...news, ...told], left: cluster.left };
+    return { ...rest, news: [...news, ...report], left: cluster.left };
   }
 
   #runAndReport(change: () => void): SchemaNews {

@@ -110,9 +110,9 @@ export class OutcomeTable {
       .prepare("SELECT grp, member, head, key, result FROM patina_outcome ORDER BY grp, member")
       .all() as OutcomeRow[];
     const groups = new Map<number, PlainResult[]>();
-    const told = rows.map(({ result }) => unpackResult(result) as KeptResult | PlainResult);
+    const unpacked = rows.map(({ result }) => unpackResult(result) as KeptResult | PlainResult);
     const regionalBefore = (i: number): Heads["regional"] => {
-      const result = told[i];
+      const result = unpacked[i];
       return result === undefined
         ? heads.regional
         : "before" in result
@@ -122,7 +122,7 @@ export class OutcomeTable {
     rows.forEach((row, i) => {
       const results = groups.get(row.grp) ?? [];
       groups.set(row.grp, results);
-      const result = told[i] as KeptResult | PlainResult;
+      const result = unpacked[i] as KeptResult | PlainResult;
       if (result.type !== "committed") {
         results[row.member] = result;
         return;

@@ -162,7 +162,7 @@ export function lossesByUndo(store: SqliteStore, found: Undoable, isAllowed: boo
   const filled = [...madeUp, ...local].map((one) => filledData(engine.db, one));
   if (found.schema === null) return filled.map(({ text }) => text);
   const { sources, before, after } = settled(store, found.schema, true);
-  // These get their former rows back, so their current rows are irrelevant.
+  // Rebuilt tables get their former rows back, so their current rows are irrelevant.
   const rebuilt = new Set(rebuiltBy(before, after).map(({ to }) => to.name));
   const changed = affectedTables(engine, sources, after, copies)
     .filter(({ schema }) => !rebuilt.has(schema.name))

@@ -53,7 +53,7 @@ export class StoreServer {
   #store: NodeStore | null = null;
   #signing: SigningKey | null = null;
   #progress: ProgressWriter | null = null;
-  /** For error messages. */
+  /** The database's path, for error messages. */
   #path = "";
   /** Whether the author that this node writes as is settled. */
   #isAdmitted = false;
@@ -88,7 +88,7 @@ export class StoreServer {
     }
   }
 
-  /** Transactions of clients, committed together. */
+  /** Runs client transactions and commits them together. */
   runGroup({ group, members }: GroupCommand): GroupDone {
     try {
       const { results, committed } = this.#opened().groups.run(Date.now(), group, members);
@@ -113,8 +113,8 @@ export class StoreServer {
   }
 
   /** Reports only the requested tables from now on: first null, then the changes, each with the new versions. */
-  listen(order: ListenOrder | null, tell: ReportChanges): void {
-    listenTo(this.#opened().sqlite, order, { take: tell });
+  listen(order: ListenOrder | null, onChanges: ReportChanges): void {
+    listenTo(this.#opened().sqlite, order, { take: onChanges });
     clearInterval(this.#outsideWrites);
     if (order === null) return;
     this.#outsideWrites = setInterval(() => this.#noticeOutsideWrites(), outsideWritesMs).unref();
@@ -282,7 +282,7 @@ export class StoreServer {
 function openSigning(
   options: OpenStore,
   begins: (group: number, member: number) => void,
-  told: Pick<SqliteStoreOptions, "lacking" | "postponed" | "unfit" | "upgraded">,
+  callbacks: Pick<SqliteStoreOptions, "lacking" | "postponed" | "unfit" | "upgraded">,
 ): { readonly node: NodeStore; readonly why: string | null } {
   const { path, freshActor, freshNode: node, synchronous, schema, signing, lockWaitMs } = options;
   // Check before anything is written: a mismatched key must leave the database unchanged.
@@ -291,7 +291,7 @@ function openSigning(
   const actor = fresh?.actor ?? freshActor;
   const { region, name, pagesKiB: cacheKiB } = options;
   const place = region === undefined ? {} : { region };
-  const plain = { path, name, actor, node, synchronous, cacheKiB, schema, ...place, ...told };
+  const plain = { path, name, actor, node, synchronous, cacheKiB, schema, ...place, ...callbacks };
   const everyMs = options.scrubHours * hourMs;
   const keptMs = options.idempotencyHours * hourMs;
   const scrub = everyMs === 0 ? null : { firstMs: scrubFirstMs, everyMs };

@@ -17,7 +17,7 @@ import { SearchTables } from "../../store/tables/search-tables.ts";
 export function carryLocal(formerPath: string, db: Db): void {
   const objects = storedSchema(db);
   db.pragma("foreign_keys = OFF");
-  // Needed to write the shadow tables of a virtual table.
+  // Unsafe mode is needed to write the shadow tables of a virtual table.
   db.unsafeMode(true);
   db.prepare("ATTACH ? AS former").run(formerPath);
   db.transaction(() => {

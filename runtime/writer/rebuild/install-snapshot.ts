@@ -22,9 +22,9 @@ import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-b
 import type { Proof } from "./verify-snapshot.ts";
 
 export interface Installed {
-  /** Versions that only this node had. */
+  /** The number of versions carried over, which only this node had. */
   readonly written: number;
-  /** New entries of `patina_left_out`. */
+  /** The number of rows added to `patina_left_out`. */
   readonly leftOut: number;
   /** The path of the former database. Null if it was empty. */
   readonly aside: string | null;
@@ -32,7 +32,10 @@ export interface Installed {
   readonly regionLeft: string | null;
 }
 
-/** The schema files; or, for a node that has neither files nor a schema of the cluster, that of its database (SC16). */
+/**
+ * The schema to apply to a snapshot: the schema files, or the database's own if there are neither files nor a cluster
+ * schema (SC16).
+ */
 export function schemaForSnapshot(
   path: string,
   files: readonly SchemaSource[],

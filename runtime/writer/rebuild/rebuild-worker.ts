@@ -13,7 +13,7 @@ export type RebuildStep = { readonly path: string; readonly snapshot: string } &
       /** Verify the snapshot and apply this schema to it. */
       readonly type: "fit";
       readonly schema: readonly SchemaSource[];
-      /** Null: trust the peer without checking signatures. */
+      /** What signatures are checked against; null to trust the peer without checking. */
       readonly trust: Trust | null;
       /** The snapshot's SHA-256 according to its sender; null if it was already checked. */
       readonly digest: string | null;
@@ -44,13 +44,13 @@ async function fit({
       ? fitSnapshot(snapshot, schema)
       : await verifySnapshot(path, snapshot, schema, trust);
   } catch (error) {
-    const told = storeError(snapshot, error);
+    const storeFailure = storeError(snapshot, error);
     const isOfFile =
-      told !== null || error instanceof StoreOpenError || error instanceof InconsistencyError;
+      storeFailure !== null || error instanceof StoreOpenError || error instanceof InconsistencyError;
     // Like any other message, a snapshot from a malicious peer must not be able to crash this node.
     if (!isOfFile && trust === null) throw error;
     // A disk error such as a full disk is retried, not refused: another snapshot would need as much space.
     const why = (error as Error).message;
-    return { type: told?.damaged === false ? "unfit" : "refused", why };
+    return { type: storeFailure?.damaged === false ? "unfit" : "refused", why };
   }
 }

@@ -33,7 +33,7 @@ export function takeRegionBackup(
   const hasForgotten = into.collection.region !== undefined;
   if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
     return "refused";
-  // Peers need them to check the signatures, and the first node may never have heard of these authors.
+  // Copy the credentials: peers need them to check the signatures, and the first node may not know these authors.
   const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
   const save = into.engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
   into.engine.inTransaction(() => {

@@ -134,7 +134,7 @@ export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check
     all.filter((want) => !isRegional(want)),
     isApplied,
   );
-  // These come after the other versions, which include the cluster's schema.
+  // Regional versions come after the others, which include the cluster's schema.
   why ??= await take(all.filter(isRegional), isApplied);
   into.engine.roots = null;
   const lacking = missingInSchema(into.engine);

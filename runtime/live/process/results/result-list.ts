@@ -11,7 +11,7 @@ import { finish, type Steps } from "../../steps.ts";
 export type ResultChange = Omit<LiveChange, "change">;
 
 /** With more rows than this, no attempt is made to guess key columns. */
-const maxLookedThrough = 20_000;
+const maxRowsForKeyGuess = 20_000;
 
 /** Row identities before and after a run, if known: equal strings mean the same row. */
 export interface Identities {
@@ -151,7 +151,7 @@ function* pairs(
   const width = widthOf(fresh[0] as string);
   // A single value, as from SELECT count(*).
   if (before.length === 1 && fresh.length === 1 && width === 1) return [[0, 0]];
-  if (before.length + fresh.length > maxLookedThrough) return [];
+  if (before.length + fresh.length > maxRowsForKeyGuess) return [];
   const was = before.map(({ cells }) => cells);
   const byFirst = yield* pairsBy(was, fresh, gone, added, 1);
   if (byFirst !== null || width < 3) return byFirst ?? [];

@@ -5,7 +5,7 @@
  * - quick: new queries, and those whose last run was quick. A run that stalls is killed, and restarts in the slow lane.
  * - slow: limited only by the query's timeout, at the lowest priority.
  */
-import { leastPriority, lowerPriority } from "../../../process/priority.ts";
+import { lowestPriority, lowerPriority } from "../../../process/priority.ts";
 import { type ReaderHost, thisMachine } from "../../../readers/reader-host.ts";
 import {
   ReaderPool,
@@ -120,7 +120,7 @@ function lowPriorityHost(): ReaderHost {
       kill: () => reader.kill(),
       workedMs: () => reader.workedMs(),
       send: (command) => {
-        if (command.type === "query" && !isLowered) lowerPriority(reader.pid, leastPriority);
+        if (command.type === "query" && !isLowered) lowerPriority(reader.pid, lowestPriority);
         isLowered ||= command.type === "query";
         reader.send(command);
       },

@@ -3,12 +3,12 @@ import type { ActorId } from "../../../../core/base/ids.ts";
 import type { ClockWatch } from "./clock-watch.ts";
 import type { Reports } from "../reports.ts";
 
-const lookEveryMs = 5000;
+const pollEveryMs = 5000;
 
 /** @param off seconds ahead of most peers; negative if behind */
 export function clockOff(off: number): string {
   const side = off > 0 ? "ahead of" : "behind";
-  return `this machine's clock is ${Math.abs(off)} s ${side} those of its peers: set it, and keep it with NTP or chrony`;
+  return `this machine's clock is ${Math.abs(off)} s ${side} those of its peers: set it, and synchronize it with NTP or chrony`;
 }
 
 export class ClockReports {
@@ -23,15 +23,15 @@ export class ClockReports {
     this.#nameOf = nameOf;
   }
 
-  look(nowMs: number, clocks: ClockWatch): void {
-    if (nowMs - this.#checkedMs < lookEveryMs) return;
+  poll(nowMs: number, clocks: ClockWatch): void {
+    if (nowMs - this.#checkedMs < pollEveryMs) return;
     this.#checkedMs = nowMs;
-    const told = new Set<string>();
+    const reported = new Set<string>();
     let own: number | null = null;
     for (const finding of clocks.findings(nowMs)) {
       const { type, seconds } = finding;
       const key = type === "own" ? "" : finding.actor;
-      told.add(key);
+      reported.add(key);
       if (type === "own") own = seconds;
       if (this.#reported.has(key)) continue;
       if (type === "own") this.#reports.log("warn", clockOff(seconds));
@@ -39,16 +39,16 @@ export class ClockReports {
     }
     if (own !== null || this.#reported.has(""))
       this.#reports.send({ type: "clock", offSeconds: own });
-    if (told.size === 0 && this.#reported.size > 0) {
+    if (reported.size === 0 && this.#reported.size > 0) {
       this.#reports.log("info", "the clocks of this machine and its peers agree again");
     }
-    this.#reported = told;
+    this.#reported = reported;
   }
 
   #warnOfPeer(peer: string, seconds: number): void {
     const side = seconds > 0 ? "ahead of" : "behind";
-    const mend = "set it, and keep it with NTP or chrony";
-    this.#reports.log("warn", `a peer's clock is far ${side} this machine's: ${mend}`, {
+    const remedy = "set it, and synchronize it with NTP or chrony";
+    this.#reports.log("warn", `a peer's clock is far ${side} this machine's: ${remedy}`, {
       peer,
       seconds: Math.abs(seconds),
     });

@@ -48,7 +48,7 @@ export function logOpened(
   }
   if (aside.length > 0) {
     const why =
-      "the schema files have changed since the last start: rows now stand aside, or are back in their tables";
+      "the schema files have changed since the last start: rows were set aside, or restored to their tables";
     warn(why, { changes: aside });
   }
   if (unfit.length > 0) {

@@ -71,7 +71,7 @@ export class Joining {
       self,
       knows: (address) => membership.memberOf(address) !== undefined,
       alone: () => membership.size === 1,
-      tell: (seeds) => {
+      onSeeds: (seeds) => {
         this.watch.seeds = [...new Set([...seeds, ...known])];
         host.handle(begun ? { type: "seeds", seeds } : { type: "start", seeds, known, absent });
         if (begun) reports.log("info", "the seeds have changed", { seeds });

@@ -1,6 +1,6 @@
 /** Explains why one node refused another, and what the refusal means for readiness. */
 import type { Unreached } from "../../../../core/wait/readiness.ts";
-import { leastReseedId } from "../../../config/reseed-ids.ts";
+import { minReseedId } from "../../../config/reseed-ids.ts";
 import { clusterIdsIn } from "../../../transport/control.ts";
 import type { Cause } from "../../../transport/transport.ts";
 
@@ -21,10 +21,10 @@ export function explainRefusal(why: string, cause: Cause): string {
 }
 
 function remedy(own: number, peer: number): string {
-  if (peer >= leastReseedId) {
+  if (peer >= minReseedId) {
     return `if this node missed a reseed or was emptied after one, stop it and run patina reseed --join ${peer} (on an empty node, gossip.reseed_id = ${peer} does the same)`;
   }
-  if (own >= leastReseedId)
+  if (own >= minReseedId)
     return `if the peer missed the reseed, stop it and run patina reseed --join ${own} there`;
   return "check gossip.cluster_id and gossip.bootstrap";
 }

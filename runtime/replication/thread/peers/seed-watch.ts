@@ -18,7 +18,7 @@ export interface SeedWatchOptions {
   /** Whether no other member is known to be alive. */
   alone(): boolean;
   /** Receives all seeds after the first lookup, and whenever they change. */
-  tell(seeds: readonly Address[]): void;
+  onSeeds(seeds: readonly Address[]): void;
   /** Called once when a name fails to resolve, and with null when it resolves again. */
   failing(name: string, why: string | null): void;
   readonly find?: FindAddresses;
@@ -88,7 +88,7 @@ export class SeedWatch {
     const sorted = [...seeds].sort();
     if (this.#reported !== null && equal(sorted, this.#reported)) return;
     this.#reported = sorted;
-    options.tell(sorted);
+    options.onSeeds(sorted);
   }
 
   #reportFailures(failed: Seeds["failed"]): void {

@@ -14,8 +14,8 @@ export class Unreached {
   readonly #logged = new Map<Address, { readonly why: string; readonly atMs: number }>();
   readonly #log: (message: string, fields: object) => void;
 
-  constructor(tell: (message: string, fields: object) => void) {
-    this.#log = tell;
+  constructor(log: (message: string, fields: object) => void) {
+    this.#log = log;
   }
 
   /**
@@ -24,8 +24,8 @@ export class Unreached {
    */
   note(nowMs: number, to: Address, why: string, cause: Cause, alone: boolean): void {
     if (!alone && cause !== "refusedByPeer") return;
-    const told = this.#logged.get(to);
-    if (told?.why === why && nowMs - told.atMs < againMs) return;
+    const logged = this.#logged.get(to);
+    if (logged?.why === why && nowMs - logged.atMs < againMs) return;
     if (this.#logged.size >= maxLogged) this.#logged.clear();
     this.#logged.set(to, { why, atMs: nowMs });
     const message = alone

@@ -222,15 +222,15 @@ export class SignatureGate {
     const { check } = this.#options;
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, proofWaitMs);
-      const look = (): void => {
+      const checkKeys = (): void => {
         if (check.unknownKeys(chunks).size > 0) {
-          this.#wakeUps.push(look);
+          this.#wakeUps.push(checkKeys);
           return;
         }
         clearTimeout(timer);
         resolve();
       };
-      this.#wakeUps.push(look);
+      this.#wakeUps.push(checkKeys);
     });
   }
 

@@ -5,7 +5,7 @@ import { TransferReceiver, type ReceiverEffect } from "../../../../core/snapshot
 import type { SnapshotPart } from "../../../../core/snapshot/transfer.ts";
 import { mark } from "../../../process/marks.ts";
 import { requireFreeSpace } from "../../../store/file/disk-space.ts";
-import { tell, type TransferHost, windowBytes } from "./transfer.ts";
+import { sendEffect, type TransferHost, windowBytes } from "./transfer.ts";
 
 export interface ReceiverHost extends TransferHost {
   /** Reports progress in readable form. */
@@ -63,7 +63,7 @@ export class SnapshotReceiver {
         host.taken(effect.from, path, Buffer.from(effect.digest).toString("hex"));
       } else if (effect.type === "discard") await rm(partial, { force: true }).catch(() => {});
       else if (effect.type === "progress") host.progress(effect.what);
-      else tell(host, effect);
+      else sendEffect(host, effect);
     }
   }
 }

@@ -10,7 +10,7 @@ import {
 import { SystemRng } from "../../../process/random.ts";
 import { digestOf } from "../../../store/file/digest.ts";
 import { requireFreeSpace } from "../../../store/file/disk-space.ts";
-import { partBytes, tell, type TransferHost, windowBytes } from "./transfer.ts";
+import { partBytes, sendEffect, type TransferHost, windowBytes } from "./transfer.ts";
 
 export interface SenderHost extends TransferHost {
   readonly mayGive: () => boolean;
@@ -58,7 +58,7 @@ export class SnapshotSender {
       } else if (effect.type === "remove") {
         // A file that cannot be removed now is removed at the next start.
         await rm(this.#pathOf(effect.id), { force: true }).catch(() => {});
-      } else tell(this.#host, effect);
+      } else sendEffect(this.#host, effect);
     }
   }
 

@@ -15,7 +15,7 @@ export interface TransferHost {
   readonly log: (level: "info" | "warn" | "error", message: string, fields: object) => void;
 }
 
-export function tell(host: TransferHost, effect: TransferEffect): void {
+export function sendEffect(host: TransferHost, effect: TransferEffect): void {
   if (effect.type === "send") host.send(effect.to, effect.message);
   else host.log(effect.level, effect.message, effect.fields);
 }

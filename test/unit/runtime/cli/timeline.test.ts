@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lookAt, slots } from "../../../../runtime/cli/sim/timeline.ts";
+import { sampleRun, slots } from "../../../../runtime/cli/sim/timeline.ts";
 import type { Moment } from "../../../../runtime/cli/sim/timeline.ts";
 import { createRun } from "../../../../sim/run.ts";
 import { parseScenario } from "../../../../sim/scenario/parse.ts";
@@ -46,7 +46,7 @@ test("a sample counts what each node lacks, the rows that differ, and the states
   if (!parsed.ok) throw new Error(parsed.error);
   const run = createRun(parsed.scenario, { seed: "look" });
   run.step(900_000);
-  expect(lookAt(run)).toEqual({
+  expect(sampleRun(run)).toEqual({
     atMs: 900,
     missing: [0, 0, 0],
     versions: 1,
@@ -55,7 +55,7 @@ test("a sample counts what each node lacks, the rows that differ, and the states
     states: 1,
   });
   run.step(2_900_000);
-  expect(lookAt(run)).toEqual({
+  expect(sampleRun(run)).toEqual({
     atMs: 2900,
     missing: [1, 2, 2],
     versions: 4,
@@ -64,9 +64,9 @@ test("a sample counts what each node lacks, the rows that differ, and the states
     states: 2,
   });
   run.step(3_500_000);
-  expect(lookAt(run).missing).toEqual([1, null, 2]);
+  expect(sampleRun(run).missing).toEqual([1, null, 2]);
   run.step(Number.POSITIVE_INFINITY);
-  expect(lookAt(run)).toMatchObject({
+  expect(sampleRun(run)).toMatchObject({
     rowsApart: 0,
     rows: 3,
     states: 1,

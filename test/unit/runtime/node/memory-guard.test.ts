@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import {
   fitClients,
   fitReaders,
-  leastMemoryBytes,
+  minMemoryBytes,
   longestRow,
   memoryOf,
 } from "../../../../runtime/config/memory.ts";
@@ -31,7 +31,7 @@ class GuardedNode {
   constructor(limitBytes: number) {
     this.guard = new MemoryGuard({
       limitBytes,
-      look: () => this.memory(),
+      measure: () => this.memory(),
       short: (shortage) => {
         this.shortage = shortage;
         this.isShort = shortage === "requests";
@@ -70,7 +70,7 @@ test("queries and transactions that grow without end never take a node past its 
     for (let step = 0; step < 400; step++) {
       // Something is asked all the time.
       node.guard.stir();
-      const waitMs = node.guard.look(nowMs) ?? 0;
+      const waitMs = node.guard.poll(nowMs) ?? 0;
       if (!node.isShort && node.own.size < 10 && rng.unit() < 0.2) {
         node.own.set(pid++, { part: rng.unit() < 0.2 ? "live" : "readers", bytes: 0 });
       }
@@ -98,7 +98,7 @@ test.each(["writer", "readers", "live"])(
     node.guard.stir();
     let nowMs = 0;
     while (node.ended.length === 0 && nowMs < 60_000) {
-      const waitMs = node.guard.look(nowMs) ?? 0;
+      const waitMs = node.guard.poll(nowMs) ?? 0;
       nowMs += waitMs;
       // The first seconds go into something that takes no memory.
       const one = [...node.own.values()].find((own) => own.part === part);
@@ -113,19 +113,19 @@ test.each(["writer", "readers", "live"])(
 test("a node accepts requests again once memory is free", () => {
   const node = new GuardedNode(512 * mib);
   node.own.set(3, { part: "workers", bytes: 340 * mib });
-  node.guard.look(0);
+  node.guard.poll(0);
   expect(node).toMatchObject({ isShort: true, ended: [] });
   node.own.delete(3);
-  node.guard.look(1000);
+  node.guard.poll(1000);
   expect(node.isShort).toBe(false);
 });
 
 test("an idle node fits in the smallest allowed memory limit", () => {
-  const node = new GuardedNode(leastMemoryBytes);
-  expect(node.guard.look(0)).toBeGreaterThan(0);
+  const node = new GuardedNode(minMemoryBytes);
+  expect(node.guard.poll(0)).toBeGreaterThan(0);
   expect(node.isShort).toBe(false);
   // Nothing changes: it is hardly looked at.
-  expect(node.guard.look(1000)).toBe(10_000);
+  expect(node.guard.poll(1000)).toBe(10_000);
 });
 
 test("the longest value that a table may have can be read where there is memory for it", () => {
@@ -141,15 +141,15 @@ test("sizes scale with the memory limit, up to the documented ones", () => {
   expect(memoryOf("auto", 1024 * mib)).toBe(768 * mib);
   expect(fitClients(defaultConfig, 8192 * mib)).toEqual(defaultConfig);
   expect(fitReaders(8192 * mib, 8)).toEqual({ maxReaders: 8, maxOpen: 32 });
-  const small = fitClients(defaultConfig, leastMemoryBytes);
+  const small = fitClients(defaultConfig, minMemoryBytes);
   expect(small.bodyLimitBytes).toBeGreaterThan(6 * mib);
   expect(small.heldBytes).toBeLessThan(16 * mib);
-  expect(fitReaders(leastMemoryBytes, 8)).toEqual({ maxReaders: 1, maxOpen: 4 });
+  expect(fitReaders(minMemoryBytes, 8)).toEqual({ maxReaders: 1, maxOpen: 4 });
 });
 
 test("the metric is measured when it is read", () => {
   const node = new GuardedNode(1024 * mib);
-  node.guard.look(0);
+  node.guard.poll(0);
   node.own.set(3, { part: "readers", bytes: 50 * mib });
   expect(node.guard.counts["memory_bytes"]).toBe(node.memory().bytes);
 });
@@ -170,7 +170,7 @@ test("LQ09: crowds of new streams are refused before requests are", () => {
   const node = new GuardedNode(1000 * mib);
   const shortages = [790, 810, 860, 810, 810, 790].map((megabytes, i) => {
     node.own.set(1, { part: "", bytes: (megabytes - 24) * mib - program });
-    node.guard.look(i * 600);
+    node.guard.poll(i * 600);
     return node.shortage;
   });
   expect(shortages).toEqual(["none", "streams", "requests", "requests", "streams", "none"]);
@@ -181,7 +181,7 @@ test("LQ05: a small process of live queries is killed only at the very limit", (
   node.own.set(3, { part: "live", bytes: 30 * mib });
   const ended = [230, 250].map((megabytes, i) => {
     node.own.set(1, { part: "", bytes: (megabytes - 54) * mib - program });
-    node.guard.look(i * 600);
+    node.guard.poll(i * 600);
     return [...node.ended];
   });
   expect(ended).toEqual([[], ["live"]]);

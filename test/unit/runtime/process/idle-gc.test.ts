@@ -11,7 +11,7 @@ function looks(part: number, count: number): number[] {
 /** The looks, from 0, at which a thread gives back. */
 function times(...parts: readonly number[]): readonly number[] {
   const watch = new IdleWatch();
-  return parts.flatMap((part, i) => (watch.look(part) ? [i] : []));
+  return parts.flatMap((part, i) => (watch.poll(part) ? [i] : []));
 }
 
 it("a thread gives back what its start took, once, when it has been quiet for ten seconds", () => {

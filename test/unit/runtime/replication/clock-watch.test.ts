@@ -64,12 +64,12 @@ describe("clocks", () => {
     );
     const clocks = new ClockWatch();
     clocks.add(0, wallMs, a, { ms: wallMs + hourMs, counter: 0 });
-    reports.look(0, clocks);
-    reports.look(10_000, clocks);
+    reports.poll(0, clocks);
+    reports.poll(10_000, clocks);
     clocks.add(10_000, wallMs, b, { ms: wallMs, counter: 0 });
     clocks.add(10_000, wallMs, c, { ms: wallMs, counter: 0 });
-    reports.look(20_000, clocks);
-    reports.look(400_000, clocks);
+    reports.poll(20_000, clocks);
+    reports.poll(400_000, clocks);
     expect(log.map((line) => line.replace(/:.*?(?= \{| undefined|$)/, ""))).toEqual([
       "warn this machine's clock is 3600 s behind those of its peers undefined",
       'warn a peer\'s clock is far ahead of this machine\'s {"peer":"n1","seconds":3600}',

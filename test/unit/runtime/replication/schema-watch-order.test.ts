@@ -27,7 +27,7 @@ test.each([false, true])(
     watch.compare("n0", 1);
     watch.heard(2, "n0", null);
     expect(watch.peers).toBe(0);
-    await watch.look(3);
+    await watch.poll(3);
     expect(watch.lines).toEqual(found);
   },
 );
@@ -36,10 +36,10 @@ test("an answer from before the hint does not cancel a comparison", async () => 
   let theirs = [table];
   const watch = watching(() => Promise.resolve(theirs));
   watch.compare("n0", 0);
-  const asked = watch.look(1);
+  const asked = watch.poll(1);
   theirs = indexed;
   watch.compare("n0", 2);
   await asked;
-  await watch.look(3);
+  await watch.poll(3);
   expect(watch.lines).toEqual(found);
 });

@@ -42,7 +42,7 @@ class Cluster {
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i += 2) {
       this.nowMs += 2000;
-      await this.watch.look(this.nowMs);
+      await this.watch.poll(this.nowMs);
     }
   }
 }

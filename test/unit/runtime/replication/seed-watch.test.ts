@@ -27,7 +27,7 @@ function watched(bootstrap: readonly string[]): {
     self: "10.0.0.1:1" as Address,
     alone: () => state.alone,
     knows: (address) => state.known.has(address),
-    tell: (seeds) => state.told.push(seeds),
+    onSeeds: (seeds) => state.told.push(seeds),
     failing: (name, why) => state.failing.push(why === null ? `${name} known` : `${name} ${why}`),
     find: async (host) => {
       state.lookups++;

@@ -115,7 +115,7 @@ describe("a connection that fell back to TCP", () => {
     const startMs = peer.moveAtMs;
     for (let s = 0; s < 1800; s++) {
       const nowMs = startMs + s * 1000;
-      moves.look([peer], nowMs);
+      moves.poll([peer], nowMs);
       const { move } = peer;
       if (move === null) continue;
       tried.push(s);
@@ -147,7 +147,7 @@ test("blocked UDP is reported once after the second try, and again when it recov
     moves.connected(peer, peer.session as Session, 0);
   };
   const fail = (): void => {
-    moves.look([peer], peer.moveAtMs);
+    moves.poll([peer], peer.moveAtMs);
     const { move } = peer;
     move?.giveUp("the test is in a hurry");
     expect(moves.failed(peer, move as Dial, peer.moveAtMs)).toBe(true);
@@ -270,7 +270,7 @@ class World {
     const transport = this.transports[by] as NodeTransport;
     const moves = new ConnectionMigration(transport, [this.carriers[by] as RotatingCarrier], {});
     const nowMs = Number.POSITIVE_INFINITY;
-    moves.look([transport.peers.of(this.names[1 - by] as Address)], nowMs);
+    moves.poll([transport.peers.of(this.names[1 - by] as Address)], nowMs);
   }
 
   async close(): Promise<void> {

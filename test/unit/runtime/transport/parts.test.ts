@@ -290,20 +290,20 @@ describe("the length of packets", () => {
     expect([path.timedOut(), path.timedOut(), path.timedOut()]).toEqual([false, false, true]);
     path.shrink(0);
     expect(path.packetBytes).toBe(1350);
-    expect(path.look(quiet, 4999)).toBe(false);
-    expect(path.look(quiet, 5000)).toBe(true);
+    expect(path.poll(quiet, 4999)).toBe(false);
+    expect(path.poll(quiet, 5000)).toBe(true);
     expect(path.packetBytes).toBe(9000);
     path.shrink(5000);
-    expect(path.look(quiet, 14_999)).toBe(false);
-    expect(path.look(quiet, 15_000)).toBe(true);
+    expect(path.poll(quiet, 14_999)).toBe(false);
+    expect(path.poll(quiet, 15_000)).toBe(true);
   });
 
   test("stays when short packets are lost, or few of the long ones", () => {
     const path = new PathLength();
     path.begin(9000);
-    expect(path.look({ sentBytes: 10_000, lost: 5, lostBytes: 6000 }, 1)).toBe(false);
-    expect(path.look({ sentBytes: 910_000, lost: 9, lostBytes: 42_000 }, 2)).toBe(false);
-    expect(path.look({ sentBytes: 960_000, lost: 13, lostBytes: 78_000 }, 3)).toBe(true);
+    expect(path.poll({ sentBytes: 10_000, lost: 5, lostBytes: 6000 }, 1)).toBe(false);
+    expect(path.poll({ sentBytes: 910_000, lost: 9, lostBytes: 42_000 }, 2)).toBe(false);
+    expect(path.poll({ sentBytes: 960_000, lost: 13, lostBytes: 78_000 }, 3)).toBe(true);
     expect(path.packetBytes).toBe(1350);
   });
 });

@@ -77,7 +77,7 @@ test("a lost last packet is sent again at once where QUIC's round trip is far to
   let looked = 0;
   const looks = setInterval(() => {
     looked++;
-    there.look();
+    there.poll();
   }, 1000);
   onTestFinished(() => clearInterval(looks));
   member.losing = true;

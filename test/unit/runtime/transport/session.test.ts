@@ -215,14 +215,14 @@ describe("a hostile peer", () => {
         if (ms < maxEndingMs - 2000) b.session.data(2, frame);
         for (const { pipe, session } of [a, b]) {
           pipe.heardMs = nowMs;
-          session.look(nowMs, 0);
+          session.poll(nowMs, 0);
         }
         expect(b.closed).toBeNull();
         if (ms >= 4000) expect(a.closed?.why).toBe("closing the connection timed out");
       }
       nowMs += 1000;
       b.session.data(2, frame);
-      b.session.look(nowMs, 0);
+      b.session.poll(nowMs, 0);
       expect(b.closed?.clean).toBe(false);
     });
 
@@ -232,7 +232,7 @@ describe("a hostile peer", () => {
       for (let ms = 0; ms <= endingMs; ms += 500) {
         nowMs += 500;
         b.session.data(0, framed(encodeControl({ type: "ping" })));
-        b.session.look(nowMs, 0);
+        b.session.poll(nowMs, 0);
       }
       expect(b.closed?.why).toBe("closing the connection timed out");
     });

@@ -10,7 +10,7 @@ function follow(need: WorkerNeed, work: number, there: number, looks: number): n
   for (let i = 0; i < looks; i++) {
     const part = Math.min(1, work / Math.max(1, there));
     const workers = Array.from({ length: there }, () => part);
-    seen.push((there = need.look(there === 0 ? part : 0.02, workers)));
+    seen.push((there = need.poll(there === 0 ? part : 0.02, workers)));
   }
   return seen;
 }
@@ -24,7 +24,7 @@ describe("the number of API workers", () => {
   test("stays 0 while the main thread has room, also with a short burst", () => {
     const need = new WorkerNeed(7);
     expect(new Set(follow(need, 0.5, 0, 100))).toEqual(new Set([0]));
-    expect([need.look(1, []), need.look(0.1, []), need.look(1, [])]).toEqual([0, 0, 0]);
+    expect([need.poll(1, []), need.poll(0.1, []), need.poll(1, [])]).toEqual([0, 0, 0]);
   });
 
   test("doubles until the work is done, and is no more than the cores have room for", () => {
@@ -44,7 +44,7 @@ describe("the number of API workers", () => {
     const need = new WorkerNeed(7);
     const seen: number[] = [];
     for (let i = 0, there = 0; i < 400; i++) {
-      there = need.look(
+      there = need.poll(
         0.9,
         Array.from({ length: there }, () => 0.01),
       );
