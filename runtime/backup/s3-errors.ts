@@ -59,8 +59,11 @@ export function failureIn({ status, headers, body }: Answer, asked: string): S3F
   const text = body.toString();
   const [, code = ""] = /<Code>([A-Za-z0-9.]{1,64})<\/Code>/.exec(text) ?? [];
   const shown = code === "" ? `status ${status}` : `${code}, status ${status}`;
-  const reportedRegion = String(headers["x-amz-bucket-region"] ?? /<Region>(.*?)</.exec(text)?.[1] ?? "");
-  const region = /^[a-z0-9-]{1,40}$/.test(reportedRegion) && reportedRegion !== asked ? reportedRegion : null;
+  const reportedRegion = String(
+    headers["x-amz-bucket-region"] ?? /<Region>(.*?)</.exec(text)?.[1] ?? "",
+  );
+  const region =
+    /^[a-z0-9-]{1,40}$/.test(reportedRegion) && reportedRegion !== asked ? reportedRegion : null;
   const failure = (kind: S3Failure["kind"], advice = ""): S3Failure => {
     return { shown, kind, advice, region: null };
   };

@@ -19,7 +19,7 @@ export interface Request {
 export interface Stream extends SocketAnswer {
   /** Whether the node has announced that it sends heartbeats, and an end marker after every batch of changes. */
   readonly hasMarks: boolean;
-  /** Replaces the request's limit. With heartbeats, silence means a dead connection; without, only probes can tell. */
+  /** Replaces the request's limit. With heartbeats, silence means a dead connection; without, only a probe detects one. */
   expectHeartbeats(areSent: boolean): void;
 }
 

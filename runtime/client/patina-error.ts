@@ -149,7 +149,11 @@ export function errorOf(status: number, text: string, node = "the node"): Patina
       },
     );
   }
-  return errorFrom(status, errorFields, isUndecided(status, errorFields.code, body.results !== undefined));
+  return errorFrom(
+    status,
+    errorFields,
+    isUndecided(status, errorFields.code, body.results !== undefined),
+  );
 }
 
 /** Whether the request may have run despite the error. @param begun whether the statements were passed to the store. */

@@ -200,13 +200,11 @@ export class NodeMetrics {
     if (status.catalog) this.#takeCatalog(status.catalog);
     this.#takeQueues(status.queues);
     for (const [name, value] of Object.entries(status.counters)) this.#takeCounter(name, value);
-    const info = this.#labelled("patina_info", "Always 1; the labels describe this node and its build.", [
-      "version",
-      "name",
-      "actor",
-      "region",
-      "schema",
-    ]);
+    const info = this.#labelled(
+      "patina_info",
+      "Always 1; the labels describe this node and its build.",
+      ["version", "name", "actor", "region", "schema"],
+    );
     const { version, name, actorId, region, schema } = status;
     info.set({ version, name, actor: actorId, region, schema: schema.hash }, 1);
   }
@@ -249,7 +247,9 @@ export class NodeMetrics {
 
   #takeQueues(queues: NodeStatus["queues"]): void {
     const sizes = this.#labelled("patina_queue_size", "Entries in a queue.", ["queue"]);
-    const bounds = this.#labelled("patina_queue_max", "Capacity of each queue, in entries.", ["queue"]);
+    const bounds = this.#labelled("patina_queue_max", "Capacity of each queue, in entries.", [
+      "queue",
+    ]);
     for (const { name: queue, size, max } of queues) {
       sizes.set({ queue }, size);
       bounds.set({ queue }, max);

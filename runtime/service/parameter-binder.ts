@@ -19,7 +19,7 @@ const maxCached = 1_024;
 const maxCachedLength = 16_384;
 
 interface Variables {
-  /** The statement, with generated names if better-sqlite3 could not tell its variables apart. */
+  /** The statement, with generated names if better-sqlite3 could not distinguish its variables. */
   readonly sql: string;
   /** The highest variable number: a list must have this many values. */
   readonly highest: number;

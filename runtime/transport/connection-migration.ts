@@ -64,7 +64,8 @@ export class ConnectionMigration {
     peer.movesFailed++;
     peer.moveAtMs = nowMs + waitMs(peer.movesFailed);
     const overTcp = peer.session?.pipe.kind === "tcp";
-    if (overTcp && !peer.isTcpReported && peer.movesFailed >= reportAfterFailures) this.#reportUdp(peer, false);
+    if (overTcp && !peer.isTcpReported && peer.movesFailed >= reportAfterFailures)
+      this.#reportUdp(peer, false);
     return true;
   }
 

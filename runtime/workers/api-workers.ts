@@ -327,7 +327,11 @@ export class ApiWorkers {
         const counts = sumOf([api.limits.own, ...others]);
         const news = { counts, readers: readers - worker.use.readers };
         const sinkEvent = this.#lastSent.get(worker) ?? null;
-        if (sinkEvent !== null && sinkEvent.readers === news.readers && areSame(counts, sinkEvent.counts))
+        if (
+          sinkEvent !== null &&
+          sinkEvent.readers === news.readers &&
+          areSame(counts, sinkEvent.counts)
+        )
           continue;
         this.#lastSent.set(worker, news);
         worker.send({ type: "elsewhere", ...news, maxReaders });

@@ -27,7 +27,8 @@ export function checkStoreName(name: string): void {
   if (Object.hasOwn(openers, name)) return;
   const names = Object.keys(openers);
   const near = nearest(name, names);
-  const remedy = near === null ? `valid stores are ${names.join(" and ")}` : `did you mean ${near}?`;
+  const remedy =
+    near === null ? `valid stores are ${names.join(" and ")}` : `did you mean ${near}?`;
   throw usageError(`--store: unknown store ${name}: ${remedy}`);
 }
 

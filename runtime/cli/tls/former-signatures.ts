@@ -16,7 +16,9 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   const { credentials, written } = signaturesIn(path);
   if (credentials.length === 0) {
     const remedy = "set gossip.sign to false in the whole cluster, or insert the rows again";
-    return written ? `its versions are not signed, so other nodes will reject them: ${remedy}` : null;
+    return written
+      ? `its versions are not signed, so other nodes will reject them: ${remedy}`
+      : null;
   }
   let former: number;
   try {

@@ -404,7 +404,8 @@ export class NetNode {
     store.renew(sinceMs, (answer) => {
       if (answer.type !== "renewed") {
         const description = answer.type === "failed" ? answer.why : answer.type;
-        if (!this.#stopping) this.#fail(`could not switch to a new author id: ${description}`, "disk");
+        if (!this.#stopping)
+          this.#fail(`could not switch to a new author id: ${description}`, "disk");
         return;
       }
       const { actor, credential } = answer;

@@ -46,7 +46,9 @@ async function fit({
   } catch (error) {
     const storeFailure = storeError(snapshot, error);
     const isOfFile =
-      storeFailure !== null || error instanceof StoreOpenError || error instanceof InconsistencyError;
+      storeFailure !== null ||
+      error instanceof StoreOpenError ||
+      error instanceof InconsistencyError;
     // Like any other message, a snapshot from a malicious peer must not be able to crash this node.
     if (!isOfFile && trust === null) throw error;
     // A disk error such as a full disk is retried, not refused: another snapshot would need as much space.

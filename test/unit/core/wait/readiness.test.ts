@@ -27,7 +27,7 @@ function readyAt(
   for (const [seed, cause] of Object.entries(unreached))
     readiness.unreached(seed as Address, unreachedOf("why", cause));
   for (let ms = 0; ms <= 300_000; ms += 100) {
-    if (readiness.poll(ms, around, 0) === null) return ms / 1000;
+    if (readiness.look(ms, around, 0) === null) return ms / 1000;
   }
   return null;
 }
@@ -57,11 +57,11 @@ describe("alone", () => {
     expect(readyAt({ ...alone, beganEmpty: false }, { ...gone, [b]: "refusedByPeer" })).toBeNull();
     const readiness = new Readiness(0);
     readiness.unreached(b, unreachedOf(why, "refusedByPeer"));
-    expect(readiness.poll(60_000, alone, 0)).toBe(
+    expect(readiness.look(60_000, alone, 0)).toBe(
       `the node cannot join through ${b}: the peer is in the cluster with id 1, but this node has id 2; check gossip.cluster_id and gossip.bootstrap`,
     );
     readiness.unreached(b, { kind: "closed" });
-    expect(readiness.poll(60_000, alone, 0)).toBeNull();
+    expect(readiness.look(60_000, alone, 0)).toBeNull();
   });
 });
 
@@ -70,46 +70,46 @@ describe("among others", () => {
 
   test("RD01: it is ready when it holds what they held, and says until then how much is missing", () => {
     const readiness = new Readiness(0);
-    expect(readiness.poll(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have reported/);
-    expect(readiness.poll(10, { ...joined, missing: 30, total: 40 }, 0)).toMatch(
+    expect(readiness.look(0, { ...joined, told: 1 }, 0)).toMatch(/1 of 3 peers have reported/);
+    expect(readiness.look(10, { ...joined, missing: 30, total: 40 }, 0)).toMatch(
       /has 10 of 40 versions .* 30 are missing/,
     );
-    expect(readiness.poll(20, { ...joined, total: 40 }, 0)).toBeNull();
+    expect(readiness.look(20, { ...joined, total: 40 }, 0)).toBeNull();
     // From then on it serves, whatever comes: others are cut off, or hold more.
-    expect(readiness.poll(30, { ...joined, missing: 7, total: 47 }, 0)).toBeNull();
-    expect(readiness.poll(40, alone, 0)).toBeNull();
+    expect(readiness.look(30, { ...joined, missing: 7, total: 47 }, 0)).toBeNull();
+    expect(readiness.look(40, alone, 0)).toBeNull();
   });
 
   test("RD01: silent peers are not waited for once another has reported", () => {
     const readiness = new Readiness(0);
-    expect(readiness.poll(0, { ...joined, told: 1 }, 0)).not.toBeNull();
-    expect(readiness.poll(4900, { ...joined, told: 1 }, 0)).not.toBeNull();
-    expect(readiness.poll(5000, { ...joined, told: 1 }, 0)).toBeNull();
+    expect(readiness.look(0, { ...joined, told: 1 }, 0)).not.toBeNull();
+    expect(readiness.look(4900, { ...joined, told: 1 }, 0)).not.toBeNull();
+    expect(readiness.look(5000, { ...joined, told: 1 }, 0)).toBeNull();
   });
 
   test("RD01: it waits while data arrives, but not for versions that no peer sends", () => {
     const readiness = new Readiness(0);
     const lacking = { ...joined, missing: 5, total: 5 };
     for (let sec = 0; sec <= 600; sec++) {
-      expect(readiness.poll(sec * 1000, lacking, sec)).not.toBeNull();
+      expect(readiness.look(sec * 1000, lacking, sec)).not.toBeNull();
     }
-    expect(readiness.poll(659_000, lacking, 600)).not.toBeNull();
-    expect(readiness.poll(660_000, lacking, 600)).toBeNull();
+    expect(readiness.look(659_000, lacking, 600)).not.toBeNull();
+    expect(readiness.look(660_000, lacking, 600)).toBeNull();
     expect(readiness.gaveUp).toBe(5);
   });
 
   test("RD01: missing versions are remembered when the peers that have them are gone", () => {
     const readiness = new Readiness(0);
-    expect(readiness.poll(50_000, { ...joined, missing: 5, total: 9 }, 1)).not.toBeNull();
-    expect(readiness.poll(51_000, { ...alone, missing: 5, total: 9 }, 1)).toMatch(/5 are missing/);
+    expect(readiness.look(50_000, { ...joined, missing: 5, total: 9 }, 1)).not.toBeNull();
+    expect(readiness.look(51_000, { ...alone, missing: 5, total: 9 }, 1)).toMatch(/5 are missing/);
   });
 
   test("RD04: a node that started empty and alone waits when a peer with more data appears, unless it was written to", () => {
     for (const written of [false, true]) {
       const readiness = new Readiness(0);
-      expect(readiness.poll(0, { ...alone, seeds: [] }, 0)).toBeNull();
-      expect(readiness.poll(100, { ...joined, told: 0, written }, 0)).toBeNull();
-      const why = readiness.poll(200, { ...joined, missing: 3, total: 3, written }, 0);
+      expect(readiness.look(0, { ...alone, seeds: [] }, 0)).toBeNull();
+      expect(readiness.look(100, { ...joined, told: 0, written }, 0)).toBeNull();
+      const why = readiness.look(200, { ...joined, missing: 3, total: 3, written }, 0);
       expect(why === null).toBe(written);
     }
   });

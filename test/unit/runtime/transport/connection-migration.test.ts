@@ -320,7 +320,7 @@ class World {
       port: 1,
       traffic: { bytesSent: 0, bytesReceived: 0 },
       dial,
-      look() {},
+      poll() {},
       rotate() {},
       close: () => Promise.resolve(),
     };

@@ -28,7 +28,7 @@ function dialled(): { readonly dial: Dial; readonly tried: Attempt[]; readonly f
       tried.push({ kind, events });
       return new MemoryPipe(true);
     },
-    look() {},
+    poll() {},
     close: () => Promise.resolve(),
   });
   const owner: DialOwner = {

@@ -39,7 +39,7 @@ class FakeCarrier implements RotatingCarrier {
     return pipe;
   }
 
-  look(): void {
+  poll(): void {
     // There is nothing to look after.
   }
 
