@@ -88,7 +88,7 @@ test("--seconds ends a compressed file whole; a node that is named twice is reco
 test.each([
   [401, "", exitCodes.unauthorized, "needs a token"],
   [404, "", exitCodes.unreachable, "HTTP status 404"],
-  [200, "<html>\n", exitCodes.unreachable, "not JSON"],
+  [200, "<html>\n", exitCodes.unreachable, "not valid JSON"],
 ])("an answer of %i %j is an error that leaves no file", async (status, body, exitCode, why) => {
   const address = await node((response) => response.writeHead(status).end(body));
   const out = outFile("real.ndjson");

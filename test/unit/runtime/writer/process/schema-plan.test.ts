@@ -87,7 +87,7 @@ describe("the plan of a schema", () => {
     const { steps, loses } = node.planSchema(next);
     expect(steps).toEqual(["added: 1 table (hosts)", "dropped: 1 table (hosts)"]);
     expect(loses).toEqual(["table hosts: 1 row"]);
-    expect(() => node.changeSchema(next)).toThrow("table hosts: 1 row; put it back");
+    expect(() => node.changeSchema(next)).toThrow("table hosts: 1 row; put them back");
     expect(ask(node.sqlite, "SELECT id FROM hosts")).toEqual([[1]]);
   });
 
