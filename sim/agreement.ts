@@ -8,14 +8,14 @@ import type { SimNode } from "./host/node.ts";
 import type { Kernel } from "./kernel.ts";
 
 export class Agreement {
-  /** −1 while the live nodes differ. */
+  /** Since when all live nodes have had the same hash; −1 while they differ. */
   sinceUs = 0;
   /** When a live node's state last changed. */
   changedUs = 0;
   /** When a live node's regional tables last changed. They are not part of the state hash. */
   regionalUs = 0;
   readonly #kernel: Kernel;
-  /** By node; null: not live. */
+  /** The state hash of each node; null for a node that is not live. */
   readonly #hashes: (WireHash | null)[] = [];
   /** The shared hash, while the live nodes agree. */
   #common: WireHash | null = null;

@@ -15,7 +15,7 @@ export interface DumpNode {
   /** False for nodes that left or are down: their tables are empty here. */
   readonly alive: boolean;
   readonly tables: Readonly<Record<string, DumpTable>>;
-  /** With a module's protocol: what its `state()` returned last. */
+  /** With a module's protocol: the last result of its `state()`. */
   readonly state?: unknown;
 }
 

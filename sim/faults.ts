@@ -28,7 +28,7 @@ export const leaveWithinUs = 10_000_000;
 const smallCluster = 8;
 
 export class Faults {
-  /** How many of each kind began. */
+  /** How many faults of each kind began. */
   readonly begun: Partial<Record<FaultKind, number>> = {};
   /** The faults that ran, with their actual times: the input for shrinking. */
   readonly ran: { readonly id: number; fault: Fault }[] = [];
@@ -214,7 +214,7 @@ export class Faults {
     }
   }
 
-  /** Whether the fault would end a permanent one. The nemesis and modules may request that. */
+  /** Whether the fault would end a permanent one, as the nemesis and modules may request. */
   #endsStaying({ kind, node }: Extract<Fault, { node: number }>): boolean {
     return this.active.some(
       ({ fault }) =>
@@ -225,7 +225,10 @@ export class Faults {
     );
   }
 
-  /** A permanent fault must not be skipped because the nemesis got to its node first. */
+  /**
+   * Clears the way for a permanent fault, which must not be skipped because the nemesis already has a fault on its
+   * node.
+   */
   #makeRoomFor(fault: Fault, node: SimNode): void {
     if (fault.kind === "clock") return;
     const passing = this.on("crash", node.n) ?? this.on(fault.kind, node.n);

@@ -10,7 +10,7 @@ const initialCapacity = 1024;
 export class Kernel {
   /** Microseconds since the run began. Never decreases. */
   nowUs = 0;
-  /** How many events were taken so far. */
+  /** How many events have been taken from the heap so far. */
   taken = 0;
   // The payload of the last event taken. Its meaning is up to the code that scheduled it.
   kind = 0;

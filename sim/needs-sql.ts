@@ -22,7 +22,7 @@ export function firstSqlEntry({ schema, workload, faults }: Scenario): string | 
   return fault >= 0 ? `faults[${fault}].schema` : null;
 }
 
-/** Whether it is more than a table, or has constraints or default expressions. */
+/** Whether the statement creates anything other than a table, or has constraints or default expressions. */
 function needsSqlite(sql: string): boolean {
   if (isForSql(sql)) return true;
   const parsed = parseSchema([sql]);

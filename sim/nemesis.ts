@@ -24,7 +24,7 @@ export class Nemesis {
   readonly #faults: Faults;
   readonly #rng: Rng;
   readonly #ownFaultIds = new Set<number>();
-  /** The nodes of the branch that are still cut off, in the order of their return. */
+  /** The nodes of the `branch` fault that are still cut off, in the order in which they return. */
   #branch: number[] = [];
   #branchCut: Fault | null = null;
   #joins = 0;
@@ -96,7 +96,7 @@ export class Nemesis {
       case "partition":
         return this.#inventPartition(atMs);
       case "branch": {
-        // The largest minority, so that the others may collect.
+        // Cut off the largest possible minority, so that the other nodes can still collect tombstones.
         const numbers = this.#world.nodes.map((node) => node.n);
         shuffle(numbers, rng);
         this.#branch = numbers.slice(0, Math.max(1, Math.floor((numbers.length - 1) / 2)));

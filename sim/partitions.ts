@@ -5,7 +5,7 @@ import type { PartitionReport } from "./result.ts";
 import type { Fault } from "./scenario/scenario.ts";
 import type { SimWorld } from "./world.ts";
 
-/** Reports kept; a nemesis may cut the network hundreds of times. */
+/** The most reports kept; a nemesis may cut the network hundreds of times. */
 const maxReports = 16;
 
 export class Partitions {
@@ -16,7 +16,7 @@ export class Partitions {
     this.#world = world;
   }
 
-  /** A partition that began at `fromUs` is about to end. */
+  /** Call just before a partition that began at `fromUs` ends. */
   ends(fault: Extract<Fault, { kind: "partition" }>, fromUs: number): void {
     if (this.reports.length >= maxReports) return;
     const live = this.#world.nodes.filter((node) => node.live && node.replica !== null);

@@ -13,7 +13,7 @@ export interface RunResult {
   readonly ok: boolean;
   /** Whether the live nodes ended with the same data and correct member lists. */
   readonly converged: boolean;
-  /** From the last disturbance to the moment from which every live node held the same data; null if they do not. */
+  /** The time from the last disturbance until all live nodes held the same data; null if they never did. */
   readonly convergedAfterMs: number | null;
   /** The state hash that all live nodes share; empty if they differ. */
   readonly stateHash: string;
@@ -25,9 +25,9 @@ export interface RunResult {
   readonly messages: number;
   readonly bytes: number;
   readonly writes: {
-    /** Transactions that made a version. */
+    /** How many transactions created a version. */
     readonly acked: number;
-    /** Those that succeeded but changed no replicated row, such as a SELECT; absent if there were none. */
+    /** How many transactions succeeded but changed no replicated row, such as a SELECT; absent if there were none. */
     readonly unchanged?: number;
     readonly failed: number;
     readonly lost: number;
@@ -49,45 +49,45 @@ export interface RunResult {
   /** Why transactions and queries failed; absent if none did. */
   readonly errors?: readonly ErrorReport[];
   /**
-   * The nodes ran a module's protocol. Convergence then means that its `eventually` properties
-   * hold, and `convergedAfterMs` is null if it has none.
+   * Set if the nodes ran a module's protocol. Convergence then means that its `eventually` properties hold, and
+   * `convergedAfterMs` is null if it has none.
    */
   readonly ownProtocol?: true;
-  // These are present if a module has clients, filters, metrics or `sometimes`.
+  // This and the following fields are present if a module has clients, filters, metrics or `sometimes`.
   readonly calls?: CallCounts;
   readonly filtered?: { readonly dropped: number; readonly held: number; readonly delayed: number };
-  /** How many messages each filter that is on has dropped, held or delayed. */
+  /** How many messages each enabled filter has dropped, held or delayed. */
   readonly filteredBy?: Readonly<Record<string, number>>;
   readonly metrics?: Readonly<Record<string, number | null>>;
-  /** Whether each has happened in this run. */
+  /** Whether each `sometimes` condition was true at least once in this run. */
   readonly sometimes?: Readonly<Record<string, boolean>>;
 }
 
 export interface WindowReport {
   readonly fromMs: number;
   readonly toMs: number;
-  /** Sent in the window. */
+  /** The number of messages sent in the window. */
   readonly messages: number;
   readonly bytes: number;
-  /** Divided by the number of nodes at the start. */
+  /** The bytes sent per second, divided by the number of nodes at the start. */
   readonly bytesPerNodeSec: number;
   readonly planes: RunResult["planes"];
   /** Versions committed in the window. */
   readonly writes: number;
-  /** From the commit of such a version until it was applied on the last node that got it. */
+  /** The time from the commit of a version in the window until the last node that got it applied it. */
   readonly spread: Times;
-  /** The calls of a module's clients that began in the window, and how long those took that were ok. */
+  /** The calls of a module's clients that began in the window, and how long the successful ones took. */
   readonly calls?: Times & { readonly made: number; readonly ok: number };
 }
 
-/** Null if nothing was timed. */
+/** Statistics of durations. They are null if nothing was timed. */
 export interface Times {
   readonly medianMs: number | null;
   readonly p99Ms: number | null;
   readonly maxMs: number | null;
 }
 
-/** One message, and where it first occurred. */
+/** One error message, and where it first occurred. */
 export interface ErrorReport {
   readonly error: string;
   /** SQLite's code, or `NOTHING_CHANGED`, `NOT_READONLY`, `NOT_RUN`. */
@@ -102,7 +102,7 @@ export interface CallCounts {
   readonly ok: number;
   readonly failed: number;
   readonly unanswered: number;
-  /** How long the calls that were ok took; null if there were none. */
+  /** The median duration of the successful calls; null if there were none. */
   readonly medianMs: number | null;
   readonly p99Ms: number | null;
 }
@@ -128,11 +128,14 @@ export interface PartitionReport {
   readonly toMs: number;
   readonly groups: readonly (readonly number[])[];
   readonly oneway: boolean;
-  /** Different data states among live nodes when it was lifted. */
+  /** The number of different data states among live nodes when the partition was lifted. */
   readonly states: number;
   /** How many versions the live node with the fewest was missing, out of all that live nodes held. */
   readonly versionsApart: number;
-  /** Rows that differed then between the live node holding fewest versions and the one holding most. */
+  /**
+   * How many rows differed, when the partition was lifted, between the live nodes with the fewest and the most
+   * versions.
+   */
   readonly rowsApart: number;
 }
 
@@ -141,7 +144,7 @@ export function reproLine(command: string, seed: string): string {
   return `${command} --seed ${quoted(seed)}`;
 }
 
-/** Stays below the operating system's limit for one argument (Linux: 128 KiB). */
+/** The longest command-line argument generated; below the operating system's limit (Linux: 128 KiB). */
 const longestWord = 120_000;
 
 /**

@@ -11,7 +11,7 @@
 import alea from "seedrandom/lib/alea.js";
 import type { Rng } from "../core/base/rng.ts";
 
-/** s0, s1, s2 and the carry, as the library calls them. */
+/** The numbers in one stream's state: s0, s1, s2 and the carry, as the library calls them. */
 const stateNumbers = 4;
 const firstStreams = 16;
 const maxStreams = 4096;

@@ -49,13 +49,13 @@ import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "./world.ts";
 
 export interface RunOptions {
-  /** A number is the same seed as its digits. */
+  /** The random seed. A number is equivalent to the string of its digits. */
   readonly seed: string | number;
-  /** Clients, properties, faults and more of one's own. */
+  /** A module with custom clients, properties, faults and more. */
   readonly use?: SimModule;
   /**
-   * With a module, the run does its work in short pieces through this, so that a host can end a function that never
-   * returns. `running` names the module's function that is being called, if any.
+   * With a module, the run does its work in short steps through this wrapper, so that a host can abort a function that
+   * never returns. `running` names the module's function that is being called, if any.
    */
   readonly guard?: <T>(work: () => T, running: () => string | null) => T;
   readonly storeFactory?: GivenStoreFactory;
@@ -81,22 +81,22 @@ export interface Progress {
   readonly durationMs: number;
   readonly phase: Phase;
   readonly messages: number;
-  /** Transactions that made a version. */
+  /** How many transactions created a version. */
   readonly acked: number;
-  /** Different data states among the live nodes. */
+  /** The number of different data states among the live nodes. */
   readonly states: number;
   readonly faultsInForce: readonly Fault[];
 }
 
 /** How often to check whether the cluster has settled. */
 const pollUs = 50_000;
-/** The cluster must stay quiet for two such windows in a row. */
+/** The length of a quiet window. The cluster must stay quiet for two in a row. */
 const quietWindowUs = { lan: 5_000_000, wan: 15_000_000, fast: 5_000_000 } as const;
 /** How many times the checks sample in the first phase, and the minimum interval between samples. */
 const samplesPerRun = 12;
 const minSampleUs = 1_000_000;
 const progressUs = 250_000;
-/** The events of one piece of work under `guard`. */
+/** How many events are handled in one call of `guard`. */
 const guardedEvents = 1000;
 
 export function runScenario(scenario: Scenario, options: RunOptions): RunResult {
@@ -456,7 +456,10 @@ export class Run {
     this.#finish(isCalm(this.world));
   }
 
-  /** The catalogue's machine starts when its node is ready. That takes a minute if versions died with a peer (RD01). */
+  /**
+   * Whether the catalogue has yet to start on some node. It starts when its node is ready, which takes a minute if
+   * versions were lost with a peer (RD01).
+   */
   #awaitsCatalog(): boolean {
     if (this.scenario.catalog === undefined || this.#kernel.nowUs >= this.#deadlineUs) return false;
     return this.world.nodes.some(({ live, waits }) => live && waits?.isReady !== true);
@@ -502,7 +505,7 @@ export class Run {
     return this.world.nodes.find((node) => node.live)?.summary.hash ?? "";
   }
 
-  /** Only data counts: on a bad network it may be equal long before the member lists are. */
+  /** The time until the data converged. Member lists do not count: on a bad network they may agree much later. */
   #convergedAfterMs(): number | null {
     const { world } = this;
     if (world.broken || this.#settling?.isDefined === false) return null;

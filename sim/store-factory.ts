@@ -103,7 +103,7 @@ export interface SqlStore extends SimStore {
 export interface ClientStore extends SqlStore {
   /** @param each gets every statement's result; an `OpError` that it throws fails the transaction */
   commitSql(wallMs: number, statements: readonly unknown[], each?: EachResult): CommitOutcome;
-  /** One statement that reads. */
+  /** Runs one read-only statement. */
   query(
     wallMs: number,
     statement: unknown,
@@ -123,7 +123,7 @@ export interface FileLook {
   readonly tables: ReadonlyMap<string, readonly string[]>;
   /** By virtual table: its search results. */
   readonly searches: ReadonlyMap<string, readonly string[]>;
-  /** `patina_conflicts`. */
+  /** The rows of `patina_conflicts`. */
   readonly conflicts: readonly string[];
   /** What SQLite's own check finds wrong with the file. */
   readonly damage: readonly string[];

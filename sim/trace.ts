@@ -54,7 +54,7 @@ const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 interface Books {
   /** The ledgers of the shared tables and of its region's tables. */
   readonly ledgers: readonly Ledger[];
-  /** Some of it is not applied yet. */
+  /** Whether some held versions are not applied yet. */
   readonly waiting: boolean;
 }
 

@@ -13,9 +13,12 @@ import type { SimWorld } from "./world.ts";
 
 interface Write {
   readonly atUs: number;
-  /** 1 for each node that has had it. A node that joins later, or gets it again after losing its disk, does not count. */
+  /**
+   * 1 for each node that has received the version. A node that joins later, or gets it again after losing its disk,
+   * does not count.
+   */
   readonly had: Uint8Array;
-  /** −1 until another node has it. */
+  /** When the latest node received the version; −1 until a node other than its author has it. */
   lastUs: number;
 }
 

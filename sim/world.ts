@@ -90,14 +90,14 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   spreading: ReplicaProfile["spreading"];
   /** Replaced, before the first node is added, if a module has its own protocol. */
   makeNode = (...parts: NodeParts): SimNode => new SimNode(...parts);
-  /** Filled when the run is recorded. */
+  /** The random transactions that ran; null unless the run is recorded. */
   readonly ranTasks: RanTask[] | null;
   /** When the cluster was last disturbed: by a new version, a fault begun or lifted, a node's coming or going. */
   disturbedUs = 0;
   /** Set when the first phase ends, if permanent faults block messages. */
   sides: readonly (readonly SimNode[])[] | null = null;
   meter: WindowMeter | null = null;
-  /** A handler threw; the run ends. */
+  /** Whether a handler threw, which ends the run. */
   broken = false;
   rotted = false;
   hostile = false;
@@ -259,7 +259,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   begin(node: SimNode, seeds: readonly Address[], known: readonly Identity[]): void {
     this.disturbed();
     if (!node.up) return;
-    // A node that lost its disk on its way to another region begins there.
+    // A node that lost its disk while moving to another region starts in the new region.
     this.#tellRegion(node);
     node.begin(seeds, known);
   }
@@ -432,7 +432,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.errors.add(failure, node.name, t);
     if (task?.type === "work") task.done(false);
     if (task?.type !== "sql") return;
-    // A client's failure is traced as its answer.
+    // A failed transaction of a module's client is traced as that client's answer instead.
     if (task.done === undefined) this.trace.write({ t, k: "fail", n: node.n, code, error });
     else task.done(failure);
   }
@@ -530,7 +530,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     return true;
   }
 
-  /** A snapshot may have columns that the node's schema lacks. The newest schema has them all. */
+  /**
+   * Whether the node can use a snapshot, which may have columns that the node's schema lacks. The newest schema has
+   * them all.
+   */
   #fits(node: SimNode, schema: readonly string[]): boolean {
     return node.schema === schema || node.schema === this.#schema;
   }

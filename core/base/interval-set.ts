@@ -17,7 +17,7 @@ export class IntervalSet {
    */
   #from = 1;
   #to = 0;
-  /** The ranges before it: from, to, from, to, … */
+  /** The ranges before the last one, as a flat list: from, to, from, to, … */
   #ends: number[] = none;
   #count = 0;
 
@@ -71,7 +71,7 @@ export class IntervalSet {
   }
 
   #addWithin(ends: number[], from: number, to: number): number {
-    // `first`: the first range that touches or follows; `after`: the first one wholly beyond.
+    // `first`: the first range that touches or follows the new one. `after`: the first range entirely beyond it.
     const first = this.#firstEndingAtOrAfter(from - 1);
     let after = first;
     let held = 0;

@@ -1,4 +1,4 @@
-/** The known word nearest to a mistyped one. */
+/** Finds the known word that is closest to a mistyped one. */
 /**
  * The candidate with the fewest edits (Damerau–Levenshtein, adjacent swaps counting one) from `word`, or null if none
  * is close.

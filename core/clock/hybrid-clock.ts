@@ -13,7 +13,7 @@ import { compareHlc, type Hlc } from "./hlc.ts";
 /** A remote stamp further ahead of the local wall clock than this is from the far future. */
 export const defaultDriftMs = 10_000;
 
-/** The first counter of far stamps. That leaves 32,768 normal stamps per millisecond. */
+/** The lowest counter of stamps that overwrite far-future cells. That leaves 32,768 normal stamps per millisecond. */
 export const farCounter = 0x8000;
 const maxCounter = 0xffff;
 const maxMs = 2 ** 48 - 1;

@@ -9,13 +9,13 @@ import type { Now } from "../node/event.ts";
 
 /** The minimum time between two questions to one member. */
 const askEveryMs = 500;
-/** Members remembered. Overflow policy: all are forgotten, and asked again. */
+/** The most members remembered. Overflow policy: all are forgotten, and asked again. */
 const maxKnown = 65_536;
 
 interface Known {
   /** The member's current epoch: a restart invalidates this entry. */
   readonly epoch: number;
-  /** The latest round that it has agreed to, or takes part in; −1 if it has not reported one. */
+  /** The latest round that the member has agreed to or takes part in; −1 if it has not reported one. */
   upTo: number;
   askedMs: number;
   /** The number of unanswered questions. */
@@ -23,7 +23,7 @@ interface Known {
 }
 
 export class Admission {
-  /** The round that a member must have agreed to; 0: none. */
+  /** The round that a member must have agreed to before its data is accepted; 0 if there is none yet. */
   round = 0;
   readonly #known = new Map<Address, Known>();
 

@@ -25,15 +25,15 @@ import { Leader } from "./leader.ts";
 import { LeftBehind, leftOutMs } from "./left-behind.ts";
 import { SnapshotRequest } from "./snapshot-request.ts";
 
-/** How long members of this node's region get to offer a snapshot. */
+/** How long members of this node's region have to offer a snapshot before those of other regions are asked. */
 const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
 const maxAskedEarly = 256;
-/** How many others are asked whether this node was left behind. */
+/** How many other members are asked whether this node was left behind. */
 const maxAskedAtOnce = 8;
-/** After this many unanswered questions the operator is notified. */
+/** The operator is notified once a member has left this many questions unanswered. */
 const unansweredToTell = 20;
-/** By this time a node that started with an empty database has learned of all rounds. */
+/** A node that started with an empty database is assumed to know of all rounds after this long. */
 const freshMs = 60_000;
 
 export class Collector {
@@ -85,7 +85,7 @@ export class Collector {
     this.#gate();
   }
 
-  /** The last round after which this node has forgotten tombstones; 0: there was none. */
+  /** The last round after which this node has forgotten tombstones; 0 if there was none. */
   get era(): number {
     return this.#kept.value.era;
   }
@@ -99,7 +99,7 @@ export class Collector {
     return this.#kept.value;
   }
 
-  /** See `Rounds` in `region-admission.ts`. */
+  /** The round for which this node has reported its regional versions but not yet agreed; otherwise 0. */
   get closingRegion(): number {
     return this.#follower.closingRegion;
   }
@@ -127,7 +127,7 @@ export class Collector {
     this.#kept.leftRegion();
   }
 
-  /** These members have forgotten tombstones of regional tables without this node. */
+  /** Records that the members in `ahead` have forgotten tombstones of regional tables without this node. */
   behindInRegion(now: Now, ahead: ReadonlySet<Address>, out: Effect[]): void {
     if (this.outdated) return;
     this.#aheadInRegion = ahead;
@@ -189,7 +189,7 @@ export class Collector {
 
   /**
    * Another node is about to start from a snapshot of this node's database. That node takes no part in a round that is
-   * under way, so this node leaves the round, too. @returns false: its own database is outdated
+   * under way, so this node leaves the round, too. @returns false if this node's own database is outdated
    */
   giveSnapshot(): boolean {
     if (this.outdated) return false;
@@ -272,7 +272,7 @@ export class Collector {
   #give(now: Now, order: CollectOrder, to: readonly Participant[], out: Effect[]): void {
     const { self } = this.#options;
     for (const { address } of to) if (address !== self) sendCollect(address, order, out);
-    // This node's own answer may end the step, so it comes last.
+    // This node handles its own order last, because its answer may end the step.
     if (to.some(({ address }) => address === self)) this.#follower.obey(now, self, order, out);
   }
 
@@ -344,7 +344,10 @@ export class Collector {
     }
   }
 
-  /** `from` is in a later era. If this node has agreed to that round, it only missed the message that began the era. */
+  /**
+   * Handles a member that is in a later era. If this node has agreed to that round, it only missed the message that
+   * began the era.
+   */
   #isBehind(now: Now, from: Address, era: number, out: Effect[]): void {
     if (this.#kept.agreed === era) this.#follower.begin(null, out);
     else this.#isLeftBehind(now, from, era, out);
@@ -374,7 +377,8 @@ export class Collector {
       this.#snapshot.ask(now, out);
       return;
     }
-    // Only members of other regions have reported it. Prefer a snapshot from this region, which is faster to transfer.
+    // Only members of other regions have reported that this node is behind. Ask this region too: its snapshots are
+    // faster to transfer.
     for (const address of near.slice(0, maxAskedAtOnce)) this.#tellStanding(address, true, out);
     this.#snapshot.askAfter(now, neighboursHaveMs, out);
   }
@@ -395,7 +399,7 @@ export class Collector {
   /** Asks other members to confirm: if members may lie, one claim is not enough. */
   #askOthers(now: Now, from: Address, out: Effect[]): void {
     if (this.#doubtSinceMs === Infinity) this.#doubtSinceMs = now.monoMs;
-    // Usually another member confirms it shortly.
+    // Wait before reporting the unconfirmed claim: usually another member confirms it shortly.
     if (now.monoMs - this.#doubtSinceMs >= leftOutMs) {
       const why =
         "it reports that tombstones were collected without this node; waiting for another node to confirm this";

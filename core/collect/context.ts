@@ -15,7 +15,7 @@ import { type CollectMessage, encodeCollect, kindOfCollect } from "../wire/colle
 /** What a collector needs from membership. */
 export interface Cluster {
   readonly joining: boolean;
-  /** How many others are alive. */
+  /** How many other members are alive. */
   readonly aliveCount: number;
   members(): readonly Member[];
   identityOf(address: Address): Identity | undefined;
@@ -34,7 +34,7 @@ export interface CollectorOptions extends CollectConfig {
   readonly members: Cluster;
   readonly ledger: Ledger;
   readonly state: StateView;
-  /** Null: there are no regional tables. */
+  /** Returns the node's regional state, or null if there are no regional tables. */
   readonly region: () => OwnRegion | null;
   readonly ids: IdSource;
   readonly rng: Rng;
@@ -101,7 +101,7 @@ export class KeptCollection {
   }
 }
 
-/** The live member with the first address. */
+/** The leader of collection rounds: the live member whose address sorts first. */
 export function leaderOf(cluster: Cluster): Address | undefined {
   return cluster.members().find(({ state }) => state === "alive")?.address;
 }

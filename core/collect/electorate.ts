@@ -29,13 +29,13 @@ export class Electorate {
   readonly #witnesses: number;
   /** Absent members, in order of departure. Kept here because membership forgets them after a while. */
   readonly #absent = new Map<Address, Absence>();
-  /** The most other members that have been alive at once. */
+  /** The largest number of other members that have been alive at the same time. */
   #maxOthers = 0;
   /** The seed addresses. Their nodes may be up but unreachable from this node. */
   #seeds: readonly Address[] = [];
   #known: readonly Address[] = [];
   #startedMs = 0;
-  /** Other members that this node has ever known, up to `#witnesses`. */
+  /** Other members that this node has ever known. At most `#witnesses` are recorded. */
   readonly #met = new Set<Address>();
 
   constructor({ forgetAfterMs, forgetStoppedAfterMs = restartMs, witnesses }: CollectConfig) {
@@ -45,8 +45,9 @@ export class Electorate {
   }
 
   /**
-   * @param seeds may be aliases of members
-   * @param known members that it knew before it was stopped
+   * Call when the node starts.
+   * @param seeds the seed addresses, which may be aliases of members
+   * @param known the members that this node knew before it was stopped
    * @param absent what `absentMembers` returned then. The time in between does not count: a node that was off for weeks
    * must not conclude that all other members are gone.
    */
@@ -118,7 +119,7 @@ export class Electorate {
       const isDown = absence.state === "down";
       const waitMs = isDown ? this.#forgetAfterMs : this.#forgetStoppedAfterMs;
       if (now.monoMs - absence.sinceMs >= waitMs) continue;
-      // It may be back under another address.
+      // The absent member may be back under another address.
       const isIt = (one: Participant): boolean =>
         one.address === address || one.nodeId === absence.nodeId;
       // A member that has missed a round will be rebuilt anyway.
@@ -213,7 +214,7 @@ export class Electorate {
   ): boolean {
     const addresses = new Set(present.map(({ address }) => address));
     const nodes = new Set(present.map(({ nodeId }) => nodeId));
-    // A node may have moved, or have a new disk.
+    // A member may have a new address or a new disk.
     const isHere = ({ address, nodeId }: Participant): boolean =>
       addresses.has(address) || nodes.has(nodeId);
     const electors = members.length > 0 ? members : present;

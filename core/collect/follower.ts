@@ -25,7 +25,10 @@ interface Part {
   readonly members: readonly Participant[];
   /** The members' epochs when the round began. */
   readonly epochs: ReadonlyMap<Address, number | undefined>;
-  /** The `agree` order, while this node waits for the versions that it names. Null if not received yet, or answered. */
+  /**
+   * The leader's `agree` order, while this node waits for the versions that it names. Null before it arrives and after
+   * it is answered.
+   */
   agree: Order<"agree"> | null;
   /** The region whose versions this node has reported, until it agrees or learns that the round does not cover them. */
   region: OwnRegion | null;
@@ -33,13 +36,13 @@ interface Part {
 
 export interface FollowerOptions {
   readonly answer: (now: Now, to: Address, answer: CollectAnswer, out: Effect[]) => void;
-  /** The round that this member leads; 0: none. */
+  /** Returns the round that this node leads, or 0 if it leads none. */
   readonly leads: () => number;
   /** Names an absent member that this node still waits for; null if there is none. */
   readonly whyWait: (now: Now, present: readonly Participant[]) => string | null;
-  /** From now on, data is accepted only from these members. */
+  /** Called when this node joins a round. From then on, data is accepted only from these members. */
   readonly joined: (members: readonly Participant[], round: number) => void;
-  /** This node's part in the round is over. */
+  /** Called when this node's part in the round is over. */
   readonly changed: () => void;
   /** Called when a leader is in a different era than this node. */
   readonly elsewhere: (now: Now, from: Address, era: number, out: Effect[]) => void;
@@ -61,12 +64,12 @@ export class Follower {
     this.#timer = new TimerSlot(options.ids);
   }
 
-  /** The round that it takes part in; 0: none. */
+  /** The round that this node takes part in; 0 if there is none. */
   get round(): number {
     return this.#part?.round ?? 0;
   }
 
-  /** See `Rounds` in `region-admission.ts`. */
+  /** The round for which this node has reported its regional versions but not yet agreed; otherwise 0. */
   get closingRegion(): number {
     const part = this.#part;
     return part?.region != null && part.region === this.#options.region() ? part.round : 0;
@@ -232,8 +235,8 @@ export class Follower {
   }
 
   /**
-   * A node whose regional rows have missed a round may not report for its region while a member of that round may
-   * return.
+   * The region to report in this round, if any. A node whose regional rows have missed a round reports none while a
+   * member of that round may return.
    */
   #regionToTell(): OwnRegion | null {
     const own = this.#options.region();

@@ -40,7 +40,7 @@ export class Leader {
     this.#latest = Math.max(kept.value.era, kept.agreed);
   }
 
-  /** The round that it leads; 0: none. */
+  /** The round that this node leads; 0 if there is none. */
   get round(): number {
     return this.#round?.id ?? 0;
   }
@@ -119,7 +119,10 @@ export class Leader {
     this.#give(now, { ...order, members: round.members }, round.members, out);
   }
 
-  /** A member's region has many tombstones. Begins a round, unless that could not cover the region. */
+  /**
+   * Handles a member's request for a round, because its region has many tombstones. Begins one, unless it could not
+   * cover that region.
+   */
   wished(now: Now, by: Address, out: Effect[]): void {
     const { members } = this.#options;
     const name = members.identityOf(by)?.region;
@@ -139,7 +142,7 @@ export class Leader {
   answered(now: Now, from: Address, answer: CollectAnswer, out: Effect[]): void {
     const round = this.#round;
     if (round === null || round.id !== answer.round) return;
-    // A member may also leave after it has answered.
+    // A member may also leave the round after it has answered.
     if (!round.waiting.has(from) && answer.type !== "refused") return;
     switch (answer.type) {
       case "refused":
@@ -171,7 +174,7 @@ export class Leader {
     }
   }
 
-  /** This node no longer leads a round. */
+  /** Ends the round that this node leads. */
   end(): void {
     this.#round = null;
     this.#timer.disarm();
@@ -192,7 +195,7 @@ export class Leader {
     }));
     for (const last of this.#kept.value.regions ?? []) {
       if (lastRoundOf({ regions }, last.mark) !== undefined) continue;
-      // Once the members of its last round are long gone, other members may collect for the region.
+      // Once the members of the region's last round are long gone, other members may collect for the region.
       const isRemembered = round.regions.has(last.mark) || this.#electorate.isRemembered(now, last);
       regions.push(isRemembered ? last : { ...last, members: [] });
     }

@@ -9,9 +9,9 @@ import type { Cluster } from "./context.ts";
 
 /** A node that is excluded from a round for this long counts as left behind. */
 export const leftOutMs = 10_000;
-/** How many claims are remembered. Overflow policy: the oldest is forgotten. */
+/** How many members that claim this node was left behind are remembered. Overflow policy: the oldest is forgotten. */
 const maxAhead = 16;
-/** The limit on remembered members that cannot know. Overflow policy: further ones count as if they could. */
+/** The size limit of `#unknowing`. Overflow policy: further members are assumed to be able to confirm a claim. */
 const maxUnknowing = 1024;
 
 export interface LeftBehindOptions {
@@ -25,9 +25,13 @@ export class LeftBehind {
   readonly #options: LeftBehindOptions;
   /** Members that claim that this node was left behind, and their eras. */
   readonly #ahead = new Map<Address, number>();
-  /** Members that cannot know: they began with an empty database a moment ago, or were left behind themselves. */
+  /**
+   * Members that cannot know whether this node was left behind: they have just started empty, or were left behind too.
+   */
   readonly #unknowing = new Set<Address>();
-  /** Whether enough members have confirmed it. This is final: the node has to be rebuilt. */
+  /**
+   * Whether enough members have confirmed that this node was left behind. This is final: the node has to be rebuilt.
+   */
   sure = false;
 
   constructor(options: LeftBehindOptions) {
@@ -47,7 +51,10 @@ export class LeftBehind {
     this.#judge();
   }
 
-  /** Records that a member does not, or no longer, make the claim. @param knows whether it could know */
+  /**
+   * Records that a member does not, or no longer, claim that this node was left behind.
+   * @param knows whether the member is in a position to know
+   */
   denies(member: Address, knows: boolean): void {
     if (!this.sure) this.#ahead.delete(member);
     if (knows) this.#unknowing.delete(member);
@@ -66,7 +73,7 @@ export class LeftBehind {
     return [...all.splice(this.#options.rng.below(all.length)), ...all];
   }
 
-  /** The latest era that enough of them have reached. */
+  /** The latest era that enough of the confirming members have reached. */
   get era(): number {
     const eras = [...this.#ahead.values()].sort((a, b) => b - a);
     return eras[Math.min(this.#needed, eras.length) - 1] ?? 0;
@@ -76,7 +83,7 @@ export class LeftBehind {
     if (this.#ahead.size > 0 && this.#ahead.size >= this.#needed) this.sure = true;
   }
 
-  /** How many members have to confirm: at most as many as could know. */
+  /** How many members must confirm that this node was left behind: never more than are in a position to know. */
   get #needed(): number {
     const { witnesses, members, self } = this.#options;
     if (witnesses === 1) return 1;

@@ -17,7 +17,7 @@ import type { RegionMark } from "../node/region.ts";
 import type { RegionStanding } from "../wire/regional.ts";
 import { leftOutMs } from "./left-behind.ts";
 
-/** How many members that are ahead are remembered. */
+/** The most members remembered as being in a later regional era than this node. */
 const maxAhead = 16;
 
 /** What the admission needs from the collector. */

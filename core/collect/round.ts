@@ -21,7 +21,7 @@ import { Tally } from "./tally.ts";
 /** The members of one region that have reported their regional versions. */
 export interface RegionTally {
   readonly members: Participant[];
-  /** The eras of their regional rows. */
+  /** The eras that these members reported for their regional rows. */
   readonly eras: Set<number>;
   readonly tally: Tally;
 }

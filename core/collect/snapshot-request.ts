@@ -48,7 +48,7 @@ export class SnapshotRequest {
     this.askAfter(now, everyMs, out);
   }
 
-  /** The candidate senders, starting with a random one. */
+  /** The members that may send a snapshot, starting with a random one. */
   #withOthers(now: Now, ahead: readonly Address[], out: Effect[]): Address[] {
     const { self, members, rng } = this.#options;
     const others = members

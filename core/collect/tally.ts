@@ -6,9 +6,9 @@ import type { HeldOfActor } from "../wire/collect-messages.ts";
 export class Tally {
   /** Versions held by all members that have answered; null before the first answer. */
   #stable: VersionSet | null = null;
-  /** Versions held by any of them. */
+  /** Versions that any member holds in full. */
   readonly #all = new VersionSet();
-  /** Versions held in part by any of them. */
+  /** Versions that any member holds in part. */
   readonly #coming = new VersionSet();
 
   /** Records which versions one member holds. */

@@ -11,7 +11,7 @@ import { realValue } from "./value.ts";
 export interface Canary {
   /** The table's id in versions. */
   readonly table: string;
-  /** Names of the nodes that apply its versions at once. */
+  /** Names of the nodes that apply this table's versions at once. */
   readonly first: readonly string[];
   /** Versions up to this stamp (`formatHlc`) are released: all nodes apply them. */
   readonly upTo: string;
@@ -50,7 +50,10 @@ export function canaryOf({ id, name, sql, place }: CanaryRow): Canary {
   return { table: id, first: name.split("\n"), upTo: sql, after: (place ?? 0) > 0 ? place : null };
 }
 
-/** @param isOver whether the table becomes an ordinary table again */
+/**
+ * The operation that writes a canary table's row.
+ * @param isOver whether the table becomes an ordinary table again
+ */
 export function opOfCanary({ table, first, upTo, after }: Canary, isOver = false): Op {
   const key = { kind: canaryKind, owner: "", id: table };
   const place = realValue(after ?? 0);
@@ -71,7 +74,10 @@ export function heldBy(node: string, canaries: readonly Canary[]): HeldTables {
  */
 const farAheadMs = 30_000;
 
-/** @param nowMs the wall clock; 0 if it is not known yet */
+/**
+ * Whether a version with this stamp that writes `table` is held back.
+ * @param nowMs the wall clock; 0 if it is not known yet
+ */
 export function isHeld(held: HeldTables, table: string, stamp: Hlc, nowMs: number): boolean {
   const canary = held.get(table);
   if (canary === undefined || formatHlc(stamp) <= canary.upTo) return false;
@@ -87,10 +93,10 @@ export function whyHeld(table: string): string {
   return prefix + table;
 }
 
-/** The table for which a version is held back; null: it waits for another reason. */
+/** The canary table for which a version is held back; null if the version waits for another reason. */
 export function heldFor(why: string): string | null {
   return why.startsWith(prefix) ? why.slice(prefix.length) : null;
 }
 
-/** A GLOB pattern that matches all such reasons. */
+/** A GLOB pattern that matches every reason returned by `whyHeld`. */
 export const heldPattern = `${prefix}*`;

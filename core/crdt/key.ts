@@ -52,7 +52,7 @@ function knownText(value: string): string {
   let hash = units;
   for (let i = 0; i < units; i++) hash = Math.imul(hash, 31) + value.charCodeAt(i);
   const slot = (hash ^ (hash >>> 10)) & (slots - 1);
-  // The empty string marks a free slot.
+  // An empty text is never a cache hit, because the empty string marks a free slot.
   if (knownTexts[slot] === value && units > 0) return knownKeys[slot] as string;
   const key = encodeText(value);
   knownTexts[slot] = value;

@@ -37,7 +37,7 @@ export interface PreparedChange {
   /** The positions of the written data columns, in any order; empty for deletes and for tables with only key columns. */
   readonly columns: readonly number[];
   readonly values: readonly Value[];
-  /** By cell, whether the value is an actor's running total of a counter. Null if none is. */
+  /** For each cell, whether its value is an actor's running total of a counter. Null if no cell has such a total. */
   readonly totals: readonly boolean[] | null;
 }
 
@@ -135,7 +135,7 @@ export function mergeCell(
   return true;
 }
 
-/** An actor's running total replaces an older one of the same actor. */
+/** Merges an actor's running total of a counter, which replaces an older total of the same actor. */
 export function mergeTotal(
   rules: TableRules,
   row: Row,

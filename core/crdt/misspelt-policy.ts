@@ -7,16 +7,16 @@ import { type ColumnSyntax, TableParser } from "./parse-table.ts";
 import { SchemaError, tokenize } from "./sql-tokens.ts";
 
 export interface MisspeltPolicy {
-  /** The type or the comment. */
+  /** The declared type or the `patina:` comment that contains the misspelling. */
   readonly text: string;
   readonly why: string;
-  /** Its offset in the statement. */
+  /** The offset of `text` in the statement. */
   readonly at: number;
 }
 
 const policies = ["COUNTER", "MAX", "MIN", "LWW"];
 
-/** The words that follow the first in the types of standard SQL, PostgreSQL, MySQL, Oracle and Firebird. */
+/** The second and later words of multi-word types in standard SQL, PostgreSQL, MySQL, Oracle and Firebird. */
 const typeWords = new Set(
   [
     "PRECISION VARYING UNSIGNED SIGNED ZEROFILL BIG SMALL TINY SHORT LONG LARGE OBJECT RAW NATIVE NATIONAL ARRAY",

@@ -24,7 +24,7 @@ export interface RowOutcome {
   readonly alive: boolean;
   /** Whether the transaction inserted the row. */
   readonly born: boolean;
-  /** By data column; unused when not alive. */
+  /** The row's values, by data column. Unused if the row is deleted. */
   readonly values: readonly Value[];
 }
 

@@ -31,7 +31,7 @@ function beginWithActor(actor: ActorId): void {
 export class Origin {
   readonly actor: ActorId;
   readonly hlc: Hlc;
-  /** 0 if unknown: the state came by repair, and its version is not stored here. */
+  /** The version number; 0 if the state came by repair and its version is not stored here. */
   readonly version: number;
   /** The hash of (stamp, actor), for the state hash. */
   readonly seedA: number;

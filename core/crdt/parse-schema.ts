@@ -20,9 +20,9 @@ import { isCount } from "./policies.ts";
 import type { Value } from "./value.ts";
 
 export type ParsedSchema =
-  /** Sorted by name, in code-unit order. */
+  /** The tables are sorted by name, in code unit order. */
   | { readonly ok: true; readonly tables: readonly TableSchema[] }
-  /** One line; `statement` and `at`: index into the list given and offset in that text. */
+  /** `error` is one line. `statement` is the index of the faulty text in the list, and `at` the offset in that text. */
   | { readonly ok: false; readonly error: string; readonly statement: number; readonly at: number };
 
 /** Each text holds any number of CREATE TABLE statements. */
@@ -241,7 +241,7 @@ function toColumn(
   return defaultValue === undefined ? schema : withDefault(schema, defaultValue);
 }
 
-/** The column with a constant default. */
+/** Returns the column with `declared` as its constant default. */
 export function withDefault(column: ColumnSchema, declared: Value): ColumnSchema {
   const { defaultExpression: _, ...schema } = column;
   const value = normalise(declared, column.affinity);

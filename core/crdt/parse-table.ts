@@ -19,7 +19,7 @@ export interface ColumnSyntax {
   notNull: boolean;
   collation: string | null;
   generated: string | null;
-  /** Undefined unless the default is a literal. */
+  /** The default value; undefined unless the default is a literal. */
   defaultValue: Value | undefined;
   /** The SQL after DEFAULT, if it is not a literal. */
   defaultExpression: string | undefined;
@@ -44,7 +44,7 @@ export interface TableSyntax {
   regional: boolean;
   readonly at: number;
   readonly columns: ColumnSyntax[];
-  /** PRIMARY KEY (…) after the columns. */
+  /** The columns of a PRIMARY KEY (…) table constraint; null if there is none. */
   key: KeyPart[] | null;
   readonly constraints: ConstraintSyntax[];
   strict: boolean;
@@ -77,7 +77,10 @@ export class TableParser {
     return this.#next >= this.#tokens.length;
   }
 
-  /** One CREATE TABLE. @throws SchemaError */
+  /**
+   * Parses one CREATE TABLE statement.
+   * @throws SchemaError
+   */
   table(): TableSyntax {
     const at = this.#at();
     if (!this.#takeWord("CREATE")) throw this.#unexpected("CREATE TABLE");
@@ -207,7 +210,7 @@ export class TableParser {
     column.type = to > from && quoted ? first.name : this.#sql.slice(from, to);
   }
 
-  /** False when no constraint follows. */
+  /** Parses one column constraint. Returns false if none follows. */
   #columnConstraint(column: ColumnSyntax): boolean {
     const from = this.#at();
     if (this.#takeWord("CONSTRAINT")) {
@@ -353,7 +356,10 @@ export class TableParser {
     column.defaultExpression = this.#sql.slice(from, this.#tokens[this.#next - 1]?.end);
   }
 
-  /** Undefined if no literal follows. @param isBare not in parentheses, so a bare word counts as a string. */
+  /**
+   * Parses a literal; undefined if none follows.
+   * @param isBare whether it is outside parentheses, where a bare word counts as a string
+   */
   #literal(isBare: boolean): Value | undefined {
     let sign = "";
     while (this.#isPunctuation("-") || this.#isPunctuation("+")) {

@@ -50,7 +50,7 @@ export interface Tally {
 /** A counter cell: its base (the inserted value or the default) and what each actor has added. */
 export interface Counter {
   base: Value;
-  /** Sorted by actor. */
+  /** What each actor has added, sorted by actor. */
   readonly tallies: Tally[];
 }
 

@@ -161,7 +161,7 @@ function settleContradiction(
   return true;
 }
 
-/** Null when a column is unknown here or cannot hold its value. */
+/** Resolves the cells against the table. Null if a column is unknown here or cannot hold its value. */
 function resolveCells(rules: TableRules, cells: readonly CellState[]): KnownCell[] | null {
   const known: KnownCell[] = [];
   for (const cell of cells) {

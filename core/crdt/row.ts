@@ -14,7 +14,7 @@ const noOrigins: (Origin | null)[] = [];
 export class Row {
   /** Canonical key bytes as text (`core/crdt/key.ts`). */
   readonly keyText: string;
-  /** In the order of the PRIMARY KEY clause. */
+  /** The key values, in the order of the PRIMARY KEY clause. */
   readonly key: readonly Value[];
   /** The hash of table and key, for the state hash. */
   readonly seedA: number;
@@ -24,11 +24,11 @@ export class Row {
   /** The origin of the latest change without cells: a delete, or the insert of a key-only row. */
   sentinel: Origin | null = null;
   readonly hashesSentinel: boolean;
-  /** By data column; empty unless the row is alive. */
+  /** The values, by data column; empty unless the row is alive. */
   values: Value[] = noValues;
-  /** By data column; null: the column has its default, and was never written. */
+  /** The origin of each data column's value; null for a column that was never written and has its default. */
   origins: (Origin | null)[] = noOrigins;
-  /** By data column, in tables with counter columns. */
+  /** The counter state, by data column; null unless the table has counter columns. */
   counters: (Counter | null)[] | null = null;
 
   constructor(rules: TableRules, keyText: string, key: readonly Value[]) {

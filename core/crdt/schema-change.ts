@@ -5,7 +5,7 @@ import { type ColumnSchema, idOf, type MergePolicy, type TableSchema } from "./s
 const otherwise =
   "restore the definition, or add a column with another name and copy the values with an UPDATE";
 
-/** The names used in messages. */
+/** The names of the merge policies in error messages. */
 const policies: Readonly<Record<MergePolicy, string>> = {
   lww: "the last write",
   max: "MAX",

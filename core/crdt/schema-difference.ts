@@ -8,7 +8,7 @@ import { isReal, type Value, valuesEqual } from "./value.ts";
 
 export interface SchemaDifference {
   readonly table: string;
-  /** Null: it concerns the table as a whole. */
+  /** The column that differs; null if the difference concerns the table as a whole. */
   readonly column: string | null;
   /** What differs: "type", "default", "NOT NULL", "merge policy", "primary key", "constraint", … */
   readonly what: string;
@@ -19,7 +19,7 @@ export interface SchemaDifference {
   readonly lasting: boolean;
 }
 
-/** By table and column, in the order of this schema. */
+/** Lists the differences by table and column, in the order of this node's schema. */
 export function schemaDifferences(
   here: readonly TableSchema[],
   there: readonly TableSchema[],
@@ -104,7 +104,7 @@ function isKey({ columns, keyColumns }: TableSchema, column: ColumnSchema): bool
   return keyColumns.includes(columns.indexOf(column));
 }
 
-/** Keyed by their text with the layout normalised. */
+/** The table's constraints, keyed by their text with white space normalised. */
 function constraintsOf({ constraints }: TableSchema): Map<string, ConstraintSchema> {
   return new Map(constraints.map((constraint) => [oneLine(constraint.text), constraint]));
 }

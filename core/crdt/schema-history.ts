@@ -22,7 +22,7 @@ import { realValue } from "./value.ts";
 const stepKind = "change";
 
 export interface SchemaStep {
-  /** The version that made it. */
+  /** Identifies the change by the version that made it. */
   readonly id: string;
   readonly atMs: number;
   /** The change that this one undid, or null. */
@@ -35,9 +35,9 @@ export interface SchemaStep {
   readonly drops: readonly Dropped[];
   /** For the tables in `drops`: by author, the version up to which the node that made the change had all writes. */
   readonly held: Readonly<Record<string, number>>;
-  /** By author, the last version that the node had, if that is later than in `held`. */
+  /** By author, the last version that the node making the change had, if that is later than in `held`. */
   readonly ahead: Readonly<Record<string, number>>;
-  /** The name and the region of its node; empty if an earlier release made the change. */
+  /** The name and region of the node that made the change; empty if an earlier release made it. */
   readonly by: string;
   readonly home: string;
   /** For an undo: the tables and columns that it brought back under new ids. */
@@ -45,8 +45,8 @@ export interface SchemaStep {
   /** For the tables in `back`: by author, the version up to which the restored rows include all writes. */
   readonly upTo: Readonly<Record<string, number>>;
   /**
-   * Whether earlier versions of its author hold copied rows or recorded schema files for it. No node applies it without
-   * them.
+   * Whether the author's earlier versions hold rows copied or schema files recorded for this change. No node applies
+   * the change without them.
    */
   readonly copies: boolean;
   /** For a cluster's first change: the `tablesDigest` of its author's previous schema. Otherwise null. */
@@ -56,7 +56,7 @@ export interface SchemaStep {
 /** The old and new ids of a recreated table and its columns. */
 export interface Successor {
   readonly from: string;
-  /** Equal to `from` if only columns were recreated. */
+  /** The table's new id; equal to `from` if only columns were recreated. */
   readonly to: string;
   readonly columns: readonly (readonly [from: string, to: string])[];
 }
@@ -64,13 +64,13 @@ export interface Successor {
 /** A dropped table, or dropped columns of one. */
 export interface Dropped {
   readonly table: string;
-  /** Null for the whole table. */
+  /** The ids of the dropped columns; null if the whole table was dropped. */
   readonly columns: readonly string[] | null;
   /** The table's state hash on the node that dropped it. */
   readonly digest: string;
 }
 
-/** Stored before the name of that region, which may be empty. */
+/** The prefix of `SchemaStep.region` in the stored row, needed because a region's name may be empty. */
 const regionWord = "region ";
 
 type Rest = Omit<SchemaStep, "id" | "atMs" | "undoes">;
@@ -173,7 +173,7 @@ export function stepsIn(rows: readonly SchemaRow[]): readonly SchemaStep[] {
     .toSorted((a, b) => a.atMs - b.atMs || (a.id < b.id ? -1 : 1));
 }
 
-/** A new change. Its time is later than that of all others, whatever the clock says. */
+/** Creates the record of a new change. Its time is later than that of all other changes, whatever the clock says. */
 export function nextStep(
   steps: readonly SchemaStep[],
   id: string,
@@ -186,7 +186,7 @@ export function nextStep(
   return { ...step, held: byAuthor(step.held), ahead: byAuthor(step.ahead) };
 }
 
-/** Sorted, so that every store writes the same bytes. */
+/** Sorts the entries by author, so that every store writes the same bytes. */
 function byAuthor(versions: SchemaStep["held"]): SchemaStep["held"] {
   return Object.fromEntries(Object.entries(versions).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -197,7 +197,7 @@ export function opOfStep({ id, atMs, undoes, ...rest }: SchemaStep): Op {
   return ["insert", schemaTable, { ...key, ...told }];
 }
 
-/** Equal for the same tables and columns, in any order. */
+/** A digest that is equal for the same tables and columns, in any order. */
 export function tablesDigest(tables: readonly TableSchema[]): string {
   const ids = tables.map((table) =>
     JSON.stringify([idOf(table), table.columns.map(idOf).toSorted()]),
@@ -244,7 +244,7 @@ export function revertChange(
   const rows: SchemaRow[] = [];
   for (const [key, row] of has) {
     const [was, became] = [had.get(key), got.get(key)];
-    // The change added it.
+    // The change being reverted added this object.
     if (was === undefined && became !== undefined) continue;
     const back = (field: "name" | "sql"): string => {
       return was !== undefined && became?.[field] === row[field] ? was[field] : row[field];

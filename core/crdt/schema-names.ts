@@ -15,7 +15,7 @@ interface Named {
 
 /** The ids that exist now or existed before. */
 interface Known {
-  /** By folded name. */
+  /** The existing ids, by case-folded name. */
   readonly ids: Map<string, string>;
   readonly used: Set<string>;
   /** Retired ids, which must not be reused. */
@@ -119,7 +119,10 @@ function idOf({ name, was }: Named): string {
   return was ?? name;
 }
 
-/** @param column null: the table itself */
+/**
+ * The key under which a recreated table or column is looked up.
+ * @param column null for the table itself
+ */
 export function recreatedKey(table: string, column: string | null): string {
   return JSON.stringify([table, column]);
 }

@@ -30,14 +30,14 @@ export interface SchemaRow {
   readonly owner: string;
   /** The id that versions use. It survives renames. */
   readonly id: string;
-  /** Its name in SQL. */
+  /** The object's name in SQL. */
   readonly name: string;
   /**
    * For a table, the options after its columns, preceded by `regionalMark` if it is regional. For a column, what
    * follows its name. For all else, the whole statement or constraint.
    */
   readonly sql: string;
-  /** Its sort position among objects of its kind. */
+  /** The object's sort position among objects of its kind. */
   readonly place: number;
   readonly gone: boolean;
 }
@@ -51,7 +51,7 @@ export interface Declared {
 }
 
 export interface ClusterSchema {
-  /** Tables first. */
+  /** The schema's objects, tables first. */
   readonly objects: readonly Declared[];
   /** `knownKey` of everything that has a row, including dropped objects. */
   readonly known: ReadonlySet<string>;
@@ -136,9 +136,9 @@ export function schemaFromRows(rows: readonly SchemaRow[]): ClusterSchema {
 /** The ids of dropped tables and columns. */
 export interface GoneNames {
   readonly tables: ReadonlySet<string>;
-  /** By `localKey`. */
+  /** The dropped local tables and columns, by `localKey`. */
   readonly local: ReadonlySet<string>;
-  /** By table. */
+  /** The ids of the dropped columns, by table. */
   readonly columns: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
@@ -201,7 +201,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
   });
 }
 
-/** Equal for rows with the same primary key. */
+/** A string that is equal for schema rows with the same primary key. */
 export function keyOfRow({ kind, owner, id }: Pick<SchemaRow, "kind" | "owner" | "id">): string {
   return `${kind}\0${owner}\0${id}`;
 }

@@ -5,7 +5,7 @@ import type { Declared } from "./schema-rows.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "./sql-tokens.ts";
 
 export interface TablePart {
-  /** Null for a table constraint. */
+  /** The column's name; null for a table constraint. */
   readonly column: string | null;
   /** The column's id in versions, if it was renamed. */
   readonly was: string | null;
@@ -16,9 +16,9 @@ export interface TablePart {
 export interface TableText {
   readonly name: string;
   readonly was: string | null;
-  /** Its rows stay on their node. */
+  /** Whether the table is local, so that its rows are not replicated. */
   readonly local: boolean;
-  /** Its rows stay in their region. */
+  /** Whether the table is regional, so that its rows replicate only within a region. */
   readonly regional: boolean;
   /** Columns and constraints as they are declared. */
   readonly parts: readonly TablePart[];
@@ -26,7 +26,7 @@ export interface TableText {
   readonly options: string;
 }
 
-/** Follows the name of a regional table. */
+/** The comment that follows the name of a regional table. */
 export const regionalMark = `/* patina: ${regionalWord} */`;
 
 const constraintWords = /^(CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/i;
@@ -167,7 +167,10 @@ export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
 
 const keyClause = /^PRIMARY\s+KEY(\s+(ASC|DESC))?(\s+ON\s+CONFLICT\s+\w+)?/i;
 
-/** @param definition a column's, with or without its name */
+/**
+ * Whether a column is generated.
+ * @param definition the column's definition, with or without its name
+ */
 export function isGenerated(definition: string): boolean {
   if (!/\bAS\b/i.test(definition)) return false;
   let depth = 0;
@@ -177,7 +180,7 @@ export function isGenerated(definition: string): boolean {
   });
 }
 
-/** Equal for constraints that differ only in formatting. */
+/** A string that is equal for constraints that differ only in formatting. */
 export function constraintKey(sql: string): string {
   return tokenize(sql)
     .filter(({ kind }) => kind !== "directive")
@@ -201,7 +204,7 @@ function isSign(token: Token | undefined, text: string): boolean {
 /** The names to translate a table and its columns to. */
 export interface TableNames {
   readonly name: string;
-  /** By their current names. */
+  /** The translated column names, keyed by the current ones. */
   readonly columns: ReadonlyMap<string, string>;
 }
 
@@ -265,7 +268,7 @@ export function putTogether(table: TableText): string {
       part.column === null
         ? part.sql
         : `${nameInSql(part.column)}${mark(part.column, part.was)} ${part.sql}`.trimEnd();
-    // A line comment would swallow the comma.
+    // A trailing line comment would hide the comma that follows, so end the line first.
     return /--[^\n]*$/.test(line) ? `  ${line}\n` : `  ${line}`;
   });
   const rows = local ? " /* patina: local */" : regional ? ` ${regionalMark}` : "";
@@ -290,7 +293,7 @@ RIGHT ROLLBACK ROW ROWS SAVEPOINT SELECT SET TABLE TEMP TEMPORARY THEN TIES TO T
 UNIQUE UPDATE USING VACUUM VALUES VIEW VIRTUAL WHEN WHERE WINDOW WITH WITHOUT`.split(/\s+/),
 );
 
-/** Equal for tokens of `sql` that differ only in layout, letter case, or quotes that a name does not need. */
+/** A string that is equal for tokens that differ only in layout, letter case, or quotes that a name does not need. */
 export function spellingOf(sql: string, tokens: readonly Token[]): string {
   const words = tokens.map((token) => {
     if (token.kind !== "name") return sql.slice(token.at, token.end);

@@ -5,7 +5,7 @@
 import type { Dropped, SchemaStep } from "./schema-history.ts";
 import { idOf, type TableSchema } from "./schema.ts";
 
-/** A version for each author. */
+/** A version number for each author. */
 export type Versions = Readonly<Record<string, number>>;
 
 /** What a node had when it saved the dropped rows. */
@@ -17,9 +17,9 @@ export interface Had {
    * are omitted: a peer that has dropped the table sends markers in place of the rows.
    */
   readonly held: Versions;
-  /** False if the node had only just started, and so cannot know of such markers. */
+  /** False if the node had only just started, and so cannot know whether it recently received markers (see `held`). */
   readonly isSteady: boolean;
-  /** Whether it was down when the change was made, or received markers for its region. */
+  /** Whether the node was down when the change was made, or received markers for its region. */
   readonly wasAway: boolean;
 }
 
@@ -71,14 +71,17 @@ export function overlap(a: Omit<Dropped, "digest">, b: Omit<Dropped, "digest">):
 
 /** Where dropped data belongs after an undo. */
 export interface Restored {
-  /** The first undo that brought it back. */
+  /** The first undo that restored the dropped data. */
   readonly step: SchemaStep;
   readonly table: string;
   /** The current id of a column. */
   readonly columnOf: (id: string) => string;
 }
 
-/** Follows the ids through all undos, since each assigns new ones. Null if none has brought this back. */
+/**
+ * Finds where dropped data belongs now, following its ids through all undos, since each assigns new ones. Null if no
+ * undo has restored it.
+ */
 export function restoredBy(
   steps: readonly SchemaStep[],
   dropped: Omit<Dropped, "digest">,

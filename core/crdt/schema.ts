@@ -17,7 +17,7 @@ export interface ColumnSchema {
    * The value before any write: the constant default, normalised. Without one NULL, or the affinity's zero if NOT NULL.
    */
   readonly defaultValue: Value;
-  /** A constant DEFAULT is declared. */
+  /** Whether a constant DEFAULT is declared. */
   readonly hasDefault: boolean;
   /** A DEFAULT that is not a literal, as SQL. Evaluated once, by the node that inserts a row without the column. */
   readonly defaultExpression?: string;
@@ -32,13 +32,13 @@ export function idOf({ name, id = name }: Pick<ColumnSchema, "name" | "id">): st
 /** A constraint that a merge may violate. Only the SQLite store enforces it. */
 export interface ConstraintSchema {
   readonly kind: "unique" | "check" | "foreignKey" | "generated";
-  /** As written in the statement, for messages. */
+  /** The constraint as written in the statement, for error messages. */
   readonly text: string;
 }
 
 export interface TableSchema {
   readonly name: string;
-  /** As in `ColumnSchema`. */
+  /** The id that versions use. Present only if it differs from the name, as after a rename. */
   readonly id?: string;
   /** Each region has its own rows in this table, which other regions do not hold. */
   readonly regional?: true;

@@ -60,7 +60,7 @@ function powerOfTen(p: number): bigint {
   const base = bases[rest] as bigint;
   const product = (scale >> 32n) * base + (((scale & mask32) * base) >> 32n);
   const high = (product >> 32n) & ((1n << 96n) - 1n);
-  // Not normalised: shift one up, and set the bit that came in.
+  // If the top bit is clear, normalise: shift left by one and set the new lowest bit.
   return high >> 95n === 0n ? (high << 1n) | 1n : high;
 }
 

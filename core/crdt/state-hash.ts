@@ -58,7 +58,7 @@ export class Hasher {
     this.word(n);
   }
 
-  /** The storage class, then the value in full. */
+  /** Hashes a value: first its storage class, then its full content. */
   value(value: Value): void {
     switch (typeof value) {
       case "number":
@@ -124,13 +124,13 @@ export class StateSum {
     assert(this.rows >= 0, "the row count of a sum is not negative");
   }
 
-  /** 16 hex digits; 0 for no rows. */
+  /** The sum as 16 hex digits; all zeros if there are no rows. */
   hex(): string {
     return hexOfLanes(this.a, this.b);
   }
 }
 
-/** 16 hex digits. */
+/** Formats the two 32-bit halves of a hash as 16 hex digits. */
 export function hexOfLanes(a: number, b: number): string {
   return hex32(a) + hex32(b);
 }

@@ -11,7 +11,7 @@ export class StateSummary implements StoreSummary, WireHash {
   readonly lo: number;
   readonly rows: number;
 
-  /** @param hi, lo the lanes of the sum over all tables, as signed 32-bit integers. */
+  /** @param hi, lo the two halves of the sum over all tables, as signed 32-bit integers. */
   constructor(hi: number, lo: number, rows: number) {
     this.hi = hi;
     this.lo = lo;

@@ -34,8 +34,8 @@ export class TableRules {
   /** The ids of dropped columns. Writes to them are ignored. */
   gone: ReadonlySet<string> = none;
   /**
-   * Whether the cluster's schema defines this table. Then no value waits in quarantine for another schema, and a row
-   * that does not fit stands aside.
+   * Whether the cluster's schema defines this table. If so, a value that does not fit its column is not quarantined:
+   * its row stands aside instead.
    */
   isCommon = false;
   readonly #positions = new Map<string, number>();

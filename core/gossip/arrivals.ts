@@ -17,7 +17,7 @@ export class Arrivals<T extends ChunkKey> {
   #bytes = new Int32Array(firstPlaces);
   #hashesInRing = new Int32Array(firstPlaces);
   #mask = firstPlaces - 1;
-  /** How many messages arrived, and how many of those were dropped. */
+  /** How many messages have arrived; the next field counts those dropped since. */
   #came = 0;
   #gone = 0;
 
@@ -55,7 +55,7 @@ export class Arrivals<T extends ChunkKey> {
     }
   }
 
-  /** Returns false if the chunk is already present or its version is too large. */
+  /** Adds a message. Returns false if its chunk is already present or its version is too large. */
   add(item: T, atMs: number, bytes: number): boolean {
     const { actor, version, index } = item;
     if (version >= versionBound) return false;
@@ -73,7 +73,7 @@ export class Arrivals<T extends ChunkKey> {
     return true;
   }
 
-  /** Forgets the oldest; returns its bytes. */
+  /** Drops the oldest message, and returns its size in bytes. */
   dropOldest(): number {
     assert(this.size > 0, "an oldest arrival exists");
     const place = this.#gone & this.#mask;
@@ -143,7 +143,7 @@ function emptyPlaces(count: number): null[] {
   return places.fill(null);
 }
 
-/** Never 0. Ids are random: a few of their digits distinguish authors. */
+/** The hash of a chunk; never 0. Ids are random, so a few of their digits are enough to distinguish authors. */
 function hashOf(actor: ActorId, version: number, index: number): number {
   const author =
     (actor.charCodeAt(0) << 20) ^

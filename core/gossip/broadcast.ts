@@ -35,9 +35,9 @@ import { Tree } from "./tree.ts";
 /** Takes received chunks, and knows which ones this node already has. */
 export interface Intake {
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict;
-  /** A chunk whose verdict is `new`. */
+  /** Accepts a chunk that this node does not have yet (verdict `new`). */
   take(now: Now, chunk: Chunk, from: Address, out: Effect[]): void;
-  /** Broadcast gave up on something that `peer` announced. */
+  /** Called when broadcast has given up waiting for a message that `peer` announced. */
   missed(now: Now, peer: Address, out: Effect[]): void;
 }
 

@@ -51,7 +51,7 @@ export class ChunkMap<T> {
     return true;
   }
 
-  /** By author, then in order of addition. Nothing may be added or taken out meanwhile. */
+  /** Visits the values by author, then in insertion order. The map must not be modified meanwhile. */
   forEach(visit: (value: T) => void): void {
     for (const inner of this.#byActor.values()) for (const value of inner.values()) visit(value);
   }

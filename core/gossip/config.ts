@@ -10,7 +10,7 @@ export interface GossipConfig {
   readonly bytesPerSec: number;
   /** Flood: the second round of pushes comes after this long. */
   readonly repeatDelayMs: number;
-  /** Flood: members pushed to in the second round. */
+  /** Flood: the number of members pushed to in the second round. */
   readonly repeatFanout: number;
   /** Tree: rings over all members; each gives two neighbours. Their union is an expander (Law, Siu, INFOCOM 2003). */
   readonly rings: number;
@@ -28,11 +28,13 @@ export interface GossipConfig {
   readonly graftRetryMs: number;
   /** Tree: a lazy link that would bring messages this much earlier takes the place of the eager one. */
   readonly shortcutMs: number;
-  /** Tree: the minimum time between two such changes. */
+  /** Tree: the minimum time between two link replacements under `shortcutMs`. */
   readonly shortcutIntervalMs: number;
   /** Tree: maximum members of each other region to which an author sends a copy ahead of the tree. */
   readonly expressPerRegion: number;
-  /** Tree: such copies are sent if the measured round trip to some region is at least this long; 0: always. */
+  /**
+   * Tree: copies are sent ahead of the tree if the measured round trip to some region is at least this long; 0: always.
+   */
   readonly expressRttMs: number;
   /** Limits on the messages kept to answer grafts: count, bytes and age. */
   readonly recentMessages: number;
@@ -62,7 +64,7 @@ export const lanGossip: GossipConfig = {
   recentMs: 10_000,
 };
 
-/** Round trips up to some 300 ms. */
+/** The profile for wide-area networks, with round trips of up to about 300 ms. */
 const wanGossip: GossipConfig = {
   ...lanGossip,
   bytesPerSec: 16 * 1024 * 1024,

@@ -13,9 +13,9 @@ import { leastBy, regionsOf } from "./regions.ts";
 import type { SpreadingParts } from "./spreading.ts";
 import type { Trunk } from "./trunk.ts";
 
-/** One copy per this many members of a region, rounded up. */
+/** A region gets one copy for this many of its members, rounded up. */
 const membersPerCopy = 8;
-/** Copies of one message. Overflow policy: further regions get theirs along the tree alone. */
+/** The most copies of one message. Overflow policy: further regions get the message only along the tree. */
 export const maxFarCopies = 128;
 /** The targets are recomputed from the round trips after this long. */
 const lookEveryMs = 10_000;

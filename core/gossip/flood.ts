@@ -12,11 +12,11 @@ import type { Announcement, ChunkRef } from "../wire/gossip-messages.ts";
 import type { Recent } from "./recent.ts";
 import type { Spreading, SpreadingParts } from "./spreading.ts";
 
-/** Messages that wait for their second round. Overflow policy: the oldest loses its second round. */
+/** The most messages waiting for their second round. Overflow policy: the oldest gets no second round. */
 const maxRepeats = 4096;
-/** Members known to have a message, per message. */
+/** The most members remembered, per message, as already having it. */
 const maxHolders = 16;
-/** Ring neighbours pushed to: two rings. */
+/** How many ring neighbours get each push: two in each of two rings. */
 const ringTargets = 4;
 
 interface Repeat {
@@ -108,7 +108,7 @@ export class Flood implements Spreading {
     }
   }
 
-  /** Never: flooding is already as fast as the network. */
+  /** Flooding never sends copies ahead: it is already as fast as the network. */
   goesAhead(): boolean {
     return false;
   }

@@ -7,7 +7,10 @@ import type { Address } from "../base/ids.ts";
 import { ChunkMap } from "./chunk-map.ts";
 import type { ChunkRef } from "../wire/gossip-messages.ts";
 
-/** Overflow policy: further announcements are ignored, and sync finds their messages. */
+/**
+ * The most missing messages tracked. Overflow policy: further announcements are ignored, and sync fetches their
+ * messages.
+ */
 export const maxMissing = 4096;
 /** Maximum announcers remembered per message. */
 const maxSources = 4;

@@ -23,7 +23,7 @@ export interface Neighbour {
   readonly address: Address;
   /** This neighbour's bit in `Recent.told`. */
   readonly bit: number;
-  /** Whether it gets pushes. Otherwise it gets only announcements. */
+  /** Whether this neighbour gets pushes. Otherwise it gets only announcements. */
   eager: boolean;
   /** Whether this node chose the link, rather than only the other end. */
   chosen: boolean;
@@ -33,13 +33,13 @@ export interface Neighbour {
   gainMs: number;
 }
 
-/** One bit each. Overflow policy: a further would-be neighbour is sent a prune. */
+/** The most neighbours, since each needs one bit of a mask. Overflow policy: a further peer is sent a prune. */
 export const maxNeighbours = 30;
-/** Peers that could not be reached. Overflow policy: further peers are not suspended. */
+/** The most unreachable peers suspended at a time. Overflow policy: further peers are not suspended. */
 const maxSuspended = 1024;
 /** Suspended peers are left out of the rings for this long, or until they are heard from. */
 const suspendedMs = 10_000;
-/** Peers whose round trips are remembered. Overflow policy: the longest is evicted. */
+/** The most peers whose round trips are remembered. Overflow policy: the one with the longest is evicted. */
 const maxRtts = 256;
 
 export class Overlay {
@@ -48,7 +48,7 @@ export class Overlay {
   readonly #peers: Peers;
   readonly #recent: RecentMessages;
   readonly #byAddress = new Map<Address, Neighbour>();
-  /** Replaced, never mutated, so that it can be iterated during changes. */
+  /** The neighbours. The array is replaced, never mutated, so that it can be iterated during changes. */
   #list: readonly Neighbour[] = [];
   #freeBits = (1 << maxNeighbours) - 1;
   readonly #rtts = new Map<Address, number>();
@@ -102,12 +102,15 @@ export class Overlay {
     if (!neighbour.chosen && !neighbour.eager) this.#remove(neighbour);
   }
 
-  /** The members may have changed without notice, as when a node starts with a list of them. */
+  /** Call when the members may have changed without a notice, as when a node starts with a list of them. */
   reconsider(): void {
     this.#dirty = true;
   }
 
-  /** @param there whether the member is alive or suspect. */
+  /**
+   * Call when a member's state changes.
+   * @param there whether the member is alive or suspect
+   */
   memberChanged(about: Address, there: boolean): void {
     const known = this.#byAddress.get(about);
     if (there) {

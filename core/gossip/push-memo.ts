@@ -7,9 +7,9 @@
 import type { Chunk } from "../node/store.ts";
 import { copyPush, hopsAt } from "../wire/gossip-messages.ts";
 
-/** Direct-mapped; the newer push evicts the older. */
+/** The size of the direct-mapped cache. A newer push evicts the older one in its slot. */
 const slots = 512;
-/** Longer pushes are rare, and decoding them again is a small part of their cost. */
+/** Longer pushes are not cached: they are rare, and decoding them again is a small part of their cost. */
 const maxBytes = 1024;
 /** Copies are kept for this many hop counts; a tree is seldom deeper. */
 const maxKeptHops = 24;

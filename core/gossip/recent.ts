@@ -20,10 +20,13 @@ export interface Recent {
   readonly parent: Address | null;
   /** Whether copies of it were sent ahead of the tree. */
   readonly ahead: boolean;
-  /** Neighbours (one bit each) that have it or were sent an announcement. */
+  /** A bit mask of the neighbours that have the message or were sent an announcement. */
   told: number;
   readonly atMs: number;
-  /** If it was announced before it arrived: the monotonic time of that. `grafted` is the peer that was asked for it. */
+  /**
+   * The monotonic time of the announcement, if one came before the message. `grafted` is the peer that was asked for
+   * it.
+   */
   announcedMs: number;
   grafted: Address | null;
 }

@@ -25,9 +25,9 @@ export interface Spreading {
   graft(now: Now, from: Address, refs: readonly ChunkRef[], out: Effect[]): void;
   prune(now: Now, from: Address, out: Effect[]): void;
   timer(now: Now, token: number, out: Effect[]): void;
-  /** `peer` left or is down. */
+  /** Called when `peer` has left or is down. */
   gone(now: Now, peer: Address, out: Effect[]): void;
-  /** A message to `peer` was lost in transit. */
+  /** Called when a message to `peer` was lost in transit. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
   /** The number of announced messages still awaited. */
   readonly missing: number;

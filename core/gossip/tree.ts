@@ -25,7 +25,7 @@ import type { Recent } from "./recent.ts";
 import type { Spreading, SpreadingParts } from "./spreading.ts";
 import { Trunk } from "./trunk.ts";
 
-/** Messages to be announced. Overflow policy: they are announced at once. */
+/** The most messages waiting to be announced. Overflow policy: they are announced at once. */
 const maxAnnounced = maxRefs;
 
 /** Scratch space of `#flush`: the messages announced to the previous neighbour. Emptied before it returns. */
@@ -144,7 +144,7 @@ export class Tree implements Spreading {
   prune(now: Now, from: Address, out: Effect[]): void {
     const neighbour = this.#parts.overlay.find(from);
     if (neighbour === undefined) return;
-    // Cutting the trunk would cut this node off: the other side is told to keep the link.
+    // This link leads to the reference source, so pruning it would cut this node off. Tell the peer to keep it.
     if (neighbour.eager && this.#trunk.isParent(from)) {
       this.#parts.outbox.send(now, from, "graft", encodeGraft([]), false, out);
     } else {

@@ -68,7 +68,7 @@ export class Trunk {
     this.#misses = 0;
   }
 
-  /** The neighbour is gone. */
+  /** Call when the neighbour at `address` is gone. */
   drop(address: Address): void {
     if (address === this.#parent) this.#parent = null;
   }

@@ -25,7 +25,7 @@ import { TimerSlot } from "./timer-slot.ts";
  */
 export type AuthorDoubt = "none" | "restarted" | "moved";
 
-/** A node that has no answer after this long decides without one. */
+/** If no peer answers within this time whether the author is in use, the node decides without an answer. */
 export const askForMs = 2000;
 const lookEveryMs = 100;
 /** How long a copy may have been partitioned from the others before they saw it. */
@@ -55,7 +55,7 @@ export class AuthorWatch {
   #asking = false;
   /** Whether a peer has listed all its holdings, so that this node knows of any later versions of its author. */
   #compared = false;
-  /** Why another author is needed; null: it is not. */
+  /** Why the node needs a fresh author; null if it does not. */
   #fresh: FreshAuthor | null = null;
   /** Whether another node may have written as this author without knowing of this node. */
   #isUnheard = false;
@@ -80,7 +80,10 @@ export class AuthorWatch {
     this.#renaming = new TimerSlot(ids);
   }
 
-  /** @param alone whether there is no other member to ask */
+  /**
+   * Call when the node starts.
+   * @param alone whether there is no other member to ask
+   */
   start(now: Now, alone: boolean, out: Effect[]): void {
     this.#beganWallMs = now.wallMs;
     if (this.#doubt === "none") return;
@@ -124,7 +127,7 @@ export class AuthorWatch {
     this.compare(peer, entries, this.#actor, this.#ledger);
   }
 
-  /** Checks for later versions of this node's author. @param own its author in this ledger */
+  /** Checks for later versions of this node's author. @param own this node's author in that ledger */
   compare(peer: Address, entries: readonly HoldingsEntry[], own: ActorId, ledger: Ledger): void {
     const head = ledger.get(own)?.head ?? 0;
     for (const { actor, held } of entries) {
@@ -145,7 +148,7 @@ export class AuthorWatch {
     if (this.#fresh !== null && !this.#replacing) this.#answer(this.#fresh, out);
   }
 
-  /** The host has taken a fresh author. */
+  /** Call when the host has switched to the fresh author `actor`. */
   replaced(now: Now, actor: ActorId, out: Effect[]): void {
     this.#actor = actor;
     this.#sharers.clear();
@@ -186,7 +189,10 @@ export class AuthorWatch {
     return "its machine and address have changed, so it may be a copy: no other node has seen the original leave";
   }
 
-  /** @param fresh null if no other node uses this author */
+  /**
+   * Tells the host whether it may write.
+   * @param fresh why it needs a fresh author; null if no other node uses this one
+   */
   #answer(fresh: FreshAuthor | null, out: Effect[]): void {
     // The node wrote nothing while it was asking, so there is nothing to write again.
     const told = fresh !== null && this.#asking ? { ...fresh, sinceMs: Infinity } : fresh;

@@ -43,7 +43,7 @@ export function carryOver(
     return nothing;
   };
   const ofRegion = VersionSet.of(regional);
-  // First, since the regional rows may need a schema that only this node has.
+  // Shared versions come first, since the regional rows may need a schema that only this node has.
   const others = VersionSet.heldIn(from.holdings()).without(ofRegion);
   const shared = carry(others, isSameEra(from.collection, into.collection));
   if (!takesRegion) {

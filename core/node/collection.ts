@@ -3,7 +3,7 @@ import type { Address, NodeId } from "../base/ids.ts";
 import type { RegionMark } from "./region.ts";
 import type { VersionRange } from "./store.ts";
 
-/** A member that took part in a round of collection. As long as its node id is the same, so is its disk. */
+/** A member that took part in a round of collection. The same node id means the same disk. */
 export interface Participant {
   readonly address: Address;
   readonly nodeId: NodeId;
@@ -13,7 +13,7 @@ export interface Participant {
 export interface RegionRound {
   readonly mark: RegionMark;
   readonly era: number;
-  /** Empty once all of them are long gone. */
+  /** The members that took part in the round. Empty once all of them are long gone. */
   readonly members: readonly Participant[];
 }
 
@@ -28,7 +28,7 @@ export interface RegionEra {
 /** A round of collection that this node has agreed to. */
 export interface AgreedRound {
   readonly round: number;
-  /** Versions that every member held when it began. */
+  /** Versions that every member held when the round began. */
   readonly stable: readonly VersionRange[];
   readonly members: readonly Participant[];
   readonly regions?: readonly RegionRound[] | undefined;
@@ -49,9 +49,9 @@ export interface Collection {
   readonly free: boolean;
   /** A round that has not begun an era yet, as far as this node knows. */
   readonly agreed: AgreedRound | null;
-  /** Absent until a round has covered a region. */
+  /** The last round of each region. Absent until a round has covered a region. */
   readonly regions?: readonly RegionRound[] | undefined;
-  /** Absent until a round has covered this node's regional rows. */
+  /** The era of this node's regional rows. Absent until a round has covered them. */
   readonly region?: RegionEra | undefined;
 }
 
@@ -75,7 +75,7 @@ export function allStable({ stable, region }: Collection): readonly VersionRange
   return region === undefined ? stable : [...stable, ...region.stable];
 }
 
-/** Whether the two have different stable versions. */
+/** Whether two collection states have different stable versions. */
 export function differInEra(a: Collection, b: Collection): boolean {
   return a.era !== b.era || a.region?.era !== b.region?.era;
 }

@@ -10,7 +10,7 @@ export interface CollectConfig {
    * back. 0: this node takes no part in collection.
    */
   readonly forgetAfterMs: number;
-  /** The same for a member that was shut down, if it is shorter. Default: 15 minutes. */
+  /** Like `forgetAfterMs`, for a member that was shut down; the shorter of the two applies. Default: 15 minutes. */
   readonly forgetStoppedAfterMs?: number;
   /**
    * How many members must confirm that this node was left behind, if there are that many. More than 1 if members may
@@ -38,7 +38,7 @@ export interface GivenConfig {
 }
 
 export function completeConfig({ swim, gossip, sync, collect }: GivenConfig): ReplicaConfig {
-  // The replicas of a simulation keep sharing the parts that need no defaults.
+  // Reuse the parts that need no defaults, so that the replicas of a simulation keep sharing them.
   return {
     swim: swim.lastWordMs === undefined ? { ...swim, lastWordMs: 0 } : (swim as SwimConfig),
     gossip,

@@ -68,7 +68,7 @@ export function copyVersions(
     for (const range of served.overwritten) overwritten.push(range);
     wants = served.rest;
   }
-  // Last, since they count as held only together with the versions that have overwritten them.
+  // Markers come last, since they count as held only together with the versions that have overwritten them.
   if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
 }
 

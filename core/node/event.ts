@@ -37,7 +37,7 @@ export type Event =
       readonly type: "start";
       readonly seeds: readonly Address[];
       readonly known?: readonly Address[];
-      /** `Replica.absentMembers` before it was stopped. */
+      /** What `Replica.absentMembers` returned before the node was stopped. */
       readonly absent?: readonly AbsentMember[];
     }
   /** The seeds' addresses have changed. This list replaces the earlier one. */
@@ -47,7 +47,7 @@ export type Event =
       readonly from: Address;
       readonly plane: Plane;
       readonly bytes: Uint8Array;
-      /** More messages of the same batch follow at once. Their contents go to the store together. */
+      /** Whether more messages of the same batch follow at once. Their contents go to the store together. */
       readonly more?: boolean;
     }
   | { readonly type: "timer"; readonly token: number }
@@ -94,8 +94,9 @@ export type Effect =
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "store"; readonly id: number; readonly request: StoreRequest }
   /**
-   * Whether the node may write as its author. If that was in doubt, the host acknowledges nothing before this effect.
-   * `fresh` null: it may. Otherwise the host first takes another author and reports it with an `author` event.
+   * Tells the host whether it may write as its author. If that was in doubt, the host acknowledges nothing before this
+   * effect. If `fresh` is null, the author is kept. Otherwise the host first takes another author and reports it with
+   * an `author` event.
    */
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
@@ -119,7 +120,7 @@ export type Effect =
   | { readonly type: "notify"; readonly notice: Notice };
 
 export interface FreshAuthor {
-  /** For display. */
+  /** Why a fresh author is needed, for the log. */
   readonly why: string;
   /** This node's writes since this wall-clock time must be written again (`write-again.ts`). */
   readonly sinceMs: number;
@@ -185,13 +186,13 @@ export type MemberState = "alive" | "suspect" | "down" | "left";
 /** A member that rounds of collection wait for, or that still counts for their majority. */
 export interface AbsentMember {
   readonly address: Address;
-  /** Null if this node has not met it since it started. */
+  /** The member's node id; null if this node has not seen the member since starting. */
   readonly nodeId: NodeId | null;
   readonly state: "down" | "left";
   readonly region: string;
   /** This node's era when the member departed. */
   readonly era: number;
-  /** How long this node has been running without it. */
+  /** How long this node has been running without the member. */
   readonly awayMs: number;
 }
 
@@ -223,7 +224,7 @@ export type Notice =
   | { readonly type: "unknown"; readonly from: Address; readonly what: "kind" | "field" }
   /** A queue or buffer was full and dropped `count` items; sync repairs the loss. */
   | { readonly type: "overflow"; readonly queue: string; readonly count: number }
-  /** Equal holdings, unequal digests: a bug or corruption. */
+  /** A peer holds the same versions but has different digests, which means a bug or corruption. */
   | { readonly type: "divergence"; readonly peer: Address; readonly table: string | null }
   /** A peer's schema hash differs from this node's; `hash` is null once they match again. */
   | { readonly type: "schema"; readonly peer: Address; readonly hash: string | null }

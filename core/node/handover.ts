@@ -61,7 +61,11 @@ export class Handover {
     out.push({ type: "send", to: peer, plane: "sync", reliable: true, kind: "syncSummary", bytes });
   }
 
-  /** @param own this node's regional author. @returns whether the message belongs to a handover */
+  /**
+   * Handles a message from a peer.
+   * @param own this node's regional author
+   * @returns whether the message belongs to a handover
+   */
   message(from: Address, bytes: Uint8Array, own: ActorId, out: Effect[]): boolean {
     const decoded = decodeMessage(bytes, syncDecoders, maxSyncBytes);
     if (decoded.type !== "message") return false;

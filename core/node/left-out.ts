@@ -13,7 +13,7 @@ export type LeftOutReason =
   | "counter"
   | "schema changed";
 
-/** By column name. */
+/** Values by column name. */
 export type NamedValues = Map<string, Value>;
 
 /** Everything that was left out for one row and one action. */
@@ -21,9 +21,9 @@ export interface LeftOut {
   readonly table: string;
   readonly key: NamedValues;
   readonly action: "write" | "delete" | "add" | "schema";
-  /** What was written; for `add`, the amounts. */
+  /** The values that were written; for `add`, the increments. */
   readonly values: NamedValues;
-  /** The row as the node had it, without the key. Null if it had none. */
+  /** The row as the node had it, without the key. Null if the node did not have the row. */
   readonly row: NamedValues | null;
   readonly reason: LeftOutReason;
   /** The stamp of the latest write. */
@@ -47,7 +47,10 @@ export class LeftOutList {
     return [...this.#entries.values()];
   }
 
-  /** Call in the order of stamps. @param change only the part that is left out */
+  /**
+   * Records a write that was left out. Call in stamp order.
+   * @param change only the part of the write that is left out
+   */
   add(
     rowName: string,
     { tables, ours, theirs }: RowSides,
@@ -82,7 +85,7 @@ export class LeftOutList {
       const column = nameOf(cell.column);
       const sum = BigInt(action === "add" ? ((entry.values.get(column) ?? 0) as number) : 0);
       if (action === "add" && "add" in cell) {
-        // Totals, since the versions of earlier increments may have lost their content.
+        // Use running totals, since the versions of earlier increments may have lost their content.
         const tally = `${name} ${cell.column} ${actor}`;
         const held =
           theirs?.causalLength === change.causalLength ? cellOf(theirs, cell) : undefined;
@@ -93,7 +96,7 @@ export class LeftOutList {
         entry.values.set(column, integerValue(sum + added));
         continue;
       }
-      // The node's last value, which another write may have given it.
+      // Report the cell's last value on the node, which may come from another write.
       const last = ours?.causalLength === change.causalLength ? cellOf(ours, cell) : undefined;
       const sent = "add" in cell ? cell.total : cell.value;
       const value = last === undefined ? sent : shownValue(last);

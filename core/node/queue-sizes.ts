@@ -23,7 +23,7 @@ export function queueSizes(broadcast: BroadcastStats, sync: SyncStats): QueueSiz
     { name: "pulls", size: sync.pulls, max: sync.pullsMax },
     { name: "serving", size: sync.serving, max: maxServing },
     { name: "markerGroups", size: sync.markerGroups, max: maxMarkerGroups },
-    // Groups are trimmed after each answer; the ranges that they wait for are extra.
+    // Marker groups are trimmed after each answer. The ranges that they wait for come on top, hence the factor 2.
     { name: "markerRanges", size: sync.markerRanges, max: 2 * maxMarkerRanges },
     { name: "urgent", size: sync.urgent, max: maxUrgent },
     { name: "down", size: sync.down, max: maxDown },

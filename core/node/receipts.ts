@@ -12,7 +12,10 @@ import type { ActorId } from "../base/ids.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { Store, VersionRange } from "./store.ts";
 
-/** An id has this prefix, 7 digits of the author's hash, 9 of the first version, and the author's region mark. */
+/**
+ * A receipt's author id is this prefix, 7 digits of the real author's hash, 9 of the first version, and the region
+ * mark.
+ */
 const prefix = "ffff";
 const [firstAt, markAt] = [11, 20];
 
@@ -26,7 +29,7 @@ export function receiptFor({ actor, from, to }: VersionRange): VersionRange {
   return { actor: id as ActorId, from: 1, to: to - from + 1 };
 }
 
-/** Also true for a few real authors, but their versions have content. */
+/** Whether the author id looks like a receipt's. A few real authors' ids do too, but their versions have content. */
 export function mayBeReceipt({ actor }: Pick<VersionRange, "actor">): boolean {
   return actor.startsWith(prefix);
 }

@@ -32,7 +32,10 @@ export function isOfRegion(author: ActorId, mark: RegionMark): boolean {
   return author.endsWith(mark);
 }
 
-/** Why a version cannot be applied to this table; null: it can. @param isRegional its author writes regional tables */
+/**
+ * Why a version cannot be applied to this table; null if it can.
+ * @param isRegional whether the version's author writes regional tables
+ */
 export function whyNotWritten(table: TableSchema, isRegional: boolean): string | null {
   if ((table.regional === true) === isRegional) return null;
   const [here, there] = isRegional ? ["not regional", "is"] : ["regional", "is not"];

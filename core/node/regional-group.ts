@@ -122,7 +122,7 @@ export class RegionalGroup {
     out: Effect[],
   ): void {
     const told = decodeRegional(this.mark, bytes);
-    // The sender or this node has left the region, and the other does not know yet.
+    // Ignore a message for another region: one of the two nodes has moved, and the other does not know yet.
     if (told === null) return;
     const admission = this.#admission;
     admission.heard(now, from, told);
@@ -186,7 +186,7 @@ export class RegionalGroup {
     this.#tellOutside(before, out);
   }
 
-  /** The store's rows have changed. */
+  /** Call when the store's rows have changed. */
   summarised({ regional = emptySummary }: StoreSummary): void {
     this.#group.state.update(regional);
   }
@@ -222,12 +222,12 @@ export class RegionalGroup {
     if (this.#known.has(peer)) this.#group.broadcast.rtt(peer, rttMs);
   }
 
-  /** Whether versions that it holds wait to be applied. */
+  /** Whether any regional versions are held but not applied yet. */
   get waiting(): boolean {
     return this.#group.state.quarantined;
   }
 
-  /** Others of the region that are alive. */
+  /** How many other members of the region are alive. */
   get peers(): number {
     return this.#members.aliveCount;
   }
@@ -251,7 +251,7 @@ export class RegionalGroup {
     // Whether this node may write is decided by the whole cluster, not by its region.
   }
 
-  // Numbers inside this group are above zero, those that the host sees are below.
+  // Timer and request ids are positive inside this group, and negative as the host sees them.
 
   #inside(outside: number): number | null {
     const id = -outside - this.#firstId;
@@ -262,7 +262,7 @@ export class RegionalGroup {
     return -(id + this.#firstId);
   }
 
-  /** Translates the effects that were added since `from`. */
+  /** Translates the effects in `out`, from index `from` on, into the form that the host sees. */
   #tellOutside(from: number, out: Effect[]): void {
     for (let i = from; i < out.length; i++) {
       const effect = out[i] as Effect;
@@ -292,7 +292,7 @@ function ofRegion(response: StoreResponse): StoreResponse {
 class RegionMembers implements Members, Peers {
   readonly #name: string;
   readonly #all: Members & Peers;
-  /** The list that `#here` was made from; null: it is out of date. */
+  /** The member list from which `#here` was computed; null if `#here` is out of date. */
   #of: readonly Address[] | null = null;
   #here: readonly Address[] = [];
 

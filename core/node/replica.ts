@@ -35,7 +35,7 @@ export interface ReplicaOptions {
   readonly self: Identity;
   /** The author of this node's versions: its store's actor. */
   readonly actor: ActorId;
-  /** Read from the store at the same moment as `summary`. */
+  /** The versions that the store holds, read at the same moment as `summary`. */
   readonly holdings: readonly ActorHoldings[];
   readonly summary: StoreSummary;
   readonly config: GivenConfig;
@@ -76,7 +76,7 @@ export class Replica {
   readonly #options: Pick<ReplicaOptions, "rng" | "chunks" | "moves"> & {
     readonly config: ReplicaConfig;
   };
-  /** Null: there are no regional tables. */
+  /** The group for the regional tables; null if there are none. */
   #region: RegionalGroup | null = null;
   /** How many regional groups this replica has had. */
   #regions = 0;
@@ -143,7 +143,7 @@ export class Replica {
     return this.#all.sync.catchUp;
   }
 
-  /** Whether versions that it holds wait to be applied. */
+  /** Whether any versions are held but not applied yet. */
   get waiting(): boolean {
     return this.#all.state.quarantined || this.#region?.waiting === true;
   }
@@ -163,7 +163,7 @@ export class Replica {
     return this.#collector.outdated;
   }
 
-  /** The last round after which this node has forgotten tombstones; 0: there was none. */
+  /** The last round after which this node has forgotten tombstones; 0 if there was none. */
   get era(): number {
     return this.#collector.era;
   }
@@ -176,14 +176,18 @@ export class Replica {
     return this.#collector.absentMembers(now);
   }
 
-  /** Another node is about to start from a snapshot of this node's store. @returns false: this store is outdated itself */
+  /**
+   * Another node is about to start from a snapshot of this node's store. @returns false if this store is outdated
+   * itself
+   */
   giveSnapshot(): boolean {
     return this.#collector.giveSnapshot();
   }
 
   /**
-   * The store has another schema now. @param schema the new schema, in the form that the options use
-   * @param quarantined versions still wait for a schema that knows them
+   * Call when the store's schema has changed.
+   * @param schema the hash of the new schema, as in the options
+   * @param quarantined whether versions still wait for a schema that has their tables and columns
    */
   schemaChanged(schema: string, quarantined: boolean): void {
     const { state } = this.#all;
@@ -372,7 +376,7 @@ export class Replica {
     return region;
   }
 
-  /** The node has dropped its former region's data, and now belongs to another region. */
+  /** Call when the node has dropped its former region's data and now belongs to `region`. */
   #move(now: Now, region: string, summary: StoreSummary | undefined, out: Effect[]): void {
     const before = out.length;
     this.membership.move(region);
@@ -413,7 +417,7 @@ export class Replica {
         this.#collector.memberChanged(now, notice, out);
         this.#all.memberChanged(now, notice.about, notice.state, out);
         this.#region?.memberChanged(now, notice.about, notice.state, out);
-        // Copies of a disk have its node id, too.
+        // A node started from a copy of this disk has the same node id.
         if (notice.nodeId === this.membership.identity.nodeId) this.#met(now, notice.about, out);
       } else if (notice.type === "forgotten") {
         this.#all.sync.forgotten(notice.about);

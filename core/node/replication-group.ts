@@ -94,7 +94,7 @@ export class ReplicationGroup {
     else this.sync.timer(now, token, out);
   }
 
-  /** A transaction of this node is durable. */
+  /** Call when a transaction of this node is durable. */
   committed(now: Now, chunks: readonly Chunk[], out: Effect[]): void {
     const { actor, version } = chunks[0] as Chunk;
     this.ledger.hold(actor, version, version);

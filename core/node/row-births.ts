@@ -12,15 +12,19 @@ import { allStable } from "./collection.ts";
 import type { Arrival, OwnInserts, Store } from "./store.ts";
 
 /**
- * `inserted`: by this node, in a version that the other side lacks. `received`: it arrived with such a version.
- * `doubtful`: the same, but that version may have overtaken the insert. `known`: the other side has had it.
+ * Where a row came from. `inserted`: this node inserted it, in a version that the snapshot's side lacks. `received`: it
+ * arrived with a version that side lacks. `doubtful`: the same, but that version may have overtaken the insert.
+ * `known`: the snapshot's side has had the row.
  */
 export type Birth = "inserted" | "received" | "doubtful" | "known" | "unrecorded";
 
 export class RowBirths {
   readonly #inserts: OwnInserts;
   readonly #unrecorded: VersionSet;
-  /** By fingerprint, the last position in the log of arrivals: with a version that the other side lacks, or knows. */
+  /**
+   * By row fingerprint, the last position in the arrival log of a version that the snapshot's side lacks. The next
+   * field has the same for versions that it knows.
+   */
   readonly #unseenAt = new Map<number, number>();
   readonly #knownAt = new Map<number, number>();
   /** Rows that arrived up to this position may have been inserted by a version that came later, as a marker. */

@@ -16,7 +16,7 @@ import type { Collection } from "./collection.ts";
  */
 export interface Chunk {
   readonly actor: ActorId;
-  /** Consecutive from 1 for each actor. */
+  /** The version number. Each actor numbers its versions consecutively from 1. */
   readonly version: number;
   readonly index: number;
   readonly count: number;
@@ -50,7 +50,7 @@ export interface ActorHoldings {
   readonly actor: ActorId;
   /** The highest version of which anything is held. */
   readonly head: number;
-  /** Missing below `head`: ascending, disjoint, both ends included. */
+  /** The version ranges missing below `head`: ascending, disjoint, both ends included. */
   readonly gaps: readonly (readonly [from: number, to: number])[];
   /** Versions held in part, with the chunk indexes held. */
   readonly partial: readonly PartialHolding[];
@@ -94,7 +94,7 @@ export type CommitOutcome =
       readonly chunks: readonly Chunk[];
       readonly summary: StoreSummary;
     }
-  /** Rolled back; no state changed; no version number was used. */
+  /** The transaction was rolled back. No state changed, and no version number was used. */
   | {
       readonly type: "failed";
       readonly code: string;
@@ -104,7 +104,7 @@ export type CommitOutcome =
     };
 
 export type VersionOutcome =
-  /** Applied in full. `won` cells changed the table, `lost` did not. */
+  /** The version was applied in full. `won` counts the cells that changed the table, `lost` those that did not. */
   | {
       readonly type: "applied";
       readonly actor: ActorId;
@@ -119,14 +119,14 @@ export type VersionOutcome =
       readonly have: number;
       readonly of: number;
     }
-  /** Kept durably and counted as held; waits for a schema that knows its tables and columns. */
+  /** The version is stored durably and counts as held, but waits for a schema that has its tables and columns. */
   | {
       readonly type: "quarantined";
       readonly actor: ActorId;
       readonly version: number;
       readonly why: string;
     }
-  /** Was held already; nothing changed. */
+  /** The version was already held; nothing changed. */
   | { readonly type: "known"; readonly actor: ActorId; readonly version: number }
   /** The bytes are not a valid version (hostile or damaged); nothing was stored. */
   | {
@@ -140,7 +140,10 @@ export interface ReceiveOutcome {
   readonly versions: readonly VersionOutcome[];
   /** Quarantined versions that were applied now, because the schema has changed. For traces. */
   readonly late?: readonly VersionOutcome[];
-  /** Stamps ahead of the local wall clock by more than the drift bound: merged, but they moved no clock. */
+  /**
+   * How many stamps were ahead of the wall clock by more than the drift bound. They were merged, but did not advance
+   * the clock.
+   */
   readonly farFuture: number;
   readonly summary: StoreSummary;
 }
@@ -153,7 +156,7 @@ export interface Served {
    * it holds all that this store held.
    */
   readonly overwritten: readonly VersionRange[];
-  /** What did not fit in `maxBytes`: ask again with these. */
+  /** The wanted versions that did not fit in `maxBytes`, and must be requested again. */
   readonly rest: readonly Want[];
 }
 
@@ -178,9 +181,12 @@ export interface Store {
   /** Payload bytes to read at a time when this store is copied into another. Tests lower it. */
   readonly copyBytes?: number;
   readonly actor: ActorId;
-  /** The author of its writes to regional tables (`region.ts`). A transaction writes only regional tables, or none. */
+  /**
+   * The author of this store's writes to regional tables (`region.ts`). A transaction writes only regional tables, or
+   * none.
+   */
   readonly regionalActor: ActorId;
-  /** The region whose regional rows it holds. */
+  /** The region whose rows the regional tables hold. */
   readonly region: string;
   /** Replicated tables, sorted by name (code unit order). */
   readonly tables: readonly TableSchema[];
@@ -204,7 +210,7 @@ export interface Store {
     overwritten: readonly VersionRange[],
   ): ReceiveOutcome;
 
-  /** Versions that a peer asks for; those not held are skipped. At least one chunk if any is held. */
+  /** Returns the versions that a peer asks for, skipping those not held. Returns at least one chunk if any is held. */
   serve(wants: readonly Want[], maxBytes: number): Served;
 
   /** Digest of each table's live rows: `[name, hash]`, in table order. */

@@ -45,7 +45,7 @@ export class UnseenRows {
   readonly #isUnrelated: boolean;
   readonly #knownAuthors: ReadonlySet<string>;
   readonly #stamps: ReadonlySet<string>;
-  /** In the order of stamps. */
+  /** The unseen writes of each row, in stamp order. */
   readonly #writes = new Map<string, Write[]>();
   readonly #judged = new Map<string, UnseenRow>();
 
@@ -82,7 +82,7 @@ export class UnseenRows {
     const all = this.#writes.get(name) ?? [];
     let causalLength = ours?.causalLength ?? 0;
     for (const { version, change } of all) {
-      // The store has no state for these, or has forgotten the tombstone.
+      // The store has no state for this row if the version is still quarantined or the tombstone was forgotten.
       const isApart = before === undefined || this.#waiting.has(version.actor, version.version);
       if (isApart || (ours === null && change.causalLength % 2 === 0))
         causalLength = Math.max(causalLength, change.causalLength);

@@ -12,13 +12,16 @@ import { WireError } from "../wire/wire-error.ts";
 import { allStable } from "./collection.ts";
 import type { RowState, Store, VersionRange } from "./store.ts";
 
-/** Versions, and bytes of rows, that are read at a time. */
+/** How many versions are read at a time. The next constant limits the bytes of rows. */
 const windowVersions = 256;
 const windowBytes = 1024 * 1024;
 const schemaKey = ["text", "text", "text"] as const;
 
 export interface UnseenVersion extends Stamp {
-  /** 0 if it was reconstructed from the rows. The snapshot's side may then have had it after all. */
+  /**
+   * The version number; 0 if the version was reconstructed from rows. The snapshot's side may then have had it after
+   * all.
+   */
   readonly version: number;
   readonly rows: RowChange[];
 }
@@ -127,7 +130,7 @@ export function tableOf(store: Store, id: string): TableSchema | undefined {
   return store.tables.find((one) => idOf(one) === id);
 }
 
-/** Null if the store has neither the row nor a tombstone that still counts. */
+/** Reads a row with its merge state. Null if the store has neither the row nor a tombstone that still counts. */
 export function readRow(store: Store, table: string, key: readonly Value[]): StoredRow | null {
   try {
     const from = encodeKey(key);

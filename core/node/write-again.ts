@@ -10,7 +10,7 @@ import { inRegionOf } from "./region.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../wire/changes.ts";
 import type { Chunk, Store, StoreSummary } from "./store.ts";
 
-/** Versions read at a time. */
+/** How many versions are read at a time. */
 const windowVersions = 256;
 /** The most payload bytes to write again. Older versions are left to row repair. */
 const maxBytes = 32 * 1024 * 1024;

@@ -114,7 +114,8 @@ class Sorting {
     const kept = version.rows.flatMap((change) => {
       // Rows of the cluster's schema are never deleted.
       if (change.table === schemaTable) {
-        // With a copy stamp they record what the node's files said, which earlier changes build on.
+        // Schema rows with a copy stamp record the node's schema files. Earlier changes build on them, so they are
+        // kept.
         if (isCopy || !isOfRebuild) return change;
         this.leftOut.addSchema(version, change);
         return [];

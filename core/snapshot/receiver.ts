@@ -17,7 +17,7 @@ const refusedForMs = 60_000;
 /** If the disk fails, the host drops the call's further effects and calls `failed`. */
 export type ReceiverEffect =
   | TransferEffect
-  /** For display. */
+  /** A progress message for the operator. */
   | { readonly type: "progress"; readonly what: string }
   /** Truncate the partial file, and check that there is enough disk space. */
   | { readonly type: "begin"; readonly total: number }
@@ -29,7 +29,7 @@ export type ReceiverEffect =
 interface Download {
   readonly from: Address;
   readonly id: number;
-  /** Bytes in the file. */
+  /** How many bytes the file has so far. */
   at: number;
   /** The end of the range requested so far. */
   askedTo: number;
@@ -111,7 +111,7 @@ export class TransferReceiver {
     }
   }
 
-  /** This part could not be stored. */
+  /** Call when a part could not be stored. */
   failed(
     nowMs: number,
     from: Address,
@@ -146,7 +146,7 @@ export class TransferReceiver {
     out.push({ type: "send", to, message: { kind: "askSnapshot", id, from: at } });
   }
 
-  /** Lets the sender remove its copy. */
+  /** Tells the sender that the transfer is over, so that it can remove its copy. */
   #end(to: Address, { id, total }: SnapshotPart, out: ReceiverEffect[]): void {
     out.push({ type: "send", to, message: { kind: "askSnapshot", id, from: total } });
     this.#download = this.#asked = null;

@@ -5,11 +5,14 @@ import { noSnapshot, type SnapshotPart, snapshotComing, type TransferEffect } fr
 
 /** How long a disconnected receiver can still resume. */
 const keptMs = 600_000;
-/** Overflow policy: snapshots unused for `idleMs` are deleted; if there is none, the receiver is refused. */
+/**
+ * The most snapshots kept. Overflow policy: those unused for `idleMs` are deleted; if there are none, the receiver is
+ * refused.
+ */
 const maxSnapshots = 4;
 const idleMs = 30_000;
 
-/** Read this range of the snapshot, then call `read`. */
+/** A range of a snapshot. The host reads it and then calls `read`. */
 export interface Window {
   readonly type: "read";
   readonly to: Address;
@@ -37,7 +40,7 @@ export interface SenderOptions {
 }
 
 interface Snapshot extends Copy {
-  /** The peers that have not received all of it yet. */
+  /** The peers that have not received the whole snapshot yet. */
   readonly receivers: Set<Address>;
   usedMs: number;
 }
@@ -67,7 +70,10 @@ export class TransferSender {
     }
   }
 
-  /** @param copy the copy, or the reason why it failed */
+  /**
+   * Call when the database has been copied.
+   * @param copy the copy, or the reason why it failed
+   */
   copied(nowMs: number, copy: Copy | string, out: SenderEffect[]): void {
     const receivers = [...this.#waiting];
     this.#waiting.clear();
@@ -88,7 +94,10 @@ export class TransferSender {
     }
   }
 
-  /** @param window null if it cannot be read */
+  /**
+   * Call with the bytes of a requested range.
+   * @param window null if the range could not be read
+   */
   read({ to, id, from }: Window, window: Uint8Array | null, out: SenderEffect[]): void {
     const snapshot = this.#snapshots.get(id);
     if (window === null || snapshot === undefined) {
@@ -137,7 +146,7 @@ export class TransferSender {
     out.push({ type: "read", to, id: snapshot.id, from, length });
   }
 
-  /** This peer no longer needs the snapshot that it was receiving. */
+  /** Records that `receiver` no longer needs the snapshot that it was receiving. */
   #release(receiver: Address, out: SenderEffect[]): void {
     for (const { id, receivers } of this.#snapshots.values()) {
       if (receivers.delete(receiver) && receivers.size === 0) this.#remove(id, out);

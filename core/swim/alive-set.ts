@@ -6,7 +6,7 @@ import type { Directory } from "./directory.ts";
 export class AliveSet {
   readonly #directory: Directory;
   readonly #selfSlot: number;
-  /** Includes this node, so that all nodes that see the same members can share one view. */
+  /** The count includes this node, so that all nodes that see the same members can share one view. */
   #count = 0;
   #hi = 0;
   #lo = 0;

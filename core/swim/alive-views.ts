@@ -8,11 +8,11 @@ import type { Address } from "../base/ids.ts";
 export interface AliveView {
   readonly hi: number;
   readonly lo: number;
-  /** In code unit order; includes the caller's own address. */
+  /** The alive addresses in code unit order, including the caller's own. */
   readonly addresses: readonly Address[];
 }
 
-/** Overflow policy: the oldest view is evicted; lists that hold it keep using it. */
+/** The most views cached. Overflow policy: the oldest is evicted; lists that hold it keep using it. */
 const maxViews = 64;
 
 export class AliveViews {

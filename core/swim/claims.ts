@@ -229,7 +229,7 @@ export class Claims {
       roster.isPeer(slot) &&
       !this.#credible(now, slot, incarnation, exchanged)
     ) {
-      // This node has not seen it fail: give it a chance to refute first.
+      // This node has not seen the member fail, so the member gets a chance to refute the claim first.
       if (roster.stateAt(slot) === "alive" || incarnation > roster.incarnationAt(slot)) {
         this.#suspect(now, slot, entry, incarnation, out);
       }
@@ -239,7 +239,7 @@ export class Claims {
       this.#context.fresh = true;
       this.#context.probeSoon(slot);
     } else if (state === "down" && roster.isPeer(slot) && config.lastWordMs > 0) {
-      // The node that declared it down could not reach it, but this node may by now.
+      // The node that declared the member down could not reach it, but this node may be able to by now.
       const note = roster.noteAt(slot);
       if (suspicions.sparedAt(note) === 0) {
         suspicions.setDeadline(note, now.monoMs);
@@ -276,7 +276,7 @@ export class Claims {
     const { roster, rumors, suspicions, config } = this.#context;
     if (roster.stateAt(slot) === "suspect") {
       this.#addAccusers(now, batch, index, slot, out);
-      // A record that lacks an accuser known here is not a repeat.
+      // A record that lacks an accuser known here does not count as a repeat of this node's rumor.
       const told = batch.accuserCounts[index] as number;
       if (told < suspicions.accusersAt(roster.noteAt(slot))) return;
     }
@@ -312,7 +312,7 @@ export class Claims {
     if (!exchanged) this.#tell(slot, true);
   }
 
-  /** Another identity takes the address over. */
+  /** Replaces the identity at an address with a new one. */
   #replace(
     now: Now,
     batch: RecordBatch,
@@ -416,7 +416,7 @@ export class Claims {
     const deadlineMs = suspicions.startedAt(index) + timeout - config.lastWordMs;
     suspicions.setDeadline(index, Math.max(now.monoMs, deadlineMs));
     this.#armSuspicionBy(now, suspicions.deadlineAt(index), 0, out);
-    // Worth gossiping, but not urgently: it has the whole minimum suspicion timeout to arrive.
+    // Gossip the change, but not urgently: it has the whole minimum suspicion timeout to arrive.
     this.#context.rumors.add(slot, false);
   }
 

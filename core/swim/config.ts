@@ -11,7 +11,7 @@ export interface SwimConfig {
   readonly probeTimeoutMs: number;
   /** A helper that has no answer for this long sends a nack; timeout + nack must stay below the period. */
   readonly nackTimeoutMs: number;
-  /** Helpers asked per failed direct ping: SWIM's k. */
+  /** How many helpers are asked after a failed direct ping (SWIM's k). */
   readonly indirectProbes: number;
   /** The minimum time between two rounds of gossip. */
   readonly gossipIntervalMs: number;
@@ -21,11 +21,11 @@ export interface SwimConfig {
   readonly gossipBurst: number;
   /** λ: a rumor is sent at most λ·⌈log10(n+1)⌉ times by each member. */
   readonly retransmitFactor: number;
-  /** min = this · max(1, log10 n) · period. */
+  /** The minimum suspicion timeout is this factor · max(1, log10 n) · period, for n members. */
   readonly suspicionFactor: number;
-  /** max = this · min: how long a suspicion that nobody confirms may wait for its refutation. */
+  /** The maximum suspicion timeout, for a suspicion that no member confirms, is this factor times the minimum. */
   readonly suspicionMaxFactor: number;
-  /** Independent confirmations that bring the timeout down to min: Lifeguard's k. */
+  /** How many independent confirmations reduce the suspicion timeout to its minimum (Lifeguard's k). */
   readonly suspicionConfirmations: number;
   /**
    * How long suspects get final pings before they are declared down. Set to 0, as in SWIM, only to measure the benefit.
@@ -45,11 +45,14 @@ export interface SwimConfig {
   readonly exchangeIntervalMs: number;
   /** A list that changed this recently is expected to differ from others, as rumors are still spreading. */
   readonly settleMs: number;
-  /** Down members are pinged this often by the whole cluster together. */
+  /** How many pings per second the whole cluster sends to members that are down. */
   readonly reconnectsPerSec: number;
   readonly downRetentionMs: number;
   readonly leftRetentionMs: number;
-  /** Beyond this, the members gone longest are forgotten first; then newcomers are refused. */
+  /**
+   * The size limit of the member list. Beyond it, the members gone longest are forgotten first; then newcomers are
+   * refused.
+   */
   readonly maxMembers: number;
   /** Seeds that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
   readonly joinRetryMs: number;
@@ -93,7 +96,7 @@ export const lanProfile: SwimConfig = {
   leaveLingerMs: 1000,
 };
 
-/** Round trips up to some 300 ms, and paths that occasionally stall for a second. */
+/** The profile for round trips of up to about 300 ms, and paths that occasionally stall for a second. */
 export const wanProfile: SwimConfig = {
   ...lanProfile,
   profile: "wan",

@@ -39,13 +39,13 @@ const clockOriginSec = 2 ** 30;
 /** How long a larger cluster size reported by a peer stays valid. */
 const heardSizeMs = 30_000;
 
-/** Rumors considered per message: more than fit in a datagram. */
+/** The most rumors considered for one message; more than fit in a datagram. */
 const maxPicked = 160;
 
 /** Maximum queued out-of-turn probes. Further suspects wait for their normal turn. */
 const maxUrgent = 16;
 
-/** Maximum records owed to the sender of one message. */
+/** The most records queued as answers to the sender of one message. */
 const maxAnswers = 64;
 
 /** Writers are emptied before each use and never held across a call out, so all memberships share them. */
@@ -57,9 +57,9 @@ export interface Counters {
   rejected: number;
   unknownKinds: number;
   unknownFields: number;
-  /** Short records about unknown members. The digest exchange fetches those members. */
+  /** How many short records named an unknown member. The digest exchange fetches those members. */
   unknownTags: number;
-  /** Records of newcomers refused because the list was full. */
+  /** How many records of new members were refused because the list was full. */
   refused: number;
   refutations: number;
   renewals: number;
@@ -97,14 +97,14 @@ export class Context {
 
   /** Lifeguard's local health score: 0 is healthy. */
   health = 0;
-  /** This node has begun to leave. */
+  /** Whether this node has begun to leave. */
   leaving = false;
-  /** There is news that has not been gossiped yet. */
+  /** Whether there is news that has not been gossiped yet. */
   fresh = false;
   /** When the list last changed, and when a peer's list was last seen to equal it. */
   changedMs = 0;
   agreedMs = -Infinity;
-  /** Slots whose records are owed to the sender of the current message. */
+  /** Slots whose records will be sent in answer to the sender of the current message. */
   readonly answers: number[] = [];
   /** Suspects to probe ahead of the normal order. */
   readonly urgent: number[] = [];
@@ -246,7 +246,7 @@ export class Context {
     if (this.config.tellAccused && this.roster.rankAt(slot) !== 0) this.force(slot, false);
   }
 
-  /** Queues an early probe of a member whose death is only hearsay. */
+  /** Queues an early probe of a member whose death another node has reported. */
   probeSoon(slot: number): void {
     if (this.urgent.length < maxUrgent && !this.urgent.includes(slot)) this.urgent.push(slot);
   }
@@ -278,7 +278,7 @@ export class Context {
     return count;
   }
 
-  /** One record about a known member. */
+  /** Writes one record about a known member. */
   writeMember(w: Writer, slot: number, full: boolean, now: Now): void {
     const roster = this.roster;
     const entry = roster.entryAt(slot);

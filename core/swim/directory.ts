@@ -21,7 +21,7 @@ interface RememberedList {
 }
 
 export class Directory {
-  // Per entry.
+  // These arrays are indexed by entry.
   readonly #identities: (Identity | undefined)[] = [];
   readonly #bodies: (Uint8Array | undefined)[] = [];
   #tagLo = new Uint32Array(initialCapacity);
@@ -31,7 +31,7 @@ export class Directory {
   readonly #freeEntries: number[] = [];
   #entries = 0;
 
-  // Per slot.
+  // These arrays are indexed by slot.
   readonly #addresses: (Address | undefined)[] = [];
   #groups = new Uint8Array(initialCapacity);
   #slotEntries = new Uint32Array(initialCapacity);
@@ -48,7 +48,10 @@ export class Directory {
   /** Slots in use, sorted by address. Reset when a slot is added or freed. */
   #sortedSlots: Int32Array | null = null;
 
-  /** Open addressing by tag: entry + 1, or 0. A power of two, at most half full. */
+  /**
+   * A hash table by tag, with open addressing. Holds entry + 1, or 0 if free. Its size is a power of two, at most half
+   * used.
+   */
   #table = new Int32Array(initialCapacity * 2);
 
   /** How many entries were dropped so far. After a drop, a cached entry number may belong to another identity. */
@@ -72,7 +75,7 @@ export class Directory {
     return this.#entries - this.#freeEntries.length;
   }
 
-  /** −1 for an address that no node of this process knows. */
+  /** The slot of an address; −1 if no node of this process knows it. */
   slotOf(address: Address): number {
     return this.#slotOf.get(address) ?? -1;
   }
@@ -92,7 +95,7 @@ export class Directory {
     return this.#sortedSlots;
   }
 
-  /** A hash of the address in two lanes of 32 bits. */
+  /** The high 32 bits of the address's 64-bit hash. */
   addressHi(slot: number): number {
     return this.#addressHis[slot] as number;
   }
@@ -101,7 +104,7 @@ export class Directory {
     return this.#addressLos[slot] as number;
   }
 
-  /** 0–255, the same in every process: the group of members in whose digest the address counts. */
+  /** The digest group of the slot's address: 0–255, the same in every process. */
   groupOf(slot: number): number {
     return this.#groups[slot] as number;
   }
@@ -131,7 +134,7 @@ export class Directory {
     return this.#tagHi[entry] as number;
   }
 
-  /** −1 if no stored identity has this tag. */
+  /** The entry of the identity with this tag; −1 if there is none. */
   entryByTag(hi: number, lo: number): number {
     const mask = this.#table.length - 1;
     for (let at = mix32(lo) & mask; ; at = (at + 1) & mask) {

@@ -13,7 +13,7 @@ import type { Context } from "./context.ts";
 import { digestGroups } from "./roster.ts";
 import { beats } from "./precedence.ts";
 
-/** A short record and a group's digest, in bytes. */
+/** The sizes in bytes of a short record and, below, of a group's digest. */
 const recordBytes = 9;
 const digestBytes = 4;
 
@@ -40,7 +40,7 @@ export class Exchange {
     this.#claims = claims;
   }
 
-  /** A peer's root digest came with a ping or an ack. */
+  /** Handles the digest of a peer's whole member list, which came with a ping or an ack. */
   compare(now: Now, peer: Address, root: number, out: Effect[]): void {
     const context = this.#context;
     if (root === context.roster.root) {
@@ -162,7 +162,7 @@ export class Exchange {
     this.#sendGroups(peer, out);
   }
 
-  /** Corrects a sender whose news was stale with this node's records, which it treats as hearsay. */
+  /** Sends this node's records to a peer whose news was stale. The peer treats them as second-hand reports. */
   answer(now: Now, peer: Address, out: Effect[]): void {
     const { answers, told, roster, writer, selfTag } = this.#context;
     replies.length = 0;

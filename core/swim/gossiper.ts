@@ -10,7 +10,7 @@ import { type Context, timerGossip } from "./context.ts";
 export class Gossiper {
   readonly #context: Context;
   readonly #targets: number[] = [];
-  /** Datagrams that may be sent at `#countedMs`, up to the burst. */
+  /** How many datagrams may be sent as of `#countedMs`; at most the burst size. */
   #allowance: number;
   #countedMs = 0;
 
@@ -42,7 +42,7 @@ export class Gossiper {
     this.#context.arm(timerGossip, now, config.gossipIntervalMs, out);
   }
 
-  /** The interval is over. */
+  /** Call when the gossip interval has passed. */
   tick(now: Now, out: Effect[]): void {
     this.#earn(now);
     this.#spread(now, this.#context.config.gossipFanout, -1, out);

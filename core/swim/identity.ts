@@ -12,23 +12,28 @@ import type { Writer } from "../wire/writer.ts";
 export interface Identity {
   readonly address: Address;
   readonly nodeId: NodeId;
-  /** Safe integer below `epochCeiling`; grows with every start and renewal. */
+  /** A safe integer below `epochCeiling`. It increases with every start and renewal of the node. */
   readonly epoch: number;
   readonly actor: ActorId;
-  /** For display; at most 63 bytes of UTF-8. */
+  /** The node's name, for display; at most 63 bytes of UTF-8. */
   readonly name: string;
   readonly region: string;
 }
 
-/** The headroom above it lets every honest node renew. A claim past it is treated as corrupt. */
+/**
+ * The limit for epochs. A claim above it is treated as corrupt, so that a correct node can always take a higher epoch.
+ */
 export const epochCeiling = 2 ** 52;
 
-/** Past it a node renews its epoch and counts from 0 again. A claim past it is treated as corrupt. */
+/**
+ * The limit for incarnations. At the limit a node takes a new epoch and counts from 0. A claim above it is treated as
+ * corrupt.
+ */
 export const incarnationCeiling = 0xffff_fff0;
 
 export const maxNameLength = 63;
 
-/** Both ids, the epoch, address and labels with their lengths. */
+/** The largest encoded identity: both ids, the epoch, and the address and labels with their lengths. */
 export const maxIdentityBytes = 16 + 16 + 8 + (2 + maxAddressBytes) + 2 * (1 + maxNameLength);
 
 /** Positive if `a` wins an address against `b`. Zero only for the same epoch and node. */

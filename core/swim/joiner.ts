@@ -17,7 +17,7 @@ import type { Prober } from "./prober.ts";
 /** Maximum seeds asked at once. If there are more, this many are picked at random. */
 const maxSeedsAsked = 5;
 
-/** Members sent to a joiner when the reply budget is used up: enough for it to ask others. */
+/** How many members a joiner is sent when the reply budget is used up: enough for it to ask others. */
 const sampleMembers = 32;
 
 const records = new Writer(4096);

@@ -267,7 +267,7 @@ export class Membership {
     return roster.entryAt(slot) < 0 ? undefined : roster.memberAt(slot);
   }
 
-  /** How many others are alive. */
+  /** How many other members are alive. */
   get aliveCount(): number {
     return this.#context.roster.aliveCount;
   }
@@ -277,7 +277,7 @@ export class Membership {
     return this.#context.roster.aliveAt(index);
   }
 
-  /** Others that are alive, in code unit order. The same array until that changes; never changed in place. */
+  /** The other alive members, in code unit order. Returns the same array until they change, and never modifies it. */
   aliveAddresses(): readonly Address[] {
     return this.#context.roster.aliveAddresses();
   }
@@ -311,7 +311,7 @@ export class Membership {
     };
   }
 
-  /** Releases its identities in the directory. For hosts that keep running after they stop a replica. */
+  /** Releases this member list's identities in the directory. For hosts that keep running after they stop a replica. */
   dispose(): void {
     this.#phase = "left";
     this.#context.roster.dispose();

@@ -110,7 +110,7 @@ export class MessageHandler {
     const { directory, roster } = this.#context;
     const { claims, prober, relays, exchange } = this.#parts;
     const relayed = (flags & flagRelayed) !== 0;
-    // Before the records: they may replace the very identity that was probed.
+    // Handle the ack before the records, which may replace the very identity that was probed.
     const awaited = prober.acked(seq, source);
     if (!awaited && !relayed) relays.acked(now, seq, source, out);
     claims.hear(now, m.records, out);
@@ -125,7 +125,7 @@ export class MessageHandler {
     this.#introduceSelf(now, from, (m.flags & flagIntroduce) !== 0, out);
   }
 
-  /** Sends this node's record or identity, if the sender is owed it or asked for it. */
+  /** Sends this node's record or identity, if the sender's view of it is stale or the sender asked for it. */
   #introduceSelf(now: Now, to: Address, asked: boolean, out: Effect[]): void {
     const { owed } = this.#parts.own;
     if (!asked && owed === "nothing") return;

@@ -23,7 +23,7 @@ export class Prober {
   /** Helpers that were asked; those that sent a nack are removed. */
   readonly #helpers: Address[] = [];
   #asked = 0;
-  /** The extra period lengths left before the next probe. */
+  /** How many more periods to wait before the next probe. */
   #longer = 0;
 
   constructor(context: Context, claims: Claims) {
@@ -60,7 +60,7 @@ export class Prober {
     this.#begin(now, out);
   }
 
-  /** The direct ping was not answered in time. */
+  /** Call when the direct ping was not answered in time. */
   timeout(now: Now, out: Effect[]): void {
     const { roster, directory, config, probeRng, selfTag, writer, health } = this.#context;
     if (this.#slot < 0) {
@@ -108,7 +108,7 @@ export class Prober {
     if (this.#helpers.length === 0) this.#fail(now, out);
   }
 
-  /** This node was frozen: the probe under way says nothing about its target. */
+  /** Cancels the current probe after this node was frozen, since its result would say nothing about the target. */
   abandon(): void {
     if (this.#slot < 0) return;
     this.#done();

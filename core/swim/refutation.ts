@@ -28,9 +28,9 @@ export class Refutation {
   /** The conflicting claim that was reported last. */
   #toldNode: NodeId | null = null;
   #toldEpoch = -1;
-  /** What the sender of the current message is owed: nothing, this node's record, or its whole identity. */
+  /** What to send in answer to the current message: nothing, this node's record, or its whole identity. */
   owed: "nothing" | "record" | "identity" = "nothing";
-  /** The region of the next identity. */
+  /** The region that this node's next identity will have. */
   region: string;
 
   constructor(context: Context) {
@@ -57,11 +57,11 @@ export class Refutation {
       this.#context.counters.refutations++;
       this.#raise(now, incarnation + 1, out);
     }
-    // Also when the claim is outdated: its sender does not know yet that it was refuted.
+    // Answer even an outdated claim: its sender does not know yet that it was refuted.
     if (this.owed === "nothing") this.owed = "record";
   }
 
-  /** Another identity claims this node's address. */
+  /** Call when another identity claims this node's address. */
   contested(now: Now, other: Identity, out: Effect[]): void {
     const { self } = this.#context;
     assert(other.address === self.address, "the contested address is this node's own");
@@ -70,7 +70,7 @@ export class Refutation {
     }
     this.owed = "identity";
     if (compareIdentity(other, self) < 0 || other.epoch <= this.#claimedEpoch) return;
-    // Others would accept no epoch above this one.
+    // The claim cannot be outbid: other members would reject any higher epoch.
     if (other.epoch + 1 >= epochCeiling) return;
     this.#claimedEpoch = other.epoch;
     this.#claimedByOlderSelf = other.nodeId === self.nodeId;

@@ -20,7 +20,7 @@ interface Relay {
 export class Relays {
   readonly #context: Context;
   readonly #prober: Prober;
-  /** In the order in which their nacks are due. */
+  /** The pending requests, in the order in which their nacks are due. */
   #relays: Relay[] = [];
   overflowed = 0;
 

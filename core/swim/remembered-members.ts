@@ -1,7 +1,7 @@
 /** The members that a node remembers for its next start (SW29). */
 import type { Address } from "../base/ids.ts";
 
-/** A few are enough: any one of them leads to the others. */
+/** The most members remembered. A few are enough: any one of them leads to the others. */
 export const maxRemembered = 16;
 
 /** Up to `maxRemembered` members, spread evenly over the list. */

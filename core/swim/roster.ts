@@ -15,20 +15,20 @@ import type { Identity } from "./identity.ts";
 import { AliveSet } from "./alive-set.ts";
 import { SlotList } from "./slot-list.ts";
 
-/** Groups of the finest digest; coarser ones are sums of these. */
+/** The number of groups in the finest digest. Coarser digests are sums of these groups. */
 export const digestGroups = 256;
 
 const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
-/** Words of a member's cell. */
+/** The number of 32-bit words stored per member. The offsets of the words follow. */
 const cellWords = 5;
-/** (entry + 1)·4 + the state's rank, or 0 where nothing is known. */
+/** This word holds (entry + 1)·4 + the state's rank, or 0 for an unknown member. */
 const whoWord = 0;
 const incarnationWord = 1;
 /** For a suspect: its index among the suspicions. If down or left: the second of its departure, on this node's clock. */
 const noteWord = 2;
-/** Place in the list of its state. */
+/** This word holds the member's index in the list for its state. */
 const positionWord = 3;
-/** Owned by the rumor queue. */
+/** This word belongs to the rumor queue. */
 const rumorWord = 4;
 
 const alive = 0;
@@ -58,7 +58,7 @@ export interface SeededList {
 export class Roster {
   readonly directory: Directory;
   readonly selfSlot: number;
-  /** How often this node took another identity. */
+  /** How many times this node has changed its identity. */
   selfChanges = 0;
   #selfEntry: number;
   #cells: Int32Array;
@@ -67,7 +67,7 @@ export class Roster {
   #root = 0;
   #known = 0;
   #suspects = 0;
-  /** All others alive or suspect; those before the cursor were probed in this pass. */
+  /** The other members that are alive or suspect. Those before the cursor were probed in this pass. */
   readonly #peers = new SlotList();
   #cursor = 0;
   readonly #downs = new SlotList();
@@ -102,7 +102,7 @@ export class Roster {
     return this.#known;
   }
 
-  /** Alive or suspect, this node included: the n of every formula. */
+  /** The number of alive or suspect members, this node included. This is the n in all formulas. */
   get size(): number {
     return this.#peers.length + 1;
   }
@@ -111,7 +111,7 @@ export class Roster {
     return this.#suspects;
   }
 
-  /** Others, alive or suspect. */
+  /** The number of other members that are alive or suspect. */
   get peers(): number {
     return this.#peers.length;
   }
@@ -133,7 +133,7 @@ export class Roster {
     return this.#capacity;
   }
 
-  /** −1 when the slot's address is not known here. */
+  /** The directory entry of the member at a slot; −1 if this list does not know the slot's address. */
   entryAt(slot: number): number {
     if (slot < 0 || slot >= this.#capacity) return -1;
     return ((this.#cells[slot * cellWords] as number) >> 2) - 1;
@@ -169,7 +169,7 @@ export class Roster {
     this.#cells[slot * cellWords + rumorWord] = word;
   }
 
-  /** Alive or suspect, and not this node. */
+  /** Whether the slot holds another member that is alive or suspect. */
   isPeer(slot: number): boolean {
     return this.entryAt(slot) >= 0 && this.rankAt(slot) <= suspect && slot !== this.selfSlot;
   }
@@ -243,7 +243,10 @@ export class Roster {
     this.#living.toggle(slot, 1);
   }
 
-  /** `seed` for many. The first list in a process to be seeded with these entries becomes a template for the others. */
+  /**
+   * Like `seed`, for many members. The first list in a process to be seeded with them becomes a template for the
+   * others.
+   */
   seedAll(entries: Int32Array): void {
     const { directory } = this;
     const pattern = directory.seeded;
@@ -263,7 +266,7 @@ export class Roster {
     };
   }
 
-  /** Returns false if the template does not hold this node's current identity and incarnation. */
+  /** Copies a template. Returns false if it does not hold this node's current identity and incarnation. */
   #copySeeded(pattern: SeededList): boolean {
     const { entries, cells, slots } = pattern;
     const self = slots.indexOf(this.selfSlot);
@@ -325,7 +328,7 @@ export class Roster {
     return this.#peers.at(this.#cursor++);
   }
 
-  /** How many others are alive. */
+  /** How many other members are alive. */
   get aliveCount(): number {
     return this.#living.count;
   }
@@ -375,7 +378,7 @@ export class Roster {
     if (rank === suspect) this.#suspects++;
     this.#downCount = this.#downs.length;
     if (rank > suspect) return;
-    // Moves it into the already probed part, with a probability equal to that part's share of the list.
+    // Moves the new member into the already probed part, with a probability equal to that part's share of the list.
     const end = list.length - 1;
     if (rng.below(end + 1) < this.#cursor) this.#swapPeers(this.#cursor++, end);
   }

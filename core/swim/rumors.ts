@@ -7,14 +7,15 @@ import { assert } from "../base/assert.ts";
 import type { Roster } from "./roster.ts";
 import { SlotList } from "./slot-list.ts";
 
-// The roster's word: place in the queue · 256 + told bit + full bit + times sent; 0 without a rumor.
+// A member's rumor word in the roster is its queue position · 256 + the told bit + the full bit + times sent; 0 if it
+// has no rumor.
 const placeUnit = 256;
 const toldBit = 0x80;
 /** Send the whole identity: the member is new, so others do not know its tag. */
 const fullBit = 0x40;
 const sentBits = 0x3f;
 
-/** Counts above this cannot be kept; λ·⌈log10(n+1)⌉ is 20 at 10,000 members. */
+/** The largest send count that fits. The retransmit limit λ·⌈log10(n+1)⌉ is only 20 at 10,000 members. */
 const maxSent = 0x3f;
 
 /** Scratch space of `pick`: the number of rumors for each send count. */

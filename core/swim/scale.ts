@@ -50,7 +50,7 @@ export function minSuspicionMs(factor: number, size: number, periodMs: number): 
   return (factor * Math.max(1000, milliLog10(size)) * periodMs) / 1000;
 }
 
-/** max − (max − min)·ln(c+1)/ln(k+1), for `confirmations` c of `wanted` k (0…4). */
+/** The suspicion timeout: max − (max − min)·ln(c+1)/ln(k+1), where c is `confirmations` and k is `wanted` (0…4). */
 export function suspicionMs(
   minMs: number,
   maxMs: number,

@@ -6,10 +6,10 @@
  */
 import { assert } from "../base/assert.ts";
 
-/** Accusers kept: the first and Lifeguard's k = 2 confirmations. */
+/** The most accusers kept: the first one, and Lifeguard's k = 2 confirmations. */
 export const maxAccusers = 3;
 
-/** The accuser that stands for hearsay. Only one identity in four billion has this tag. */
+/** The accuser tag that stands for a second-hand report. Only one identity in four billion has this tag. */
 export const hearsay = 0;
 
 // Layout of one suspicion in the array.

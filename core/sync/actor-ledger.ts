@@ -19,9 +19,9 @@ export interface PartialVersion {
   readonly count: number;
   /** Chunk indexes that the store holds. */
   readonly have: IntervalSet;
-  /** Handed to the store, not answered yet. */
+  /** Chunk indexes handed to the store, which has not answered yet. */
   readonly pending: IntervalSet;
-  /** Requested from a peer. */
+  /** Chunk indexes requested from a peer. */
   readonly asked: IntervalSet;
   readonly seed: Lanes;
   readonly hash: Lanes;
@@ -35,7 +35,7 @@ const noPartials: readonly PartialVersion[] = [];
 
 export class ActorLedger {
   readonly actor: ActorId;
-  /** Names the actor in hashes and chooses its bucket. */
+  /** A hash of the actor's id. It seeds the hash of its versions and selects its bucket. */
   readonly seed: Readonly<Lanes>;
   /** The hash of the versions held whole. */
   readonly hash: Lanes = { hi: 0, lo: 0 };

@@ -20,7 +20,7 @@ export class CatchUp {
   readonly #peers = new Set<Address>();
   #ranges = 0;
   #over = false;
-  /** Versions that were missing when they were first reported. */
+  /** How many versions were missing when peers first reported them. */
   total = 0;
 
   constructor(ledger: Ledger) {

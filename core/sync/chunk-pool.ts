@@ -6,11 +6,14 @@
 import { bytesEqual } from "../crdt/value.ts";
 import type { Chunk } from "../node/store.ts";
 
-/** Direct-mapped; the newer chunk evicts the older. Enough for half a minute at a hundred commits per second. */
+/**
+ * The size of the direct-mapped cache: enough for half a minute at a hundred commits per second. A newer chunk evicts
+ * the older.
+ */
 const slots = 4096;
 
 export class ChunkPool {
-  /** Allocated with the first chunk. */
+  /** The cache slots, allocated when the first chunk arrives. */
   #chunks: (Chunk | null)[] = [];
 
   /** Returns an equal chunk seen before, or else `chunk` itself. */

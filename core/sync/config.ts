@@ -5,7 +5,9 @@ export interface SyncConfig {
   readonly digestIntervalMs: number;
   /** While nothing changes, the interval grows by half each time, up to this maximum. */
   readonly digestIntervalMaxMs: number;
-  /** Digests to members believed to be down, by the whole cluster together: finds a healed partition. */
+  /**
+   * How many digests per second the whole cluster sends to members believed to be down, to detect a healed partition.
+   */
   readonly downDigestsPerSec: number;
   /** Versions that a periodic comparison finds missing may be on their way by broadcast: wait this long for them. */
   readonly graceMs: number;
@@ -15,11 +17,11 @@ export interface SyncConfig {
   readonly gapDelayMs: number;
   /** A request times out if the peer sends no data for this long. */
   readonly answerTimeoutMs: number;
-  /** Peers pulled from at the same time. */
+  /** The most peers to pull from at the same time. */
   readonly maxPulls: number;
-  /** Requests to one peer at the same time: two hide one round trip. */
+  /** The most concurrent requests to one peer. Two are enough to hide the round trip. */
   readonly requestsPerPeer: number;
-  /** Initial versions per request; grows while answers are small. */
+  /** The initial number of versions per request. It grows while answers are small. */
   readonly sliceVersions: number;
   readonly sliceVersionsMax: number;
   /**
@@ -27,7 +29,7 @@ export interface SyncConfig {
    * flight.
    */
   readonly windowBytes: number;
-  /** Payload in one message of an answer: small enough that a stream is not blocked for long. */
+  /** The payload bytes in one message of an answer: few enough that a stream is not blocked for long. */
   readonly frameBytes: number;
   /** How many members get a hint when a pull brought new versions. */
   readonly hintFanout: number;
@@ -69,7 +71,7 @@ export const lanSync: SyncConfig = {
   exchangesRows: true,
 };
 
-/** Round trips up to some 300 ms. */
+/** The profile for wide-area networks, with round trips of up to about 300 ms. */
 const wanSync: SyncConfig = {
   ...lanSync,
   digestIntervalMs: 2000,

@@ -17,30 +17,32 @@ import type { SyncConfig } from "./config.ts";
 
 /** The members that a replica knows of. */
 export interface Members {
-  /** How many others are alive. */
+  /** How many other members are alive. */
   readonly aliveCount: number;
   /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address;
 }
 
-/** Members to contact at once. Overflow policy: more are ignored; the periodic digest finds them. */
+/** The most members queued for immediate contact. Overflow policy: more are ignored; the periodic digest finds them. */
 export const maxUrgent = 32;
-/** Down members remembered for a retry. Overflow policy: a random one is replaced. */
+/** The most down members remembered for a retry. Overflow policy: a random one is replaced. */
 export const maxDown = 256;
-/** Suspects remembered. Overflow policy: further suspects are not, so they may be chosen for a digest. */
+/**
+ * The most suspects remembered. Overflow policy: further suspects are not recorded, so they may be chosen for a digest.
+ */
 const maxSuspects = 1024;
 /** About how many nodes of the cluster contact a member that appeared. */
 const contactsPerJoin = 8;
-/** Authors with gaps. Overflow policy: more are ignored; the periodic digest finds them. */
+/** The most authors whose gaps are tracked. Overflow policy: more are ignored; the periodic digest finds them. */
 const maxGaps = 256;
-/** Contacted at the same moment; the rest of the urgent ones follow after `urgentPauseMs`. */
+/** How many urgent members are contacted at once. The rest follow after `urgentPauseMs`. */
 const urgentAtOnce = 3;
 const urgentPauseMs = 25;
 /** Maximum attempts to pick a suitable random member. */
 const draws = 16;
 /**
- * Digests for a peer whose broadcast connection broke, one per digest interval. A partition that outlasts them is long
- * enough for a suspicion, whose end leads to a comparison.
+ * How many digests are sent to a peer whose broadcast connection broke, one per digest interval. A longer partition
+ * causes a suspicion, and the end of that triggers a comparison.
  */
 const digestsPerBreak = 3;
 /** The digest interval stops growing while more than one member in this many is suspect. */
@@ -133,8 +135,8 @@ export class Contacts {
   }
 
   /**
-   * A new member, or one that was down or suspect and so may have been cut off. When half a cluster appears, each of
-   * its nodes needs only a few contacts.
+   * Handles a new member, or one that was down or suspect and so may have been cut off. When half a cluster appears,
+   * each of its nodes needs only a few contacts.
    */
   #appeared(about: Address): void {
     const alive = this.#members.aliveCount;
@@ -154,7 +156,7 @@ export class Contacts {
     if (this.#urgent.length < maxUrgent) this.#urgent.push(peer);
   }
 
-  /** Pushes to `peer` were lost. Membership may never notice, if the cut is short. */
+  /** Call when pushes to `peer` were lost. Membership may never notice a short interruption. */
   broke(now: Now, peer: Address): void {
     if (this.#suspects.has(peer) || this.#down.includes(peer)) return;
     const known = this.#broken.get(peer);
@@ -185,7 +187,7 @@ export class Contacts {
     this.#noteGap(now, peer);
   }
 
-  /** A message that `peer` announced did not arrive. */
+  /** Call when a message that `peer` announced did not arrive. */
   missed(now: Now, peer: Address): void {
     this.#missed = true;
     this.#noteGap(now, peer);
@@ -207,7 +209,7 @@ export class Contacts {
     this.#gapDueMs = Math.min(this.#gapDueMs, now.monoMs + this.#config.gapDelayMs);
   }
 
-  /** A pull brought versions that broadcast had missed. */
+  /** Call when a pull brought versions that broadcast had missed. */
   news(): void {
     this.#news = true;
   }

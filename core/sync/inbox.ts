@@ -25,7 +25,7 @@ type Via = "gossip" | "sync";
 
 const none: readonly VersionRange[] = [];
 
-/** What an answer of the store changed. */
+/** The changes to the ledger caused by one answer of the store. */
 export interface Received {
   readonly via: Via;
   /** How many versions became complete. */

@@ -23,10 +23,12 @@ const bucketCount = 1 << bucketBits;
  */
 export const maxActors = 65_536;
 
-/** Maximum partial versions. Beyond it, chunks of further versions are dropped; sync brings them later. */
+/** The most partial versions tracked. Beyond it, chunks of further versions are dropped; sync fetches them later. */
 export const maxPartials = 4096;
 
-/** Holdings hashes remembered: enough to recognise what this node held some seconds ago under load. */
+/**
+ * How many past holdings hashes are remembered: enough to recognise what this node held some seconds ago under load.
+ */
 const historyLength = 256;
 
 export class Ledger {
@@ -257,7 +259,7 @@ export class Ledger {
     this.#heldVersions += to - from + 1;
   }
 
-  /** True when the holdings changed. */
+  /** Records chunks of a partial version as held. Returns whether the holdings changed. */
   #haveChunks(
     ledger: ActorLedger,
     version: number,

@@ -17,7 +17,7 @@ import { IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 
-/** Versions per author. */
+/** A set of version numbers for each author. */
 export type Ranges = Map<ActorLedger, IntervalSet>;
 
 export interface MarkerGroup {
@@ -29,9 +29,9 @@ export interface MarkerGroup {
   touchedMs: number;
 }
 
-/** Groups at the same time. Overflow policy: the oldest is dropped, and its markers are asked for again. */
+/** The most marker groups at a time. Overflow policy: the oldest is dropped, and its markers are requested again. */
 export const maxMarkerGroups = 16;
-/** Ranges of all groups together. Overflow policy: as above. */
+/** The most version ranges in all groups together. The overflow policy is that of `maxMarkerGroups`. */
 export const maxMarkerRanges = 262_144;
 
 export class MarkerPool {
@@ -41,7 +41,7 @@ export class MarkerPool {
     return this.#groups.length;
   }
 
-  /** Ranges of markers and of what they wait for. */
+  /** The number of version ranges in the pool: the markers, and the versions that they wait for. */
   get rangeCount(): number {
     let count = 0;
     for (const { markers, lacks } of this.#groups) {

@@ -4,7 +4,7 @@ import type { Effect } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import { equalHashes, hexOfHash, type WireHash } from "../wire/wire-hash.ts";
 
-/** Overflow policy: further peers are not reported until some of these agree. */
+/** The most peers tracked. Overflow policy: further peers are not reported until some of these have the same schema. */
 const maxPeers = 64;
 
 export class OtherSchemas {

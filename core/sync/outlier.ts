@@ -7,15 +7,15 @@ import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 
-/** Repair has this long to fix a difference. */
+/** How long row repair may try to fix a difference before this node counts as the outlier. */
 const repairMs = 15_000;
-/** Peers compared with. Overflow policy: all are forgotten, and counted again. */
+/** The most peers whose digests are remembered. Overflow policy: all are forgotten, and counted again. */
 const maxPeers = 64;
 
 export class Outlier {
   /** Digests of the peers' rows, all for the same versions. */
   readonly #states = new Map<Address, WireHash>();
-  /** The holdings hash of those versions. */
+  /** The holdings hash of the versions that `#states` refers to. */
   #holdings: WireHash = { hi: 0, lo: 0 };
   /** Since when two peers agree with each other and not with this node. */
   #sinceMs = Infinity;

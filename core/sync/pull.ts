@@ -33,21 +33,21 @@ export class Pull {
   nextPage = 0;
   /** Whether part of the listing was dropped, so that the offer is not all that the peer holds. */
   incomplete = false;
-  /** Versions per request. */
+  /** The number of versions to ask for in one request. */
   slice: number;
   /** Versions fetched so far, markers included. */
   versions = 0;
-  /** Nothing is asked before this monotonic time. */
+  /** No request is sent before this monotonic time. */
   askFromMs = 0;
   /** Monotonic time of the last message from the peer, or of the last request to it. */
   touchedMs: number;
-  /** Answers in a row that brought nothing. */
+  /** The number of consecutive answers that brought no data. */
   empty = 0;
-  /** Listings of the peer's holdings received so far. */
+  /** How many listings of the peer's holdings have been received. */
   rounds = 0;
   /** The peer's holdings hash at its last listing. */
   told: WireHash | null = null;
-  /** The holdings hash that the peer has reported since then. */
+  /** The holdings hash that the peer has reported after its last listing, if any. */
   since: WireHash | null = null;
   #offeredRanges = 0;
 

@@ -29,7 +29,7 @@ const maxEmptyAnswers = 3;
 export interface PullEnd {
   readonly peer: Address;
   readonly versions: number;
-  /** The peer disconnected or timed out. */
+  /** Whether the peer disconnected or timed out. */
   readonly failed: boolean;
 }
 
@@ -40,14 +40,14 @@ export class Pulls {
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #config: SyncConfig;
-  /** Replaced, never mutated, so that it can be iterated during changes. */
+  /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
   readonly #firstNumber: number;
   #nextToken: number;
   #nextRequest: number;
   readonly catchUp: CatchUp;
-  /** Chunks received that this node already had. */
+  /** How many received chunks this node already had. */
   duplicates = 0;
 
   constructor(ledger: Ledger, inbox: Inbox, markers: MarkerPool, config: SyncConfig, rng: Rng) {
@@ -127,7 +127,7 @@ export class Pulls {
     return null;
   }
 
-  /** Part of an answer. Returns what is wrong with it, or null. */
+  /** Handles one part of an answer. Returns why the message is invalid, or null. */
   chunks(now: Now, from: Address, message: Of<"chunks">): string | null {
     const pull = this.#find(from);
     const request = pull?.requests.find(({ id }) => id === message.id);
@@ -153,7 +153,7 @@ export class Pulls {
     return wrong;
   }
 
-  /** The end of an answer. Returns what is wrong with it, or null. */
+  /** Handles the end of an answer. Returns why the message is invalid, or null. */
   done(now: Now, from: Address, message: Of<"done">, out: Effect[]): string | null {
     const pull = this.#find(from);
     const at = pull?.requests.findIndex(({ id }) => id === message.id) ?? -1;
@@ -207,7 +207,7 @@ export class Pulls {
     }
   }
 
-  /** `peer` cannot be reached. */
+  /** Ends the pull from `peer`, which cannot be reached. */
   giveUp(peer: Address): void {
     const pull = this.#find(peer);
     if (pull !== undefined) this.#end(pull, true);
@@ -264,7 +264,7 @@ export class Pulls {
 
   /** Sends one more request; returns false if there is nothing to ask for. */
   #request(now: Now, pull: Pull, out: Effect[]): boolean {
-    // Where others offer the same, each peer gets its share.
+    // If several peers offer the same versions, the requests are divided among them.
     const { sliceVersions, requestsPerPeer } = this.#config;
     const share = Math.ceil(pull.offeredVersions / (this.#pulls.length * requestsPerPeer));
     const limit = Math.max(sliceVersions, Math.min(pull.slice, share));

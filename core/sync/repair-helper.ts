@@ -25,7 +25,7 @@ interface Help {
   readonly token: number;
   touchedMs: number;
   step: Asking | null;
-  /** Digests of the ranges so far; null for one that is empty. */
+  /** The digests of the ranges computed so far; null for an empty range. */
   digests: (RangeDigest | null)[];
   /** Whether this node's holdings equalled the peer's throughout the step. */
   comparable: boolean;
@@ -35,7 +35,7 @@ export class RepairHelper {
   readonly #ledger: Ledger;
   readonly #state: StateView;
   readonly #ids: IdSource;
-  /** Replaced, never mutated, so that it can be iterated during changes. */
+  /** The repairs being answered. The array is replaced, never mutated, so that it can be iterated during changes. */
   #helps: readonly Help[] = [];
   readonly #store = new Map<number, Help>();
 
@@ -45,7 +45,7 @@ export class RepairHelper {
     this.#ids = ids;
   }
 
-  /** Returns what is wrong with the message, or null. */
+  /** Handles a peer's repair message. Returns why it is invalid, or null. */
   message(now: Now, from: Address, message: Asking, out: Effect[]): string | null {
     let help = this.#helps.find(({ peer }) => peer === from);
     if (message.type === "tableDigests") {

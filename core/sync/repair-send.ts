@@ -3,7 +3,7 @@ import type { Address } from "../base/ids.ts";
 import type { Effect } from "../node/event.ts";
 import { encodeRepair, type RepairMessage } from "../wire/repair-messages.ts";
 
-/** Row bytes in one message. */
+/** The most bytes of rows in one message. */
 export const maxRowBytes = 256 * 1024;
 
 export function sendRepair(to: Address, message: RepairMessage, out: Effect[]): void {

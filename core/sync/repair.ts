@@ -24,11 +24,11 @@ import type { StateView } from "./state-view.ts";
 
 /** Maximum ranges left to examine. Overflow policy: more are ignored; the next repair finds them. */
 const maxRangeStack = 1024;
-/** Ranges that one step compares. */
+/** How many key ranges one step compares. */
 const partsPerStep = 16;
 /** A range with at most this many rows is sent rather than compared. */
 const rowsToSend = 64;
-/** Concurrent writes invalidate comparisons. After this many in one repair, it is postponed. */
+/** Concurrent writes invalidate comparisons. A repair is postponed after this many invalid ones. */
 const maxVoid = 8;
 
 interface KeyRange {
@@ -41,9 +41,9 @@ interface Session {
   readonly token: number;
   tables: string[];
   stack: KeyRange[];
-  /** Being compared or sent. */
+  /** The key range that is being compared or sent. */
   range: KeyRange | null;
-  /** What was sent for comparison. */
+  /** The range digests that were sent for comparison. */
   parts: readonly RangeDigest[];
   storeId: number;
   voids: number;
@@ -94,7 +94,7 @@ export class Repair {
     this.#ask(this.#session, { type: "tableDigests" }, out);
   }
 
-  /** Returns what is wrong with the message, or null. */
+  /** Handles a peer's answer in a repair. Returns why it is invalid, or null. */
   message(now: Now, from: Address, message: RepairMessage, out: Effect[]): string | null {
     switch (message.type) {
       case "tableDigests":

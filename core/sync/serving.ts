@@ -24,7 +24,7 @@ import type { ActorLedger } from "./actor-ledger.ts";
 import type { SyncConfig } from "./config.ts";
 import type { Ledger } from "./ledger.ts";
 
-/** Requests of all peers together that wait for the store. */
+/** The most requests, of all peers together, that may wait for the store. */
 export const maxServing = 64;
 /** A page of holdings is sent when it is this long. */
 const pageBytes = 32 * 1024;

@@ -37,7 +37,7 @@ import type { StateView } from "./state-view.ts";
 
 /** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
 const forgiveAfterMs = 10_000;
-/** Markers of a peer that is gone have this long to be released. */
+/** How long the markers from a departed peer may still wait for release before they are dropped. */
 const goneMarkersMs = 2000;
 
 export interface SyncOptions {
@@ -120,13 +120,13 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** The store's answer to a request of this machine. */
+  /** Handles the store's answer to an anti-entropy request. */
   stored(now: Now, id: number, response: StoreResponse, out: Effect[]): void {
     if (!this.#serving.stored(id, response, out)) this.#repair.stored(now, id, response, out);
     this.#work(now, out);
   }
 
-  /** The inbox got an answer from the store. `received` is null if the store failed. */
+  /** Call when the inbox got an answer from the store. `received` is null if the store failed. */
   received(now: Now, received: Received | null, out: Effect[]): void {
     if (received === null) {
       this.#pulls.giveUpAll();
@@ -139,19 +139,19 @@ export class Sync {
     else this.#inbox.flush(out);
   }
 
-  /** A local transaction was recorded in the ledger. */
+  /** Call when a local transaction was recorded in the ledger. */
   committed(now: Now, out: Effect[]): void {
     this.#contacts.quicken();
     this.#digestTimer.armBy(now.monoMs, this.#config.digestIntervalMs, out);
   }
 
-  /** A push from `peer` was applied and left versions up to `to` missing. */
+  /** Call when an applied push from `peer` left versions up to `to` missing. */
   gap(now: Now, peer: Address, ledger: ActorLedger, to: number, out: Effect[]): void {
     this.#contacts.gap(now, peer, ledger, to);
     this.#armWork(now, out);
   }
 
-  /** Broadcast gave up on something that `peer` announced. */
+  /** Call when broadcast has given up waiting for a message that `peer` announced. */
   missed(now: Now, peer: Address, out: Effect[]): void {
     this.#contacts.missed(now, peer);
     this.#armWork(now, out);
@@ -259,7 +259,7 @@ export class Sync {
     if (!digest.reply) this.#sendDigest(from, "reply", out);
   }
 
-  /** Both hold the same versions, so their rows should be the same. */
+  /** Compares rows with a peer that holds the same versions, and so should have the same rows. */
   #compareRows(now: Now, from: Address, digest: Digest, out: Effect[]): void {
     const { state, schema, quarantined } = digest;
     if (quarantined || this.#state.quarantined || !equalHashes(schema, this.#state.schema)) return;
@@ -283,7 +283,7 @@ export class Sync {
     const gapPeer = this.#contacts.takeGap(now);
     if (gapPeer !== null) this.#pulls.begin(now, gapPeer, null, true, out);
     for (const peer of this.#contacts.takeHints(now)) {
-      // The news came from a peer being pulled from, so it needs no hint.
+      // A peer that this node is pulling from needs no hint: the new versions came from it.
       if (!this.#pulls.isPulling(peer)) this.#sendDigest(peer, "news", out);
     }
     for (const peer of this.#contacts.takeBroken(now)) this.#sendDigest(peer, null, out);
@@ -362,7 +362,7 @@ export class Sync {
   }
 }
 
-/** Sizes of the machine's bounded parts. */
+/** The sizes of anti-entropy's bounded queues and buffers. */
 export interface SyncStats {
   readonly pulls: number;
   readonly pullsMax: number;

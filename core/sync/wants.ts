@@ -9,7 +9,7 @@ import type { ActorLedger, PartialVersion } from "./actor-ledger.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
 
-/** A want that is marked as requested in the ledger. */
+/** A range of wanted versions that is marked as requested in the ledger. */
 export interface AskedWant {
   readonly ledger: ActorLedger;
   readonly from: number;
@@ -29,7 +29,7 @@ export interface PartOffer {
 /** Each author gets at least this many versions of a slice, so that a request is not a thousand tiny wants. */
 const minPerActor = 8;
 
-/** Versions held in part that one request asks for. */
+/** The most partial versions that one request asks for. */
 const maxPartWants = 8;
 
 /** Maximum chunks of one version in one request. At the target chunk size, they fill one window. */

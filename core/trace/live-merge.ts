@@ -14,7 +14,7 @@ const patienceUs = 250_000;
 /** Message numbers of different connections are kept apart by this factor. */
 const connectionsApart = 64;
 
-/** A line that does not belong in a live trace; `why` is the message. */
+/** The error for a line that is not valid in a live trace. */
 export class LiveError extends Error {}
 
 interface Connection {
@@ -31,7 +31,7 @@ interface Connection {
 }
 
 interface Waiting {
-  /** −1: the header. */
+  /** The event's time; −1 for the header. */
   readonly t: number;
   readonly event: Readonly<Record<string, unknown>>;
 }

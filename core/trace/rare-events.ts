@@ -5,7 +5,7 @@
 import type { Collection } from "../node/collection.ts";
 import type { OutdatedReason } from "./trace-event.ts";
 
-/** One for each start of a node. */
+/** Create one instance each time a node starts. */
 export class RareEvents {
   #freeEra: number;
   #isOutdated = false;
@@ -22,7 +22,10 @@ export class RareEvents {
     return { k: "collect", era };
   }
 
-  /** The replica asks for a snapshot. @returns the event, the first time */
+  /**
+   * Call when the replica asks for a snapshot.
+   * @returns the event to write, but only on the first call
+   */
   outdated(why: OutdatedReason): { readonly k: "outdated"; readonly why: OutdatedReason } | null {
     if (this.#isOutdated) return null;
     this.#isOutdated = true;

@@ -6,7 +6,7 @@ export class RunningHash {
   #a = 0x27d4eb2f;
   #b = 0x165667b1;
 
-  /** Any number; its 32 low bits count. */
+  /** Adds the low 32 bits of any number to the hash. */
   word(x: number): void {
     const a = Math.imul(this.#a ^ x, 0x9e3779b1);
     this.#a = a ^ (a >>> 15);
@@ -14,7 +14,7 @@ export class RunningHash {
     this.#b = b ^ (b >>> 13);
   }
 
-  /** A non-negative integer of up to 53 bits. */
+  /** Adds a non-negative integer of up to 53 bits to the hash. */
   integer(n: number): void {
     this.word(n | 0);
     this.word((n / 0x1_0000_0000) | 0);
@@ -30,7 +30,7 @@ export class RunningHash {
     for (let i = 0; i < bytes.length; i++) this.word(bytes[i] as number);
   }
 
-  /** 16 hex digits, over all input so far. */
+  /** The hash of all input so far, as 16 hex digits. */
   digest(): string {
     return hex(finish(this.#a, this.#b)) + hex(finish(this.#b, this.#a));
   }

@@ -113,7 +113,7 @@ export type TraceEvent =
       readonly heads: Readonly<Record<string, number>>;
       readonly gaps: number;
       readonly rows: number;
-      /** Some of the versions that it holds are not applied yet. */
+      /** Set if the node holds versions that are not applied yet. */
       readonly waiting?: 1;
     })
   | {
@@ -130,7 +130,7 @@ export type TraceEvent =
       readonly actor: string;
       readonly name: string;
       readonly region: string;
-      /** The node whose address it took. */
+      /** The number of the node whose address this node took. */
       readonly address?: number;
     })
   | (At & {
@@ -147,7 +147,7 @@ export type TraceEvent =
       readonly id: number;
       readonly client: string;
       readonly op: "execute" | "query" | "request";
-      /** For a `request` to a module's protocol. */
+      /** The data of a `request` to a module's protocol. */
       readonly data?: unknown;
       readonly statements: readonly { readonly sql: string; readonly params?: TraceValues }[];
       readonly mustChange?: true;
@@ -158,9 +158,9 @@ export type TraceEvent =
       readonly k: "answer";
       readonly id: number;
       readonly client: string;
-      /** As over HTTP; 0 if the node did not answer. */
+      /** The HTTP status that a real node would return; 0 if the node did not answer. */
       readonly status: number;
-      /** The first 20 of `rowCount`. */
+      /** The first 20 rows of the result; `rowCount` is the total. */
       readonly rows?: readonly TraceValues[];
       readonly rowCount?: number;
       /** The reply to a `request`. */

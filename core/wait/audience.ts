@@ -19,7 +19,7 @@ export function audienceOf(replica: Replica, actor: ActorId, wanted: PeersWanted
     .map(({ address }) => address);
 }
 
-/** Equal on two nodes if they would ask the same members. */
+/** A digest of the addresses, equal on two nodes if they would ask the same members. */
 export function digestOf(addresses: readonly Address[]): number {
   return hashText(addresses.toSorted().join(" ")).hi >>> 0;
 }

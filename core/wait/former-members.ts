@@ -12,7 +12,7 @@ export interface FormerMember {
   readonly epoch: number;
 }
 
-/** In a larger cluster a sample is saved. */
+/** The most members saved. In a larger cluster only a sample is saved. */
 const maxSaved = 128;
 
 export class FormerMembers {
@@ -21,7 +21,7 @@ export class FormerMembers {
   readonly #untilMs: number;
   #unmet: readonly FormerMember[];
 
-  /** @param untilMs when they are forgotten, like members that are down */
+  /** @param untilMs when the former members are forgotten, like members that are down */
   constructor(membership: Membership, former: readonly FormerMember[], untilMs: number) {
     this.#membership = membership;
     this.#former = this.#unmet = former;

@@ -10,7 +10,7 @@ import { othersHaveMs, Readiness, stuckMs, type Surroundings } from "./readiness
 export interface JoinWatchOptions
   extends Pick<Surroundings, "namesItself" | "beganEmpty" | "isReseeded"> {
   readonly replica: Replica;
-  /** `toSave()` of the node's last run. */
+  /** What `toSave()` returned in the node's last run. */
   readonly former: readonly FormerMember[];
   /** How long membership keeps a member that is down. */
   readonly downRetentionMs: number;
@@ -18,7 +18,7 @@ export interface JoinWatchOptions
   readonly activity: () => number;
 }
 
-/** A peer without regional tables never reports regional versions. */
+/** How long to wait for reports of regional versions. A peer without regional tables never sends one. */
 const regionHasMs = 5000;
 
 export class JoinWatch {
@@ -47,7 +47,7 @@ export class JoinWatch {
     return this.#isOver;
   }
 
-  /** Why the node is not ready; null if it is. */
+  /** Checks readiness. Returns why the node is not ready, or null if it is. */
   look(nowMs: number): string | null {
     if (this.#isOver) return null;
     const around = this.#surroundings(nowMs);
@@ -79,7 +79,10 @@ export class JoinWatch {
     return this.#former.toSave(nowMs);
   }
 
-  /** A node that became ready without some members catches up once more when it has met them. */
+  /**
+   * Whether the node has seen all its former members. A node that became ready without some of them catches up once
+   * more after seeing them.
+   */
   #hasMetAll(nowMs: number, isReady: boolean, { told, missing }: Surroundings): boolean {
     if (this.#former.unmet(nowMs).length > 0) {
       if (isReady) this.#toldApart = told;

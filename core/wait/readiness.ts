@@ -18,11 +18,14 @@ export interface Surroundings {
   readonly peers: number;
   /** The addresses through which the node may join, without its own. */
   readonly seeds: readonly Address[];
-  /** Whether its bootstrap list contains its own address. All nodes then share the list, and one must start first. */
+  /**
+   * Whether the node's bootstrap list contains its own address. All nodes then share the list, and one must start
+   * first.
+   */
   readonly namesItself: boolean;
-  /** Whether its database was empty at startup. */
+  /** Whether the node's database was empty at startup. */
   readonly beganEmpty: boolean;
-  /** Whether its cluster was restored from a snapshot. Nodes from before the reseed may still be up. */
+  /** Whether the cluster was restored from a snapshot. Nodes from before the reseed may still be up. */
   readonly isReseeded: boolean;
   /** Whether clients have written to this node. */
   readonly written: boolean;
@@ -36,9 +39,12 @@ export interface Surroundings {
 const firstAfterMs = 2000;
 /** If no seed answers, as in a partition, a node with data starts serving it after this long. */
 const aloneWithDataMs = 5000;
-/** An empty node waits longer, if its own address is in the list, so that it may be the first. */
+/** If no seed answers, an empty node that is in its own bootstrap list starts as the first node after this long. */
 const aloneInListMs = 10_000;
-/** An empty node that lists only others waits longest: it was meant to find them. */
+/**
+ * The same wait for an empty node that lists only other nodes. It is the longest, since the node was meant to join
+ * them.
+ */
 const aloneOutsideMs = 30_000;
 /** Wait for reports from this many peers, if there are as many: a single one may be new and just as empty. */
 const peersHeard = 3;
@@ -55,16 +61,16 @@ export type Unreached =
 export class Readiness {
   readonly #beganMs: number;
   readonly #unreached = new Map<Address, Unreached>();
-  /** The node has joined, and stays ready whatever happens to its peers. */
+  /** Whether the node has joined. It then stays ready, whatever happens to its peers. */
   #settled = false;
-  /** The node started alone and empty. It is ready unless a peer appears that holds more. */
+  /** Whether the node started alone and empty. It is then ready unless a peer appears that holds more. */
   #first = false;
   #firstReportMs: number | null = null;
   #progress = "";
   #progressMs: number;
   /** How many versions were still missing when the node stopped waiting, for the log. */
   gaveUp = 0;
-  /** Whether it became ready by receiving all that its peers reported, and not by timing out. */
+  /** Whether the node became ready by receiving all that its peers reported, rather than by timing out. */
   hasCaughtUp = false;
 
   constructor(nowMs: number) {

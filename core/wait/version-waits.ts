@@ -38,7 +38,10 @@ export class VersionWaits<Wait extends Awaited> {
     if (waits.size === 0) this.#waits.delete(wait.actor);
   }
 
-  /** Removes and returns the waits whose version is here now. @param actor null: of any author */
+  /**
+   * Removes and returns the waits whose version has arrived.
+   * @param actor the author to check; null for all authors
+   */
   takeMet(actor: ActorId | null): Wait[] {
     return this.take(actor, (wait) => this.#holds(wait.actor, wait.version));
   }

@@ -13,20 +13,23 @@ import { type Awaited, VersionWaits } from "./version-waits.ts";
 
 export type WaitMessage = Extract<HostMessage, { kind: "askApplied" | "applied" }>;
 
-/** The wait was met if `applied` has reached `wanted`. A wait for a version wants 1. */
+/**
+ * The result of a wait, which succeeded if `applied` has reached `wanted`. For a wait on this node alone, `wanted` is
+ * 1.
+ */
 export interface WaitResult {
   readonly wanted: number;
   readonly applied: number;
 }
 
 export type WaitEffect =
-  /** Sent on a stream. */
+  /** A message to send reliably, on a stream. */
   | { readonly type: "send"; readonly to: Address; readonly message: WaitMessage }
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "done"; readonly id: number; readonly result: WaitResult };
 
 export interface WaitRequest extends Awaited {
-  /** Null: the version must be applied on this node only. */
+  /** Which peers must apply the version; null if only this node must. */
   readonly peers: PeersWanted | null;
   readonly timeoutMs: number;
 }
@@ -44,15 +47,18 @@ interface Wait extends WaitRequest {
   readonly type: "client";
   readonly id: number;
   readonly untilMs: number;
-  /** False for a decision about a write that was made without knowing of earlier decisions. */
+  /** False for a `wait=decided` write that was made without knowing of earlier decisions, and so can never succeed. */
   readonly canBeMet: boolean;
-  /** Null until the version is here: the client may get its response before the replica sees the commit. */
+  /**
+   * The members asked so far. Null until the version is here: the client may get its response before the replica sees
+   * the commit.
+   */
   asked: Set<Address> | null;
   readonly applied: Set<Address>;
   againMs: number;
 }
 
-/** A peer's question, or the peer's own writes that its answer named. */
+/** A wait that concerns a peer: for the version it asked about, or for its own writes that its answer named. */
 interface OfPeer extends Awaited {
   readonly type: "peer";
   readonly peer: Address;
@@ -67,7 +73,7 @@ const lastAgainMs = 30_000;
 /** How long a wait on behalf of a peer is kept, and how often expired ones are dropped. */
 const ofPeerMs = 120_000;
 const sweepMs = 1000;
-/** The token of every other timer is the id of its wait. */
+/** The token of the timer that drops expired waits. Every other timer uses the id of its wait. */
 const sweepToken = 0;
 
 export class Waits {
@@ -97,12 +103,12 @@ export class Waits {
     });
   }
 
-  /** How many waits there are for versions to arrive here. */
+  /** The number of waits for versions to arrive on this node. */
   get forVersions(): number {
     return this.#versions.size + this.#pasts.size;
   }
 
-  /** How many waits there are for answers of peers. */
+  /** The number of waits for answers from peers. */
   get forPeers(): number {
     let count = 0;
     for (const { asked } of this.#waits.values()) if (asked !== null) count++;
@@ -197,7 +203,7 @@ export class Waits {
     out.push({ type: "timer", token: sweepToken, delayMs: sweepMs });
   }
 
-  /** The wait's version is applied here. */
+  /** Call when the wait's version has been applied on this node. */
   #arrived(wait: Wait, out: WaitEffect[]): void {
     if (wait.peers === null) wait.applied.add(this.#replica.membership.identity.address);
     else if (wait.peers !== 0 && wait.canBeMet) this.#widen(wait, out);

@@ -53,7 +53,7 @@ export interface RowChange {
 const format = 1;
 const sameTable = 0;
 const nextTable = 1;
-/** A tag next to the value tags, for an incremented cell. */
+/** The tag of an incremented cell. It follows the tags of `values.ts`. */
 const addTag = 7;
 
 /** One buffer for all encoding: an encoder is finished before the next one begins. */
@@ -231,7 +231,7 @@ function readRow(r: Reader): RowChange {
   const key = readKey(r, group.keyColumns);
   const causalLength = r.varint();
   if (causalLength === 0) throw new WireError("causal length 0");
-  // A cell takes a column reference and a tag.
+  // Each cell takes at least two bytes: a column reference and a tag.
   const count = r.count(2, maxColumns);
   if (count > 0 && causalLength % 2 === 0) throw new WireError("a deleted row with cells");
   group.valuesLeft -= key.length + count;

@@ -19,14 +19,14 @@ import { Writer } from "./writer.ts";
 export interface HeldOfActor {
   readonly actor: ActorId;
   readonly held: readonly Interval[];
-  /** Held in part, or on their way into the store. */
+  /** Versions held in part, or being written to the store. */
   readonly coming: readonly Interval[];
 }
 
 /** The regional versions that a node reports in a round. */
 export interface HeldOfRegion {
   readonly mark: RegionMark;
-  /** The era of its regional rows. */
+  /** The era of the node's regional rows. */
   readonly era: number;
   readonly actors: readonly HeldOfActor[];
 }
@@ -40,13 +40,14 @@ export interface RegionOrder {
 /** Which rounds a node has agreed to or takes part in; 0 means none. */
 export interface Standing {
   readonly type: "standing";
-  /** Whether the sender wants the receiver's standing in return. */
+  /** Whether the sender wants the receiver to report its rounds in return. */
   readonly asks: boolean;
   /** Whether the sender has just started with an empty database, and so knows only what others have reported. */
   readonly fresh: boolean;
   readonly era: number;
   /**
-   * `agreed`: the round that it has agreed to and whose era has not begun. `closing`: the round that it takes part in.
+   * `agreed`: the round that the sender has agreed to and whose era has not begun. `closing`: the round that it takes
+   * part in.
    */
   readonly agreed: number;
   readonly closing: number;
@@ -70,7 +71,7 @@ export type CollectOrder =
       readonly all: readonly VersionRange[];
       /** The last round of each region, this one included. */
       readonly regions: readonly RegionRound[];
-      /** Null: the round does not cover the receiver's regional rows. */
+      /** The order for the receiver's region; null if the round does not cover its regional rows. */
       readonly region: RegionOrder | null;
     }
   | { readonly type: "begin" | "free" | "cancel"; readonly round: number };
@@ -80,7 +81,7 @@ export type CollectAnswer =
       readonly type: "held";
       readonly round: number;
       readonly actors: readonly HeldOfActor[];
-      /** Null: it has no regional rows that a round could cover. */
+      /** The sender's regional versions; null if it has no regional rows that a round could cover. */
       readonly region: HeldOfRegion | null;
     }
   | { readonly type: "agreed" | "begun"; readonly round: number }
@@ -99,7 +100,7 @@ const maxParticipants = 65_536;
 const maxMarkBytes = 12;
 const maxActorsTold = 65_536;
 const maxRangesTold = 1_048_576;
-/** Enough for a sentence that contains an address. */
+/** The size limit of a reason: enough for a sentence that contains an address. */
 const maxWhyBytes = maxAddressBytes + 100;
 const types = [
   "close",
@@ -298,7 +299,7 @@ export const collectDecoders: DecoderTable<CollectMessage> = decoderTable<Collec
   collectAnswer: behindChecksum(readStep),
 });
 
-/** Whether a message is one of these, by its kind. */
+/** Whether the message's kind belongs to tombstone collection. */
 export function isCollect(bytes: Uint8Array): boolean {
   const kind = bytes[1] ?? 0;
   return kind >= messageKinds.standing && kind <= messageKinds.collectAnswer;

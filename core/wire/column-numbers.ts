@@ -21,7 +21,7 @@ export class ColumnNumbers {
     this.#known = null;
   }
 
-  /** 0 when the column was not named. */
+  /** The number of a column; 0 if the payload has not named it yet. */
   numberOf(name: string): number {
     if (this.#known !== null) return this.#known.get(name) ?? 0;
     const names = this.#names;
@@ -34,7 +34,7 @@ export class ColumnNumbers {
     return number <= this.#names.length ? this.#names[number - 1] : undefined;
   }
 
-  /** Names a column that was not named. Returns its number. */
+  /** Adds a column that the payload has not named yet. Returns its number. */
   add(name: string): number {
     const number = this.#names.push(name);
     if (this.#known !== null) this.#known.set(name, number);

@@ -10,7 +10,7 @@ import type { Writer } from "./writer.ts";
 
 export const wireVersion = 1;
 
-/** Version and kind. */
+/** The size of the envelope: one byte each for the wire version and the kind. */
 export const envelopeBytes = 2;
 
 /** Empties `w` and begins a message in it. */
@@ -41,7 +41,7 @@ export type Decoded<Message> =
   | { readonly type: "message"; readonly message: Message; readonly unknownField: boolean }
   /** A kind that only a newer release knows. */
   | { readonly type: "unknownKind"; readonly kind: number }
-  /** Not a message, or not one of this plane. */
+  /** The bytes are not a valid message of this plane. */
   | { readonly type: "rejected"; readonly why: string };
 
 /** Shared, since messages are decoded one at a time. */
@@ -79,7 +79,7 @@ export function decodeMessage<Message>(
 const kindNames: (MessageKind | undefined)[] = [];
 for (const [kind, number] of Object.entries(messageKinds)) kindNames[number] = kind as MessageKind;
 
-/** The envelope, region mark and standing that precede a regional message (`regional.ts`). */
+/** The size of the header of a regional message: the envelope, region mark, era and round (`regional.ts`). */
 export const regionalHeadBytes = envelopeBytes + 6 + 16;
 
 /** The name of the message's kind, for traces; undefined when there is none. */

@@ -31,9 +31,9 @@ export interface Announcement extends ChunkRef {
 export type GossipMessage =
   | { readonly type: "push"; readonly hops: number; readonly chunk: Chunk }
   | { readonly type: "ihave"; readonly have: readonly Announcement[] }
-  /** `refs` are asked for; the link becomes eager in any case. */
+  /** Requests the chunks in `refs`, if any, and makes the link eager. */
   | { readonly type: "graft"; readonly refs: readonly ChunkRef[] }
-  /** The link becomes lazy. */
+  /** Makes the link lazy, so that it carries only announcements. */
   | { readonly type: "prune" };
 
 /** The hop count of a copy that its author sends directly, ahead of the tree. */
@@ -45,7 +45,7 @@ const maxHops = 255;
 /** Higher ages are clamped to this. */
 const maxAgeMs = 0xffff;
 
-/** References in one ihave or graft; more go into further messages. */
+/** The most chunk references in one ihave or graft; more go into further messages. */
 export const maxRefs = 1024;
 
 /** Flag of a push: a seal follows the chunk. */
@@ -60,7 +60,7 @@ const ahead = 2;
 export const hopsAt = envelopeBytes;
 const flagsAt = envelopeBytes + 1;
 const chunkAt = envelopeBytes + 2;
-/** An id and three varints of one byte. */
+/** The smallest encoded chunk reference: an id and three one-byte varints. */
 const minRefBytes = 19;
 
 const writer = new Writer(4096);
@@ -178,7 +178,7 @@ export function peekPush(bytes: Uint8Array): Readonly<PushHeader> | null {
   return header;
 }
 
-/** −1 when there is none. */
+/** Reads a varint of the push header; −1 if the bytes hold no valid one. */
 function peekVarint(bytes: Uint8Array): number {
   let value = 0;
   let scale = 1;

@@ -52,7 +52,7 @@ export type HostMessage =
    * Requests a snapshot of the peer's database from this byte offset. `id` identifies the snapshot; 0 starts a new one.
    */
   | { readonly kind: "askSnapshot"; readonly id: number; readonly from: number }
-  /** Id 0: there is no snapshot (`total` 0), or it is still being created. */
+  /** One part of a snapshot. Id 0 means that there is no snapshot (`total` 0), or that it is still being created. */
   | {
       readonly kind: "snapshotPart";
       readonly id: number;

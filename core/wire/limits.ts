@@ -12,10 +12,10 @@ const maxValueBytes = 64 * 1024 * 1024;
 /** A frame on a stream: the longest value plus headers. */
 export const maxFrameBytes = maxValueBytes + 64 * 1024;
 
-/** As the address's own length limit in `core/base/ids.ts`. */
+/** The same limit as documented for `Address` in `core/base/ids.ts`. */
 export const maxAddressBytes = 255;
 
-/** Table and column names. SQLite has no bound of its own; a name of a thousand bytes is a mistake. */
+/** The longest table or column name. SQLite has no limit of its own, but a name of a thousand bytes is a mistake. */
 export const maxNameBytes = 1000;
 
 /** The target payload size of a chunk. A single longer row makes a longer chunk. */
@@ -27,26 +27,28 @@ export const targetChunkBytes = 32 * 1024;
  */
 export const maxPayloadBytes = maxValueBytes + 32 * 1024;
 
-/** A chunk's seal: a key id, a link to the previous chunk, a signature, and room for a longer one. */
+/**
+ * The longest seal of a chunk: a key id, a link to the previous chunk, a signature, and room for a longer signature.
+ */
 export const maxSealBytes = 128;
 
-/** Chunks of one version: at the target size 32 GiB, far past what one transaction should hold. */
+/** The most chunks in one version. At the target size that is 32 GiB, far more than one transaction should hold. */
 export const maxChunksPerVersion = 1 << 20;
 
 /**
- * Rows and values (keys and cells) of one payload. A decoded object takes about fifty times the bytes of the shortest
- * value on the wire, so a byte limit alone would not bound memory. The author also starts a new chunk at these limits.
- * SQLite allows at most 32,767 columns in a table, so one row always fits.
+ * The most rows and values (keys and cells) in one payload. A decoded object takes about fifty times the bytes of the
+ * shortest value on the wire, so a byte limit alone would not bound memory. The author also starts a new chunk at these
+ * limits. SQLite allows at most 32,767 columns in a table, so one row always fits.
  */
 export const maxRowsPerPayload = 16 * 1024;
 export const maxValuesPerPayload = 64 * 1024;
 export const maxColumns = 32_767;
 
-/** Columns of a primary key. */
+/** The most columns in a primary key. */
 export const maxKeyColumns = 64;
 
-/** Canonical key bytes: the longest value plus its escapes. */
+/** The longest canonical key: the longest value plus its escapes. */
 export const maxKeyBytes = maxPayloadBytes;
 
-/** Actors that have added to one counter cell. */
+/** The most actors that may have added to one counter cell. */
 export const maxCounterActors = 64 * 1024;

@@ -53,7 +53,7 @@ export class Reader {
     return (b[at] as number) * 0x100_0000 + low;
   }
 
-  /** A safe integer, not negative, in its shortest form. */
+  /** Reads a non-negative safe integer, which must be encoded in its shortest form. */
   varint(): number {
     const first = this.u8();
     if (first < 0x80) return first;

@@ -11,7 +11,7 @@ import { Writer } from "./writer.ts";
 /** Which regional tombstones the sender may have forgotten (`collect/region-admission.ts`); 0 means none. */
 export interface RegionStanding {
   readonly era: number;
-  /** The round that it takes part in, or has agreed to. */
+  /** The round that the sender takes part in, or has agreed to. */
   readonly round: number;
 }
 
@@ -42,7 +42,7 @@ export function isRegional(bytes: Uint8Array): boolean {
   return bytes[1] === messageKinds.regional && bytes[0] === wireVersion;
 }
 
-/** Null if it is empty or for another region. */
+/** Decodes a regional message. Null if it is empty or for another region. */
 export function decodeRegional(mark: RegionMark, bytes: Uint8Array): RegionalMessage | null {
   if (bytes.length <= regionalHeadBytes) return null;
   const r = new Reader(bytes.subarray(envelopeBytes));

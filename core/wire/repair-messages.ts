@@ -35,7 +35,7 @@ export type RepairMessage =
       readonly to: Uint8Array;
       readonly ranges: readonly RangeDigest[];
     } & Step)
-  /** Numbers of the ranges that differ here. */
+  /** The indexes of the ranges whose digests differ on the answering node. */
   | ({
       readonly type: "rangesDiffer";
       readonly comparable: boolean;
@@ -51,7 +51,7 @@ export type RepairMessage =
       readonly rows: readonly RowState[];
     } & Step);
 
-/** Tables of one schema, ranges of one step. */
+/** The most tables in one message. The next constant limits the ranges of one step. */
 export const maxTables = 4096;
 const maxRangesPerStep = 64;
 

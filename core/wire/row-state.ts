@@ -51,7 +51,7 @@ export interface RowCells {
 
 const writer = new Writer(16 * 1024);
 
-/** The `cells` of a `RowState`. */
+/** Encodes the `cells` field of a `RowState`. */
 export function encodeRowCells(row: RowCells): Uint8Array {
   const stamps: Stamp[] = [];
   writer.reset();
@@ -77,7 +77,7 @@ export function encodeRowCells(row: RowCells): Uint8Array {
 /** How many earlier stamps are searched for a match. A longer search would cost more than it saves. */
 const stampsLookedUp = 16;
 
-/** Distance back to an equal stamp, or 0 and the stamp itself. */
+/** Writes the distance back to an equal stamp, or else 0 and the stamp itself. */
 function writeStamp(stamp: Stamp, stamps: Stamp[]): void {
   for (let back = 1; back <= Math.min(stamps.length, stampsLookedUp); back++) {
     const known = stamps[stamps.length - back] as Stamp;
@@ -113,7 +113,7 @@ export function decodeRowCells(bytes: Uint8Array): RowCells {
   const r = new Reader(bytes);
   const stamps: Stamp[] = [];
   const sentinel = readFlag(r) ? readStamp(r, stamps) : null;
-  // A cell takes a name length, a flag and a number of totals.
+  // Each cell takes at least three bytes: a name length, a flag and a number of totals.
   const count = r.count(3, maxColumns);
   const cells: CellState[] = [];
   const names = new Set<string>();
@@ -133,7 +133,7 @@ export function decodeRowCells(bytes: Uint8Array): RowCells {
 }
 
 function readTotals(r: Reader, stamps: Stamp[]): CounterTotal[] {
-  // A total takes a stamp reference and a tag.
+  // Each total takes at least two bytes: a stamp reference and a tag.
   const count = r.count(2, maxCounterActors);
   const totals: CounterTotal[] = [];
   for (let i = 0; i < count; i++) {

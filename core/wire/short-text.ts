@@ -94,7 +94,7 @@ export function writeCachedId(id: string, target: Uint8Array, at: number): boole
   const mixed = hash ^ Math.imul((id.charCodeAt(0) << 8) ^ id.charCodeAt(5), 0x85ebca6b);
   const slot = (mixed ^ (mixed >>> 15)) & (idSlots - 1);
   const base = slot * 16;
-  // The empty string marks a free slot.
+  // An empty id is never a cache hit, because the empty string marks a free slot.
   if (writtenIds[slot] !== id || id === "") {
     if (!parseId(id, base)) {
       writtenIds[slot] = "";

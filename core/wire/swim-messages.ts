@@ -61,7 +61,7 @@ export class SwimMessage {
   /** The low tag of the target, and its high part if the message has it. */
   target = 0;
   targetHi = 0;
-  /** Digest of the sender's list. */
+  /** The digest of the sender's whole member list. */
   root = 0;
   /** The sender's estimate of the cluster's size; 0 if the message has none. */
   size = 0;
@@ -72,7 +72,7 @@ export class SwimMessage {
   /** 1 for each group that is listed. */
   readonly listed = new Uint8Array(1 << maxDepth);
   readonly records = new RecordBatch();
-  /** Tags asked for: high and low in turn. */
+  /** The identity tags that the sender asks for, as pairs of high and low halves. */
   readonly wants: number[] = [];
 }
 
@@ -248,7 +248,7 @@ export function writePingReq(
   w.u32(targetLo);
 }
 
-/** Gossip and joinReply begin alike. */
+/** Writes the header that gossip and joinReply messages share. */
 export function beginNews(
   w: Writer,
   kind: "gossip" | "joinReply",
@@ -260,14 +260,17 @@ export function beginNews(
   w.u32(source);
 }
 
-/** The group digests follow, 2^depth of them. */
+/** Writes the header of a digest message. The caller then writes the 2^depth group digests. */
 export function beginMemberDigest(w: Writer, source: number, depth: number): void {
   beginMessage(w, "memberDigest");
   w.u32(source);
   w.u8(depth);
 }
 
-/** Records and wants follow. `listed`: a byte for each of 2^depth groups, or null for none. */
+/**
+ * Writes the header of a memberGroups message. The caller then writes the records and wanted tags. `listed`: a byte for
+ * each of the 2^depth groups, or null if none is listed.
+ */
 export function beginMemberGroups(
   w: Writer,
   source: number,

@@ -16,7 +16,7 @@ const fullBit = 0x04;
 const accuserShift = 3;
 const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
 
-/** Tag, head, incarnation of at most 5 bytes, three accusers, an age, the identity, with room to grow. */
+/** The largest record: tag, head, incarnation, three accusers, age and identity, with room to grow. */
 const maxRecordBytes = 6 + 1 + 8 + 4 * maxAccusers + 8 + 2 + maxIdentityBytes + 256;
 const minRecordBytes = 1 + 6 + 1 + 1;
 
@@ -29,9 +29,9 @@ export interface MemberRecord {
   readonly tagLo: number;
   readonly state: MemberState;
   readonly incarnation: number;
-  /** For a suspect: the low halves of the accusers' tags, 0 for hearsay. */
+  /** For a suspect: the low halves of the accusers' tags; 0 stands for a second-hand report. */
   readonly accusers: readonly number[];
-  /** For a member that is down or has left: for how many seconds. */
+  /** For a member that is down or has left: the seconds since then. */
   readonly ageSec: number;
   /** The encoded identity (`core/swim/identity.ts`), or null in a short record. */
   readonly body: Uint8Array | null;

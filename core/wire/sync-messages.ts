@@ -22,7 +22,7 @@ export interface Digest {
   /** The hash of all live rows with their merge metadata. */
   readonly state: WireHash;
   readonly schema: WireHash;
-  /** Some versions wait for a schema, so the state says nothing about the holdings. */
+  /** Whether some versions are quarantined. If so, equal holdings need not mean equal state hashes. */
   readonly quarantined: boolean;
   /** Whether this digest is itself a reply, which gets no digest in return. */
   readonly reply: boolean;
@@ -48,7 +48,7 @@ export type SyncMessage =
       readonly type: "ask";
       readonly token: number;
       readonly holdings: WireHash;
-      /** Hashes of 2^n buckets of actors, two lanes each. */
+      /** The hashes of 2^n buckets of actors, each as two 32-bit halves. */
       readonly buckets: Int32Array;
     }
   | {
@@ -56,7 +56,7 @@ export type SyncMessage =
       readonly token: number;
       readonly page: number;
       readonly last: boolean;
-      /** All that the peer holds, as of this page. */
+      /** The hash of all that the peer holds, as of this page. */
       readonly holdings: WireHash;
       readonly entries: readonly HoldingsEntry[];
     }
@@ -70,18 +70,18 @@ export type SyncMessage =
   | {
       readonly type: "done";
       readonly id: number;
-      /** The peer could not serve the request now; ignore the other fields. */
+      /** Whether the peer could not serve the request now. If so, the other fields are meaningless. */
       readonly failed: boolean;
       readonly overwritten: readonly VersionRange[];
-      /** Held by the peer, but past `maxBytes`: to be asked for again. */
+      /** Versions that the peer holds but that did not fit in `maxBytes`. They must be requested again. */
       readonly rest: readonly Want[];
     }
   | RepairMessage;
 
-/** Wants in one request, and ranges in one answer. */
+/** The most wanted ranges in one request, and the most ranges in one answer. */
 export const maxWants = 1024;
 export const maxOverwrittenRanges = 65_536;
-/** Ranges in one entry or want; further ranges go into another. */
+/** The most ranges in one holdings entry or want; further ranges go into another. */
 export const maxRangesPerEntry = 4096;
 const maxEntriesPerPage = 4096;
 /** The highest version number accepted; see `maxVersion` of the ledger. */
@@ -101,7 +101,7 @@ export function encodeDigest(digest: Digest): Uint8Array {
   return writer.finish();
 }
 
-/** @param buckets lanes of 2^n hashes. */
+/** @param buckets 2^n hashes, each as two 32-bit halves */
 export function encodeAsk(token: number, holdings: WireHash, buckets: Int32Array): Uint8Array {
   beginMessage(writer, "syncSummary");
   writer.u8(0);
@@ -243,7 +243,7 @@ function readVersion(r: Reader): number {
 }
 
 function readWants(r: Reader): Want[] {
-  // An id, from, length and a count of chunk ranges.
+  // Each want takes at least 19 bytes: an id, the first version, the length and a count of chunk ranges.
   const count = r.count(19, maxWants);
   const wants: Want[] = [];
   for (let i = 0; i < count; i++) {
@@ -274,7 +274,7 @@ function readSummary(r: Reader): SyncMessage {
   const page = r.varint();
   const last = r.u8() !== 0;
   const holdings = readHash(r);
-  // A length, an id and two counts.
+  // Each entry takes at least 19 bytes: a length, an id and two counts.
   const count = r.count(19, maxEntriesPerPage);
   const entries: HoldingsEntry[] = [];
   for (let i = 0; i < count; i++) {
@@ -301,7 +301,7 @@ function readEntry(r: Reader): HoldingsEntry {
 
 function readChunks(r: Reader, read: (r: Reader) => Chunk): SyncMessage {
   const id = r.varint();
-  // An id, three varints, a stamp and a payload length.
+  // Each chunk takes at least 28 bytes: an id, three varints, a stamp and a payload length.
   const count = r.count(28, maxChunksPerVersion);
   const chunks: Chunk[] = [];
   for (let i = 0; i < count; i++) chunks.push(read(r));

@@ -1,8 +1,8 @@
-/** A 64-bit hash on the wire: two lanes of 32 bits. */
+/** A 64-bit hash on the wire, as two 32-bit halves. */
 import type { Reader } from "./reader.ts";
 import type { Writer } from "./writer.ts";
 
-/** Lanes as signed 32-bit integers. */
+/** The two halves, as signed 32-bit integers. */
 export interface WireHash {
   readonly hi: number;
   readonly lo: number;
@@ -28,7 +28,7 @@ export function hashOfHex(hex: string): WireHash {
   return { hi: parseInt(hex.slice(0, 8), 16) | 0, lo: parseInt(hex.slice(8, 16), 16) | 0 };
 }
 
-/** 16 hex digits. */
+/** Formats the hash as 16 hex digits. */
 export function hexOfHash(hash: WireHash): string {
   const hi = (hash.hi >>> 0).toString(16).padStart(8, "0");
   return hi + (hash.lo >>> 0).toString(16).padStart(8, "0");

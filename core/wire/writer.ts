@@ -22,7 +22,7 @@ export class Writer {
   #view: DataView;
   #length = 0;
 
-  /** @param capacity bytes to begin with; it doubles as needed. */
+  /** @param capacity the initial size in bytes; it doubles as needed. */
   constructor(capacity = 256) {
     assert(capacity > 0, "a writer has a positive capacity");
     this.#bytes = new Uint8Array(capacity);
@@ -115,7 +115,7 @@ export class Writer {
     this.#length += 8;
   }
 
-  /** The bytes without a length; the reader must know it. */
+  /** Writes the bytes without a length prefix; the reader must know the length. */
   raw(source: Uint8Array): void {
     const n = source.length;
     if (this.#length + n > this.#bytes.length) this.#grow(n);

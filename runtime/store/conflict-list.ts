@@ -22,7 +22,9 @@ export class ConflictList {
     return this.#strictly(() => countConflicts(this.#engine)) ?? this.#leniently().length;
   }
 
-  /** @returns null if SQLite cannot evaluate some constraint, even after the failing rows were moved aside. */
+  /**
+   * Runs `read`. Returns null if SQLite cannot evaluate some constraint, even after the failing rows were moved aside.
+   */
   #strictly<T>(read: () => T): T | null {
     for (const isLast of [false, true]) {
       try {

@@ -89,9 +89,9 @@ export class SqliteStore implements Store {
   readonly opening: Opening;
   /** Whether opening changed the schema of an existing database. */
   schemaGrew = false;
-  /** What that change added, changed and dropped. */
+  /** What the schema change at startup added, changed and dropped. */
   changedByStart: readonly string[] = [];
-  /** The rows that this change put aside or brought back: one line per table. */
+  /** The rows that the schema change at startup put aside or brought back: one line per table. */
   asideByStart: readonly string[] = [];
 
   /** @throws StoreOpenError, SchemaRefusedError */
@@ -209,7 +209,11 @@ export class SqliteStore implements Store {
     return opening;
   }
 
-  /** SC16. @returns whether anything changed. @throws SchemaRefusedError */
+  /**
+   * Applies the schema files at startup (rule SC16).
+   * @returns whether anything changed
+   * @throws SchemaRefusedError
+   */
   #applyFiles(options: SqliteStoreOptions, isRestored: boolean): boolean {
     const { actor, schema, postponed } = options;
     const { db } = this.#engine;
@@ -237,7 +241,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => checkStore(this.#engine));
   }
 
-  /** For other state that a node keeps in the same file. */
+  /** The store's engine, for other code that keeps state in the same file. */
   get engine(): Engine {
     return this.#engine;
   }

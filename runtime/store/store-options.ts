@@ -10,7 +10,7 @@ import type { Thresholds } from "../process/thresholds.ts";
 
 export interface SqliteStoreOptions {
   readonly path: string;
-  /** Used for a new database; an existing one keeps its own. */
+  /** The author id for a new database; an existing one keeps its own. */
   readonly actor: ActorId;
   readonly node?: NodeId;
   /** The node's name, by which canary tables list the nodes that apply changes first. */
@@ -39,7 +39,7 @@ export interface SqliteStoreOptions {
   readonly driftMs?: number;
   /** The payload size at which a version is split into chunks. */
   readonly chunkBytes?: number;
-  /** Default: full. */
+  /** When commits are synced to disk. Default: `full`. */
   readonly synchronous?: Synchronous;
   readonly cacheKiB?: number;
   /** The largest file size; writes beyond it fail as on a full disk. */

@@ -9,7 +9,7 @@ import { timeFunctions } from "./time-functions.ts";
 
 export class VirtualFunctions {
   readonly #seed: string;
-  /** Does the actual computation, once "now" has been substituted. */
+  /** An in-memory database that computes the original functions, once "now" has been substituted. */
   readonly #scratchDb: Db = new Database(":memory:");
   #drawn = 0;
   /** The node's wall clock in the current transaction. */

@@ -1,4 +1,7 @@
-/** The service catalogue in a run: the machine on every node, and clients that register and remove instances. */
+/**
+ * Runs the service catalogue in a simulation: its state machine on every node, and clients that register and remove
+ * instances.
+ */
 import type { Rng } from "../../core/base/rng.ts";
 import { defaultKeeperConfig, type KeeperConfig } from "../../core/catalog/config.ts";
 import type { Notice } from "../../core/node/event.ts";
@@ -15,7 +18,7 @@ import {
   type Transaction,
 } from "./keeper-host.ts";
 
-/** A power loss takes the local registrations back by this long. */
+/** A power loss undoes the changes to local registrations made within this time before it. */
 const unsyncedUs = 500_000;
 const idsPerNode = 4;
 
@@ -134,7 +137,7 @@ export class CatalogRun implements Check {
       ops.push(["upsert", "catalog_instances", { node: node.name, id, ...instance }]);
   }
 
-  /** Removes an instance of any node for good. */
+  /** Permanently removes an instance that is registered on any node. */
   #remove(remover: SimNode, host: KeeperHost): void {
     let removed: { node: string; registration: string } | undefined;
     host.transact(

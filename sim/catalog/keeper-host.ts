@@ -1,4 +1,4 @@
-/** Runs the catalogue's machine in one process of a simulated node, on the node's replicated store. */
+/** Runs the catalogue's state machine in one process of a simulated node, on the node's replicated store. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { KeeperConfig } from "../../core/catalog/config.ts";
@@ -12,7 +12,7 @@ import { type Instance, isSame, type NodeRows, noRows, readTables, type Tables }
 /** A node's local registrations, by instance id. */
 export type Registrations = ReadonlyMap<string, Instance>;
 
-/** The part of a node's disk that holds them. */
+/** The part of a node's disk that holds its local registrations. */
 export interface LocalTable {
   readonly now: Registrations;
   save(registrations: Registrations): void;
@@ -24,7 +24,7 @@ export interface Transaction {
   readonly ops: Op[];
 }
 
-/** When a full queue, or a node that is not ready, is tried again. */
+/** The retry delay if the queue is full or the node is not ready. */
 const againUs = 100_000;
 /** How long the view lags behind the store. */
 const lagUs = 5000;
@@ -65,7 +65,7 @@ export class KeeperHost {
     if (this.#isStarted) this.#soon(0, () => this.#handle({ type: "member", address }));
   }
 
-  /** Changes replicated rows and local registrations together, when the process gets to it. */
+  /** Queues a transaction that changes replicated rows and local registrations together. */
   transact(work: (tx: Transaction) => void, done?: (ok: boolean) => void): void {
     const own = new Map<string, Instance>();
     const isQueued = this.#node.submit({
@@ -117,7 +117,7 @@ export class KeeperHost {
     };
   }
 
-  /** Reads the store, and tells the machine of the differences only, so that it cannot rely on hearing more. */
+  /** Reads the store, and reports only the differences to the state machine, so that it cannot come to rely on more. */
   #refresh(): void {
     this.#isStale = false;
     const [tables, own] = [this.#tables, this.#own];

@@ -14,7 +14,7 @@ export class CatalogCheck {
   readonly #context: CheckContext;
   /** Registrations that a client has replaced, deregistered or removed. */
   readonly #unwanted = new Set<string>();
-  /** By the node that made them, as long as its disk is whole. */
+  /** The removals, by the node that made them. Kept as long as that node's disk is intact. */
   readonly #removals = new Map<SimNode, Removal[]>();
 
   constructor(context: CheckContext) {
@@ -34,7 +34,7 @@ export class CatalogCheck {
     this.#removals.delete(node);
   }
 
-  /** A transaction has changed a node's local registrations. */
+  /** Call when a transaction has changed a node's local registrations. */
   saved(node: SimNode, before: Registrations, after: Registrations): void {
     for (const [id, instance] of before) {
       if (!isSame(after.get(id), instance) && !this.#unwanted.has(instance.registration))
@@ -43,7 +43,7 @@ export class CatalogCheck {
   }
 
   atEnd(ownOf: (node: SimNode) => Registrations, rivalOf: (node: SimNode) => Address | null): void {
-    // Across a fault that stays, nodes disagree on who is alive.
+    // Under a permanent partition, nodes disagree on which nodes are alive.
     if ((this.#context.sides ?? null) !== null) return;
     const live = this.#context.nodes.filter((node) => node.live);
     for (const node of live) {
@@ -65,7 +65,7 @@ export class CatalogCheck {
     for (const [by, removals] of this.#removals) {
       if (!by.live) continue;
       for (const { node, registration } of removals) {
-        // The machine that has the name deletes the removals of one that is away (CA04).
+        // If nodes share a name, the running one deletes the removals made by the absent one (CA04).
         if (this.#context.nodes.filter(({ name }) => name === node).length > 1) continue;
         for (const [id, instance] of (tables.get(node) ?? noRows).instances) {
           if (instance.registration === registration)

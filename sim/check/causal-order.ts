@@ -33,7 +33,7 @@ export class CausalOrder implements Check {
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
       const { writes } = version.written[i] as WrittenRow;
-      // The usual case: this write is above every earlier write of the row.
+      // The usual case: this write wins over every earlier write of the row.
       if (writes.at(-1)?.onTop === true) continue;
       for (let k = Math.max(0, writes.length - writesCompared); k < writes.length; k++) {
         const before = writes[k] as Write;

@@ -63,16 +63,22 @@ export interface Check {
   noticed?(node: SimNode, notice: Notice): void;
   /** A message that a node is about to handle. */
   received?(packet: Packet): void;
-  /** Called while the node's store is still open. @param isRebuild a snapshot replaces its replicated tables */
+  /**
+   * Called when a node's process ends, while its store is still open.
+   * @param isRebuild whether a snapshot replaces its replicated tables
+   */
   dying?(node: SimNode, fate: DiskFate | "left", isRebuild?: boolean): void;
   /** Called before a node carries its writes over to a snapshot. @returns what to call afterwards */
   rebuilding?(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void;
   booted?(node: SimNode): void;
-  /** A node has become ready by catching up with its peers. Only in runs with a module. */
+  /** Called when a node has become ready by catching up with its peers. Only in runs with a module. */
   caughtUp?(node: SimNode): void;
-  /** A client's wait begins. @returns what to call when it ends, unless the process ends first */
+  /**
+   * Called when a client's wait begins.
+   * @returns a function to call when the wait ends, unless the process ends first
+   */
   waiting?(node: SimNode, request: WaitRequest): (result: WaitResult) => void;
-  /** A node has all parts of a snapshot. Only with `collect.snapshotBytes`. */
+  /** Called when a node has received all parts of a snapshot. Only with `collect.snapshotBytes`. */
   downloaded?(node: SimNode, parts: readonly Uint8Array[], original: Uint8Array): void;
   checkpointed?(node: SimNode): void;
   /** Called periodically during the run. */

@@ -33,10 +33,10 @@ export interface Write {
 
 /** A row that was ever written. */
 export interface WrittenRow {
-  /** As `rowName` makes it. */
+  /** The row's table and key, as returned by `rowName`. */
   readonly name: string;
   readonly table: string;
-  /** In the order of commit. */
+  /** The row's writes, in commit order. */
   readonly writes: Write[];
   /** The version with the latest stamp that wrote the row; null before the first write. */
   latest: VersionRecord | null;
@@ -45,11 +45,11 @@ export interface WrittenRow {
 export class History {
   /** The last tombstone collection round that started an era. */
   era = 0;
-  /** The same for each region, by its mark. */
+  /** The last round that started an era in each region, by region mark. */
   readonly regionEras = new Map<string, number>();
-  /** In the order of commit. */
+  /** All versions, in commit order. */
   readonly all: VersionRecord[] = [];
-  /** By version number, which begins at 1. */
+  /** Each actor's versions, indexed by version number, which begins at 1. */
   readonly #byActor = new Map<ActorId, (VersionRecord | undefined)[]>();
   readonly #rows = new Map<string, WrittenRow>();
 
@@ -88,7 +88,7 @@ export class History {
     }
     if (region === undefined || region.era <= (this.regionEras.get(region.mark) ?? 0)) return;
     this.regionEras.set(region.mark, region.era);
-    // Other regions have rows with the same keys, and so may a node that this region has never heard from.
+    // Other regions have rows with the same keys, and so may a node whose versions never reached this region.
     const known = held();
     this.#forget(region.stable, ({ actor, version }) => known.has(actor, version));
   }

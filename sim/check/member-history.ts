@@ -16,7 +16,7 @@ interface Opinion {
 
 export class MemberHistory implements Check {
   readonly #context: CheckContext;
-  /** Per observing node, by address. */
+  /** Each node's latest view of each member, indexed by node number and then by the member's address. */
   readonly #opinions: Map<Address, Opinion>[] = [];
 
   constructor(context: CheckContext) {

@@ -76,7 +76,7 @@ export class NoLostWrite implements Check {
     return (this.#unsafe[node.n] ??= []);
   }
 
-  /** What every disk holds at this moment. */
+  /** The versions that each disk holds at this moment. */
   #disks(): VersionSet[] {
     return this.#context.nodes.map((node) => this.#onDisk[node.n] ?? heldBy(node));
   }

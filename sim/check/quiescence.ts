@@ -23,7 +23,7 @@ export function markTraffic(atUs: number, traffic: Traffic): TrafficMark {
   };
 }
 
-/** Per node and second. */
+/** The traffic allowed while idle, per node and second. */
 export interface IdleLevel {
   readonly swimBytes: number;
   readonly swimMessages: number;
@@ -73,8 +73,8 @@ export function whyNotIdle(
 }
 
 /**
- * For other settings or another dissemination, whose idle traffic is not known: only data traffic
- * must stop.
+ * The level for custom settings or a custom dissemination, whose idle traffic is not known: only data traffic must
+ * stop.
  */
 export const anyLevel: IdleLevel = {
   swimBytes: Infinity,

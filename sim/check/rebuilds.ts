@@ -30,9 +30,9 @@ type IsHeld = (version: VersionRecord) => boolean;
 
 export class Rebuilds implements Check {
   readonly #context: CheckContext;
-  /** By table and key, in the order of commit. Unlike the history, it forgets nothing. */
+  /** All writes by table and key, in commit order. Unlike `History`, this keeps those of collected rows. */
   readonly #writes = new Map<string, Write[]>();
-  /** By key, the time of the latest write that any node has listed. */
+  /** By key, the time of the latest write that any node has listed as left out. */
   readonly #listed = new Map<string, number>();
 
   constructor(context: CheckContext) {
@@ -61,7 +61,7 @@ export class Rebuilds implements Check {
   rebuilding(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
     const [ours, theirs] = [statesOf(former), statesOf(snapshot)];
     const [weHeld, theyHeld] = [heldBy(former), heldBy(snapshot)];
-    // Rows of quarantined versions do not show, and a hostile peer's snapshot may lack any.
+    // Rows of quarantined versions are not visible, and a hostile peer's snapshot may lack any row.
     const isClear =
       !this.#context.hostile && !this.#context.rotted && snapshot.waitingVersions().length === 0;
     return ({ versions, leftOut }) => {

@@ -14,9 +14,9 @@ import type { Check, CheckContext } from "./check.ts";
 interface Peer {
   readonly node: SimNode;
   readonly author: ActorId;
-  /** Whether a decision must wait for it. */
+  /** Whether a `wait=decided` write must wait for this peer. */
   readonly decides: boolean;
-  /** Its own latest version. */
+  /** The peer's own versions, up to its latest. */
   readonly past: { readonly actor: ActorId; readonly from: 1; readonly to: number } | null;
 }
 
@@ -117,7 +117,7 @@ export class WaitsCheck implements Check {
       member?.actor === node.actor &&
       member.state !== "left" &&
       (!isRegional || member.region === asker.identity.region) &&
-      // Only one of the nodes at an address answers.
+      // If several nodes share an address, only one of them answers.
       !this.#othersOf(node).some(({ address }) => address === node.address);
     const own = isRegional ? node.store?.regionalActor : node.actor;
     const to = decides ? (node.store?.holdings().find((one) => one.actor === own)?.head ?? 0) : 0;

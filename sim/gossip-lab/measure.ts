@@ -31,17 +31,17 @@ export interface BroadcastOptions {
 }
 
 export interface BroadcastFigures {
-  /** Pushes that arrived, per node and message. */
+  /** How many pushes arrived, per node and message. */
   readonly copies: number;
-  /** The same over the second half of the messages. */
+  /** Like `copies`, over the second half of the messages only. */
   readonly copiesSettled: number;
-  /** From the commit to the last node: median, 99th percentile and worst over the messages, ms. */
+  /** Milliseconds from a commit until the last node has it: median, 99th percentile and maximum over the messages. */
   readonly lastMs: { readonly p50: number; readonly p99: number; readonly max: number };
-  /** From the commit to each node: median and 99th percentile over all nodes and messages, ms. */
+  /** Milliseconds from a commit until a node has it: median and 99th percentile over all nodes and messages. */
   readonly eachMs: { readonly p50: number; readonly p99: number };
-  /** Share of (node, message) that came by broadcast rather than by sync. */
+  /** The fraction of (node, message) pairs delivered by broadcast rather than by sync. */
   readonly byBroadcast: number;
-  /** Share of (node, message) that arrived by either route. */
+  /** The fraction of (node, message) pairs delivered by either broadcast or sync. */
   readonly delivered: number;
   /** Bytes of the broadcast plane per node and message. */
   readonly bytes: number;
@@ -58,7 +58,7 @@ export function measureBroadcast(options: BroadcastOptions): BroadcastFigures {
   const { nodes } = run.world;
   const sources = options.sources ?? nodes.length;
   const text = "x".repeat(options.valueBytes);
-  // A second for the first pings, so that the start of the cluster is not measured.
+  // Allow a second for the first pings, so that the start of the cluster is not measured.
   let atUs = 1_000_000;
   let pushesAtHalf = 0;
   for (let i = 0; i < options.messages; i++) {
@@ -113,7 +113,7 @@ function pushesReceived(run: Run): number {
   return pushes;
 }
 
-/** Notes when each version is applied where. */
+/** Records when each node applies each version. */
 class Watch implements Check {
   readonly #run: Run;
   readonly #committedUs = new Map<string, number>();

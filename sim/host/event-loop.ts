@@ -18,7 +18,7 @@ interface NodeState {
   readonly boot: number;
   readonly life: Life;
   readonly slowFactor: number;
-  /** Whether its input is blocked. */
+  /** Whether the node's input is blocked. */
   readonly blocked: boolean;
 }
 
@@ -65,7 +65,7 @@ export class EventLoop {
     this.#waiting.clear(lost);
   }
 
-  /** After a pause, input that has arrived comes before the timers. */
+  /** Resumes after a pause. Input that has arrived is handled before the timers. */
   resume(): void {
     this.#waiting.beginRound();
     this.drain();

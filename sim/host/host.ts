@@ -26,7 +26,7 @@ export abstract class Host {
   readonly n: number;
   readonly clock: WallClock;
   readonly sender: Sender;
-  /** How many times it was started. */
+  /** How many times the process was started. */
   boot = 0;
   life: Life = "crashed";
   slowFactor = 1;
@@ -47,7 +47,7 @@ export abstract class Host {
   /** Carries out an effect other than a message or a timer. */
   protected abstract carryOut(effect: Effect): void;
 
-  /** A handler threw. */
+  /** Called when a handler threw. */
   protected abstract broke(error: unknown): void;
 
   /** Called when a queued transaction is due to run. */
@@ -170,7 +170,7 @@ export abstract class Host {
     this.#runEffects();
   }
 
-  /** A handler threw. The process does nothing more. */
+  /** Called when a handler threw. The process does nothing more. */
   protected fail(error: unknown): void {
     forgetEffects();
     this.life = "crashed";

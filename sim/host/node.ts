@@ -49,7 +49,7 @@ export class SimNode extends Host {
   doubt: AuthorDoubt = "none";
   replica: Replica | null = null;
   store: SimStore | null = null;
-  /** Null while it is down, and in a run without clients. */
+  /** The node's readiness and client waits; null while it is down, and in a run without clients. */
   waits: NodeWaits | null = null;
   /** The node's current schema files. A running node has loaded them; a node that is down loads them at boot. */
   schema: readonly string[];
@@ -70,7 +70,7 @@ export class SimNode extends Host {
   readonly #world: World;
   readonly #kernel: Kernel;
   readonly #rng: Rng;
-  /** Transactions held until it is known whether the node may write as its author. Null if it may. */
+  /** Transactions held until it is known whether the node may write as its author. Null once it may write. */
   #held: Task[] | null = null;
   #freshAuthors = 0;
   #checkpointScheduled = false;

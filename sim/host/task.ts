@@ -1,10 +1,13 @@
 import type { CommitOutcome, Op, Store } from "../../core/node/store.ts";
 import type { ClientStore, EachResult } from "../store-factory.ts";
 
-/** A client's transaction. `planned`: it follows from the scenario, and is not a random write. */
+/** A client's transaction. `planned`: it is listed in the scenario, and is not a random write. */
 export type Task =
   | { readonly type: "ops"; readonly ops: readonly Op[]; readonly planned?: boolean }
-  /** Of a machine beside the replica: its operations are worked out when its turn comes. */
+  /**
+   * A transaction of a state machine other than the replica. Its operations are computed when it reaches the front of
+   * the queue.
+   */
   | { readonly type: "work"; ops(): readonly Op[]; done(ok: boolean): void }
   | {
       readonly type: "sql";

@@ -14,7 +14,7 @@ import { type Packet, planeIndex } from "../network/packet.ts";
 import type { Image, SimWorld } from "../world.ts";
 import type { SimNode } from "./node.ts";
 
-/** Far smaller than on real nodes, so that a small snapshot takes many windows. */
+/** The size of a snapshot part. Far smaller than on real nodes, so that a small snapshot takes many windows. */
 const partBytes = 1024;
 const windowBytes = 4 * partBytes;
 const tickUs = 1_000_000;
@@ -34,7 +34,7 @@ interface Side {
   readonly taker: TransferReceiver;
   readonly copies: Map<number, Snapshot>;
   download: Uint8Array[];
-  /** Empty while the node needs no snapshot. */
+  /** The peers to ask for a snapshot; empty while the node needs none. */
   givers: readonly Address[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Runs the machines for readiness and for clients' waits on a simulated node. Their messages share the connections of
- * the plane `sync`. A run without clients has none of this.
+ * Runs the state machines for readiness and for clients' waits on a simulated node. Their messages share the
+ * connections of the `sync` plane. Not used in a run without clients.
  */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -75,7 +75,7 @@ export class NodeWaits {
     if (isWarm) this.#join.end();
   }
 
-  /** Begins a client's wait when the process gets to it. `done` is called inside the node's handler. */
+  /** Queues the start of a client's wait. `done` is called inside the node's handler. */
   wait(request: WaitRequest, done: (result: WaitResult) => void): void {
     this.#soon(0, (out) => {
       const checks = this.#world.checks.map((check) => check.waiting?.(this.#node, request));

@@ -1,6 +1,6 @@
 /** A node's wall clock, with skew, drift and injected jumps. Timers do not use it. */
 
-/** When every run begins, by a true clock: 1 January 2026, UTC. */
+/** The true wall-clock time at which every run begins: 1 January 2026, UTC. */
 export const epochWallMs = 1_767_225_600_000;
 
 export class WallClock {

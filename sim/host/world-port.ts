@@ -12,7 +12,7 @@ import type { SimNode } from "./node.ts";
 import type { Task, TaskFailure } from "./task.ts";
 import type { Transfers } from "./transfers.ts";
 
-/** What any host needs. */
+/** The part of the simulated world that every kind of host uses. */
 export interface HostWorld {
   readonly kernel: Kernel;
   readonly network: Network;
@@ -21,7 +21,7 @@ export interface HostWorld {
   addressOf(node: number): Address;
   /** The node that receives a message to this address, chosen at random if several share it; −1 if there is none. */
   receiverOf(address: Address, from: Host): number;
-  /** A node starts handling a message. */
+  /** Called when a node starts handling a message. */
   received(packet: Packet): void;
   /** A reliable message was sent to an address that no node has. */
   nobodyAt(node: Host, to: Address, plane: Plane): void;
@@ -34,7 +34,7 @@ export interface World extends HostWorld {
   readonly hasClients: boolean;
   /** Calls `work` in an event of its own. */
   after(us: number, work: () => void): void;
-  /** −1 when no node has the address. */
+  /** The number of the node at this address; −1 if there is none. */
   numberOf(address: Address): number;
   /** A node has switched to a new author. */
   renamed(node: SimNode): void;
@@ -51,9 +51,9 @@ export interface World extends HostWorld {
   writeFailed(node: SimNode, task: Task, failure?: TaskFailure): void;
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed(node: SimNode, notice: Notice): void;
-  /** A node was left behind by a collection; `peer` has a snapshot for it, as do all `peers`. */
+  /** Called when a collection has left a node behind. `peer` has a snapshot for it, as do all `peers`. */
   outdated(node: SimNode, peer: Address, why: OutdatedReason, peers?: readonly Address[]): void;
   checkpointed(node: SimNode): void;
-  /** A handler threw: the one thing that must never happen. */
+  /** Called when a handler threw, which is always a bug. */
   broke(node: SimNode, error: unknown): void;
 }

@@ -34,23 +34,23 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
    * decides.
    */
   readonly filters?: Named<(message: Message, sim: Sim<Params, State, Local>) => Fate | undefined>;
-  /** Must hold on a node whenever its data changes, it starts, or a client has had its answer. */
+  /** Properties that must hold on a node whenever its data changes, it starts, or it has answered a client. */
   readonly always?: Named<Property<Params, State, Local>>;
-  /** Must hold on every live node at the end. */
+  /** Properties that must hold on every live node at the end. */
   readonly eventually?: Named<Property<Params, State, Local>>;
-  /** Must be true at least once in a sweep. Evaluated whenever `always` is. */
+  /** Conditions that must be true at least once in a sweep. Evaluated whenever `always` is. */
   readonly sometimes?: Named<(sim: Sim<Params, State, Local>, node: NodeView<Local>) => boolean>;
-  /** Computed once, at the end. Null: this run has no value. */
+  /** Metrics, computed once at the end of the run. Return null if the run has no value. */
   readonly metrics?: Named<(sim: Sim<Params, State, Local>) => number | null>;
   /** Called with every event of the trace. */
   readonly observe?: (event: TraceEvent, sim: Sim<Params, State, Local>) => void;
-  /** Replaces the tree, unless it returns null. Called whenever a node starts. */
+  /** Replaces the broadcast tree, unless it returns null. Called whenever a node starts. */
   readonly dissemination?: (node: Gossiper<Params>) => Dissemination | null;
   /** Replaces all of Patina on the nodes. Called whenever a node starts. */
   readonly protocol?: (node: ProtocolNode<Any, Params>) => Protocol<Any, Local>;
 }
 
-/** Gives a module its types. */
+/** Returns the module unchanged, so that TypeScript can infer its types. */
 export function defineModule<Params = Record<string, never>, State = undefined, Local = Any>(
   module: SimModule<Params, State, Local>,
 ): SimModule<Params, State, Local> {
@@ -59,13 +59,13 @@ export function defineModule<Params = Record<string, never>, State = undefined, 
 
 type Named<T> = Readonly<Record<string, T>>;
 
-/** True if it holds. False, or a text that says what is wrong, if not. */
+/** Returns true if the property holds. Otherwise returns false, or a text that says what is wrong. */
 export type Property<Params = Any, State = Any, Local = Any> = (
   sim: Sim<Params, State, Local>,
   node: NodeView<Local>,
 ) => boolean | string;
 
-/** Something that takes virtual time. `yield*` waits for it, and gives its result. */
+/** An operation that takes virtual time. `yield*` waits for it and returns its result. */
 export type Steps<Result = void> = Generator<unknown, Result, unknown>;
 
 export type Script<Params = Any, State = Any, Local = Any> = (
@@ -98,11 +98,14 @@ export interface NodeView<Local = Any> {
   readonly n: number;
   readonly name: string;
   readonly region: string;
-  /** Whether it is up and not leaving. */
+  /** Whether the node is up and not leaving. */
   readonly live: boolean;
-  /** With a `protocol`: what its `state()` returned last. @throws if the node is down */
+  /**
+   * With a `protocol`: the last result of its `state()`.
+   * @throws if the node is down
+   */
   readonly state: Local;
-  /** Whether it is live and has joined its cluster, as `/readyz` would report. */
+  /** Whether the node is live and has joined its cluster, as `/readyz` would report. */
   readonly ready: boolean;
   /** Reads the node's database. @throws if the node is down, or the statement fails */
   query<R = SqlRow>(sql: string, params?: SqlParams): R[];
@@ -112,7 +115,7 @@ export interface NodeView<Local = Any> {
 
 /** Random numbers that depend on the seed alone. */
 export interface Random {
-  /** At least 0, less than 1. */
+  /** A number that is at least 0 and less than 1. */
   unit(): number;
   /** A whole number from 0 to `bound` − 1. */
   below(bound: number): number;
@@ -124,21 +127,21 @@ export interface Random {
   sample<T>(items: readonly T[], count: number): T[];
 }
 
-/** What a script can do. Clients and fault scripts get the same. */
+/** What a script can do. Clients and fault scripts use the same interface. */
 export interface Client<Params = Any, State = Any, Local = Any> extends Sim<Params, State, Local> {
-  /** Such as `buyer`, or `buyer/2` for one of several copies. */
+  /** The client's name, such as `buyer`, or `buyer/2` for one of several copies. */
   readonly name: string;
-  /** Which of the copies it is, from 0. */
+  /** The index of this copy of the client, from 0. */
   readonly index: number;
   sleep(ms: number): Steps;
-  /** One statement in a transaction of its own. */
+  /** Runs one statement in a transaction of its own. */
   execute<R = SqlRow>(
     node: NodeRef,
     sql: string,
     params?: SqlParams,
     options?: WriteOptions,
   ): Steps<Answer<R>>;
-  /** Several statements, all or nothing. */
+  /** Runs several statements in one transaction. */
   transaction<R = SqlRow>(
     node: NodeRef,
     statements: readonly Statement[],
@@ -162,32 +165,32 @@ export type NodeRef = number | NodeView;
 
 export type SqlValue = null | number | bigint | string | Uint8Array;
 export type SqlRow = Readonly<Record<string, SqlValue>>;
-/** By position, or by name such as `{ ":id": 1 }`. */
+/** Statement parameters: by position, or by name such as `{ ":id": 1 }`. */
 export type SqlParams = readonly (SqlValue | boolean)[] | Named<SqlValue | boolean>;
 export type Statement = string | readonly [sql: string, params?: SqlParams];
 
 export interface WriteOptions {
-  /** If a statement changes no row, all is rolled back: 409, `nothing_changed`. */
+  /** If set and a statement changes no row, the transaction is rolled back with status 409, `nothing_changed`. */
   readonly mustChange?: boolean;
   readonly wait?: number | "all" | "decided";
-  /** How long `wait` may take; 5000 by default. Then the status is 202. */
+  /** The timeout for `wait`; 5000 by default. On timeout the status is 202. */
   readonly waitTimeoutMs?: number;
-  /** How long the client waits for any answer; no limit by default. Then the status is 0, `timeout`. */
+  /** How long the client waits for any answer; no limit by default. On timeout the status is 0, with code `timeout`. */
   readonly timeoutMs?: number;
-  /** Kept in the history, for the caller's own use. */
+  /** Any value, stored with the call in the history for the caller's own use. */
   readonly tag?: unknown;
 }
 
 export interface ReadOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
-  /** A write's answer. The node answers once it has applied that write. */
+  /** The result of an earlier write. The node answers only once it has applied that write. */
   readonly minVersion?: Written;
-  /** How long `minVersion` may take; 5000 by default. Then the status is 504, `version_timeout`. */
+  /** The timeout for `minVersion`; 5000 by default. On timeout the status is 504, with code `version_timeout`. */
   readonly waitTimeoutMs?: number;
 }
 
 export interface RequestOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> {
   /**
-   * The request changes nothing, even if it causes messages, and so does not restart the time to
+   * Declares that the request changes nothing, even if it causes messages. It then does not restart the time to
    * convergence.
    */
   readonly readOnly?: boolean;
@@ -195,7 +198,7 @@ export interface RequestOptions extends Pick<WriteOptions, "timeoutMs" | "tag"> 
 
 export interface Written {
   readonly actor: string;
-  /** Null if nothing replicated changed. */
+  /** The version that the write created; null if nothing replicated changed. */
   readonly version: number | null;
 }
 
@@ -213,7 +216,7 @@ export interface Success<R = SqlRow> extends Written, StatementResult<R> {
   readonly results: readonly StatementResult<R>[];
   /** In the history: the reply to a `request`. */
   readonly value?: Any;
-  /** With `wait`. */
+  /** Only with `wait`: how many peers had to apply the write, and how many did. */
   readonly peers?: { readonly wanted: number; readonly applied: number };
 }
 
@@ -224,9 +227,9 @@ export interface StatementResult<R = SqlRow> {
 
 export interface Failure {
   readonly ok: false;
-  /** As over HTTP; 0 if the node did not answer. */
+  /** The HTTP status that a real node would return; 0 if the node did not answer. */
   readonly status: number;
-  /** As over HTTP, and `unreachable`. */
+  /** An error code of the HTTP API, or `unreachable`. */
   readonly code: string;
   readonly error: string;
   /** SQLite's own code, such as SQLITE_CONSTRAINT_UNIQUE. */
@@ -236,7 +239,7 @@ export interface Failure {
 }
 
 export interface Call {
-  /** Its place in the history. */
+  /** The call's position in the history. */
   readonly id: number;
   readonly client: string;
   readonly node: number;
@@ -246,14 +249,14 @@ export interface Call {
   readonly statements: readonly { readonly sql: string; readonly params?: SqlParams }[];
   readonly options: WriteOptions & ReadOptions & RequestOptions;
   readonly startMs: number;
-  /** Null, like `answer`, while the client waits. */
+  /** When the call ended. Null, like `answer`, while the client is still waiting. */
   readonly endMs: number | null;
   readonly answer: Answer | null;
 }
 
 export type FaultInput = WithNodes<OfFile<Exclude<Fault, { kind: "random" }>, "atMs">>;
 
-/** A script may name a node by its view too. */
+/** Lets a script identify a node by its `NodeView` as well as by number. */
 type WithNodes<Entry> = {
   readonly [Key in keyof Entry]:
     | Entry[Key]
@@ -262,19 +265,19 @@ type WithNodes<Entry> = {
 };
 
 export interface BegunFault {
-  /** False if it did not apply, such as a crash of a node that is down. */
+  /** False if the fault did not apply, such as a crash of a node that is down. */
   readonly begun: boolean;
   /** Heals the partition, restarts the crashed node, and so on. Does nothing if the fault is over. */
   lift(): void;
 }
 
 export interface Message {
-  /** `m` in the trace. */
+  /** The message's id, shown as `m` in the trace. */
   readonly id: number;
   readonly from: number;
   readonly to: number;
   readonly plane: Plane;
-  /** One of Patina's, or any text: a module's `protocol` and `dissemination` name their own. */
+  /** One of Patina's message kinds, or any kind that a module's `protocol` or `dissemination` defines. */
   readonly kind: MessageKind | "askApplied" | "applied" | (string & Record<never, never>);
   readonly bytes: number;
   readonly sentMs: number;
@@ -282,25 +285,25 @@ export interface Message {
   readonly data?: Any;
 }
 
-/** `hold`: until a script releases it, or the faults end. */
+/** What a filter does with a message. `hold` keeps it until a script releases it, or the faults end. */
 export type Fate = "drop" | "hold" | { readonly delayMs: number };
 
 /** A piece of a version that is being broadcast. */
 export interface Update {
-  /** The same on every node. */
+  /** The update's id, which is the same on every node. */
   readonly id: string;
-  /** The node that pushed it here; null on its author. */
+  /** The node that pushed the update here; null on the node that wrote it. */
   readonly from: number | null;
   readonly hops: number;
   readonly bytes: number;
 }
 
 export interface Dissemination {
-  /** An update is new on this node, which merges it. */
+  /** Called when an update is new on this node. Patina merges it; this handler forwards it. */
   spread(update: Update): void;
-  /** `from` has pushed an update again. */
+  /** Called when `from` has pushed an update that this node already has. */
   duplicate?(update: Update, from: number): void;
-  /** A message that `from` has sent with `send`. */
+  /** Called with a message that `from` has sent with `send`. */
   message?(from: number, kind: string, data: Any): void;
 }
 
@@ -314,9 +317,12 @@ export interface Gossiper<Params = Any> {
   readonly peers: readonly number[];
   /** Whether this node has the update, from whatever source. */
   has(id: string): boolean;
-  /** @returns false if the update is not among the recent ones (`settings.gossip.recentMs`) */
+  /**
+   * Pushes an update to a peer.
+   * @returns false if the update is not among the recent ones (`settings.gossip.recentMs`)
+   */
   push(to: number, update: Update | string): boolean;
-  /** Sends a message of one's own kind. `data` travels as JSON. */
+  /** Sends a message of a custom kind. `data` travels as JSON. */
   send(to: number, kind: string, data?: unknown): void;
   after(ms: number, then: () => void): void;
 }

@@ -39,7 +39,7 @@ const refusalUs = 1000;
 const tracedRows = 20;
 const dayMs = 86_400_000;
 
-/** SQLite gives these the code of a syntax error, though they depend on the data. */
+/** Matches errors that depend on the data, although SQLite gives them the code of a syntax error. */
 const ofDataPattern = /^(malformed JSON|integer overflow)/;
 
 export class Calls {
@@ -56,7 +56,7 @@ export class Calls {
     this.#history = history;
   }
 
-  /** `deliver` is called once, in a later event. */
+  /** Starts a call. `deliver` is called once, in a later event. */
   begin(node: SimNode, request: Request, deliver: (answer: Answer) => void): void {
     const { kernel, trace } = this.#world;
     const id = this.#history.length;
@@ -78,7 +78,7 @@ export class Calls {
     else this.#write(pending);
   }
 
-  /** The node's process ends, and with it the connections of its clients. */
+  /** Call when the node's process ends, which closes its clients' connections. */
   disconnect(node: SimNode): void {
     for (const pending of this.#pending) {
       if (pending.node !== node) continue;
@@ -99,7 +99,7 @@ export class Calls {
     return { made, ok, failed, unanswered, medianMs: rank(0.5), p99Ms: rank(0.99) };
   }
 
-  /** Why the node takes no request now; null if it does. */
+  /** Why the node refuses requests now; null if it accepts them. */
   #refusal(node: SimNode): Failure | null {
     if (!node.up) return failure(0, "unreachable", `${node.name} is down`);
     return node.leaving ? failure(503, "shutting_down", `${node.name} is stopping`) : null;

@@ -96,7 +96,7 @@ export class OwnSpreading implements Spreading {
     return false;
   }
 
-  // These apply only to the broadcast tree.
+  // These handlers do nothing: they apply only to the broadcast tree.
   ihave(): void {}
   graft(): void {}
   prune(): void {}
@@ -193,7 +193,7 @@ function refOf(id: unknown, path: string): ChunkRef {
   return { actor: parts[1] as ActorId, version, index, count };
 }
 
-/** Null for the garbage of a hostile node. */
+/** Parses a module's message. Null if it is malformed, as those of a hostile node are. */
 function parseMessage(bytes: Uint8Array): readonly [kind: string, data: unknown] | null {
   try {
     const json: unknown = JSON.parse(decodeUtf8(bytes, envelopeBytes) ?? "");

@@ -23,9 +23,9 @@ export class Filters {
   readonly #world: SimWorld;
   readonly #code: UserCode;
   #filters: readonly Filter[];
-  /** In order of arrival. */
+  /** The held and delayed messages, in order of arrival. */
   readonly #kept = new Set<Kept>();
-  /** Sync relies on the order of its streams. These are their kept messages, by link. */
+  /** The held and delayed messages of sync streams, by link. Sync relies on their order. */
   readonly #streams = new Map<number, Kept[]>();
 
   constructor(world: SimWorld, code: UserCode, filters: readonly Filter[]) {
@@ -71,7 +71,7 @@ export class Filters {
     return released.length;
   }
 
-  /** Filters count as faults, so they end when the other faults do. */
+  /** Turns the filters off. They count as faults, so they end when the other faults do. */
   lift(): void {
     this.#filters = [];
     for (const kept of this.#kept) this.#free(kept, 0);

@@ -1,4 +1,4 @@
-/** A module's part in one run. It watches the run as one more check. */
+/** Runs a module within one simulation, which it observes through the interface of a check. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { TraceEvent, TraceHeader } from "../../core/trace/trace-event.ts";
@@ -25,7 +25,7 @@ import { type Seen, SimView, sqlStoreOf } from "./views.ts";
 export class ModuleRun implements Check {
   readonly code: UserCode;
   readonly filters: Filters;
-  /** Null unless the module has its own protocol. */
+  /** Tracks when the module's protocol has converged; null unless it has its own protocol. */
   readonly settling: Settling | null;
   readonly #module: SimModule;
   readonly #world: SimWorld;
@@ -114,8 +114,7 @@ export class ModuleRun implements Check {
     this.code.attempt("setup", () => this.#setUp(setup));
     // Checkpoint, so that a power loss does not undo the setup.
     for (const node of this.#world.nodes) node.checkpointDue();
-    // Nodes that share rows must have met before, so none of them decides a write without the
-    // others.
+    // Nodes that share rows must already know each other, so that none of them decides a write without the others.
     const met = this.#world.nodes.map(({ address, nodeId }) => ({ address, nodeId, epoch: 0 }));
     for (const node of this.#world.nodes) node.formerMembers = met;
   }
@@ -127,13 +126,13 @@ export class ModuleRun implements Check {
     for (const [running, script] of this.#scripts) running.start(script);
   }
 
-  /** The faults end, and with them scripts and filters. */
+  /** Call when the faults end. Stops scripts and filters. */
   stop(): void {
     this.#stage.over = true;
     this.filters.lift();
   }
 
-  /** Something has happened on a node that properties may depend on. */
+  /** Call when something has happened on a node that properties may depend on. */
   changed(n: number, maySettle = true): void {
     if (!this.#isStarted) return;
     this.#properties.look(n);
@@ -155,7 +154,7 @@ export class ModuleRun implements Check {
   dying(node: SimNode): void {
     this.#stage.calls.disconnect(node);
     const { settling } = this;
-    // The node is still up.
+    // The node is still up at this point, so evaluate the properties in a later event.
     if (settling !== null) this.#world.after(0, () => settling.look());
   }
 

@@ -69,7 +69,7 @@ function namedIn(value: unknown, path: string): [string, unknown][] {
   return Object.entries(value);
 }
 
-/** Parameters are written into traces and shrunk scenarios, which must repeat the run. */
+/** Checks that a parameter is valid JSON: it is written into traces and shrunk scenarios, which must repeat the run. */
 function checkJson(value: unknown, path: string): void {
   const isPlain = (value as object | null | undefined)?.constructor === Object;
   if (Array.isArray(value) || isPlain) {
@@ -100,7 +100,10 @@ function checkScript(value: unknown, path: string): void {
   throw new ScenarioError(path, scriptForm);
 }
 
-/** What a script has returned. @throws ScenarioError unless it is a generator */
+/**
+ * Checks what a script has returned.
+ * @throws ScenarioError unless it is a generator
+ */
 export function readScript(made: unknown): Steps<unknown> {
   const steps = made as Partial<Steps<unknown>> | undefined;
   if (steps?.[Symbol.iterator] !== undefined && steps.next !== undefined)
@@ -168,8 +171,8 @@ function checkNames(given: object | undefined, path: string, known: object): voi
 }
 
 /**
- * The string "False" is truthy in JavaScript. Null is accepted for every type, as a value and as a
- * default.
+ * Checks that parameters have the types of their defaults, since the string "False", for example, is truthy. Null is
+ * accepted for every type, as a value and as a default.
  */
 function checkTypes(given: unknown, usual: unknown, path: string): void {
   if ((given ?? null) === null || (usual ?? null) === null) return;

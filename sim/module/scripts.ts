@@ -38,9 +38,9 @@ export interface Stage {
   readonly calls: Calls;
   readonly faults: Faults;
   readonly filters: Filters;
-  /** Set when the faults have ended: scripts begin nothing more. */
+  /** Set when the faults have ended. Scripts then start no new actions. */
   over: boolean;
-  /** A client has handled an answer of this node. */
+  /** Called when a client has handled an answer from this node. */
   answered(node: number): void;
 }
 
@@ -81,7 +81,7 @@ export class RunningScript extends SimView implements Client {
   readonly #stage: Stage;
   /** The script's name in error messages, such as `clients.buyer`. */
   readonly #path: string;
-  /** The step that was made and not yet waited for. */
+  /** The step that the script has created but not yet waited for. */
   #made: Step | null = null;
   #stepUs = -1;
   #stepsAtOnce = 0;
@@ -179,7 +179,10 @@ export class RunningScript extends SimView implements Client {
     return this.#stage.filters.release(which);
   }
 
-  /** Properties and filters run inside a node's handler, where a fault must not begin. */
+  /**
+   * Returns the stage, if a script may act now. Properties and filters run inside a node's handler, where a fault must
+   * not begin.
+   */
   #checkedStage(name: string): Stage {
     if (/^(clients|faults)\./.test(this.#stage.code.running ?? "")) return this.#stage;
     throw new ScenarioError(name, "only clients and fault scripts may do that");

@@ -48,8 +48,8 @@ const parameterPattern =
 const optionPattern = /^(mustChange|wait|waitTimeoutMs|timeoutMs|minVersion|tag)$/;
 
 /**
- * The store ignores a name that the statement lacks, and so would ignore options passed as
- * parameters by mistake.
+ * Refuses unknown parameter names. The store ignores a name that the statement lacks, and so would ignore options
+ * passed as parameters by mistake.
  */
 function checkNames(sql: string, given: readonly string[], path: string): void {
   const bare = (name: string): string => name.replace(/^[:@$?]/, "");
@@ -78,7 +78,7 @@ function mapParams<T>(
   return Object.fromEntries(Object.entries(params).map(([name, v]) => [name, map(v, name)]));
 }
 
-/** In the form of the HTTP API. */
+/** Converts a statement to the form of the HTTP API. */
 export function storeForm({ sql, params = [] }: CheckedStatement): unknown {
   return [sql, params];
 }

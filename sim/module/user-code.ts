@@ -22,7 +22,7 @@ export class UserCode {
     } catch (error) {
       this.fail(`${name}: ${describeError(error)}`);
     }
-    // Not in `finally`: a watchdog that ends the function reads the name afterwards.
+    // Not restored in `finally`: a watchdog that aborts the function reads the name afterwards.
     this.running = outer;
     return result;
   }

@@ -120,7 +120,7 @@ class ViewOfNode implements NodeView {
     const names = store.tables.map(({ name }) => name);
     const schema = store.tables[names.indexOf(readOneOf(table, "rows", names))];
     const columns = schema?.columns.map(({ name }) => name) ?? [];
-    // As in SQL, without the rows that a merge has put aside.
+    // Like an SQL query, this omits the rows that a merge has put aside.
     if (takesClients(store)) {
       const quoted = (name = ""): string => `"${name.replaceAll('"', '""')}"`;
       const key = schema?.keyColumns.map((i) => quoted(columns[i])).join(", ");

@@ -8,7 +8,7 @@ import { pairOf } from "./links.ts";
 
 interface Partition {
   readonly id: number;
-  /** Group of each node, −1 for those that keep all links. Nodes that join later keep all links. */
+  /** The group of each node; −1 for nodes that keep all links, as do nodes that join later. */
   readonly groupOf: Int16Array;
   readonly oneway: boolean;
 }
@@ -69,7 +69,7 @@ export class Cuts {
     return found;
   }
 
-  /** For the end of a run, when every fault is lifted. */
+  /** Asserts that no fault is active, as at the end of a run. */
   assertNone(): void {
     assert(!this.active, "every cut was lifted");
   }

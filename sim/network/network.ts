@@ -20,7 +20,7 @@ export interface NetworkConfig {
   readonly loss: number;
   readonly duplicate: number;
   readonly corrupt: number;
-  /** Per directed link; 0 is unlimited. */
+  /** The bandwidth of each directed link; 0 is unlimited. */
   readonly bytesPerSec: number;
   /** Whether connections outlive short cuts and need a handshake after long ones. */
   readonly quic?: boolean;
@@ -40,15 +40,15 @@ export interface NetworkPort {
 export const unreachableAfterUs = 2_000_000;
 /** The first retransmission waits a round trip and the 25 ms for which an ack may be held back (RFC 9002, section 6.2). */
 const ackDelayUs = 25_000;
-/** Waits double (RFC 9002, section 6.2.1), here up to this… */
+/** The retransmission delay doubles (RFC 9002, section 6.2.1), up to this limit. */
 const maxRetransmissionWaitUs = 2_000_000;
-/** …and a connection on which nothing gets through for this long is given up. */
+/** A connection on which nothing gets through for this long is closed. */
 const idleTimeoutUs = 10_000_000;
 /** A stream's bytes travel in packets of this size, each of which may be lost. */
 const packetBytes = 1200;
 /** The size of a link's queue, like a router's buffer; further datagrams are dropped. */
 const maxQueuedDatagramBytes = 256 * 1024;
-/** What may wait to be sent on a stream before its connection counts as stuck. */
+/** The most bytes that may be queued on a stream before its connection counts as stuck. */
 const maxQueuedStreamBytes = 64 * 1024 * 1024;
 /** How often a connection reports its round-trip time. */
 const rttEveryUs = 5_000_000;
@@ -61,7 +61,7 @@ export class Network {
   readonly #latency: LatencyModel;
   readonly #port: NetworkPort;
   readonly #rng: Rng;
-  /** One stream per sender, so that removing a node does not change the draws of the others. */
+  /** One random stream per sender, so that removing a node does not change the draws of the others. */
   readonly #rngs: Rng[] = [];
   readonly #links = new Links();
   readonly #quic: QuicConnections | null;
@@ -102,7 +102,7 @@ export class Network {
     });
   }
 
-  /** `departUs`: when the sender's handler is done; not before now. */
+  /** Sends a message. `departUs` is when the sender's handler finishes, and must not be in the past. */
   send(
     from: number,
     to: number,
@@ -164,7 +164,7 @@ export class Network {
     return this.cuts.between(from, to) ?? (packet.reliable ? this.cuts.between(to, from) : null);
   }
 
-  /** A packet is lost on arrival; its connection, if it has one, breaks. */
+  /** Drops a packet on arrival, and breaks its connection if it has one. */
   lose(packet: Packet, why: DropReason): void {
     this.#port.dropped(packet, why);
     const { link, plane } = packet;
@@ -276,7 +276,7 @@ export class Network {
     if (rng.unit() >= this.#chanceOfLoss(packets, loss)) return 0;
     const { from, to } = packet;
     let waitUs = this.#typicalUs(from, to) + this.#typicalUs(to, from) + ackDelayUs;
-    // On a very slow link no wait is shorter than the first.
+    // On a very slow link the first delay may exceed the limit; later ones must not be shorter.
     const longestUs = Math.max(waitUs, maxRetransmissionWaitUs);
     for (let totalUs = waitUs; totalUs <= idleTimeoutUs; totalUs += waitUs) {
       if (rng.unit() >= loss) return totalUs;
@@ -338,7 +338,7 @@ export class Network {
     this.#break(this.#links.find(from, to), plane, this.#port.bootOf(from));
   }
 
-  /** The time-out after a broken connection has passed. */
+  /** Called when the timeout of a broken connection has passed. */
   giveUp(link: number, plane: number, senderBoot: number): void {
     this.#links.givenUp(link, plane);
     const from = this.#links.fromOf(link);

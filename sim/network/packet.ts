@@ -1,12 +1,12 @@
 import type { Plane } from "../../core/node/event.ts";
 
-/** Planes by number, and back. */
+/** The planes by number. The reverse mapping follows. */
 export const planes: readonly Plane[] = ["swim", "gossip", "sync"];
 export const planeIndex: Readonly<Record<Plane, number>> = { swim: 0, gossip: 1, sync: 2 };
 
 /** One message on its way. A duplicate is the same packet arriving twice. */
 export class Packet {
-  /** Unique in the run. */
+  /** The message id, unique in the run. */
   readonly m: number;
   readonly from: number;
   readonly to: number;
@@ -16,7 +16,7 @@ export class Packet {
   readonly kind: string;
   readonly bytes: Uint8Array;
   readonly sentUs: number;
-  /** The sender's boot, and the receiver's (−1: it was down). */
+  /** The sender's boot number. The next field has the receiver's, or −1 if it was down. */
   readonly fromBoot: number;
   readonly toBoot: number;
   /**

@@ -10,9 +10,9 @@ import { pairOf } from "./links.ts";
 import type { Packet } from "./packet.ts";
 
 export const quicLimits = {
-  /** A connection is closed after this long without an acknowledgement… */
+  /** A connection is closed after this long without an acknowledgement. */
   silenceMs: 6000,
-  /** …which is checked this often. */
+  /** How often `silenceMs` is checked. */
   tickMs: 1000,
   dialTimeoutMs: 3000,
   minBackoffMs: 100,
@@ -51,7 +51,7 @@ interface Connection {
   readonly b: number;
   readonly why: CutReason;
   state: "silent" | "closed" | "restored";
-  /** By node. */
+  /** The state of each end of the connection, by node number. */
   readonly ends: Map<number, End>;
 }
 
@@ -148,7 +148,7 @@ export class QuicConnections {
     });
   }
 
-  /** If the cut is over, sends what both ends hold, after this many round trips. */
+  /** If the cut is over, sends the packets that both ends have queued, after `roundTrips` round trips. */
   #attempt(connection: Connection, roundTrips: number): boolean {
     const { a, b } = connection;
     if (connection.state === "restored") return true;

@@ -13,11 +13,11 @@ export interface Protocol<Message extends ProtocolMessage = Any, Local = Any> {
   start?(): void;
   message?(from: number, message: Message): void;
   timer?(name: string, data: Any): void;
-  /** A client's request. `reply` may be called later, from another handler. */
+  /** Handles a client's request. `reply` may be called later, from another handler. */
   request?(data: Any, reply: (value?: unknown) => void): void;
-  /** Reliable messages to `to` were lost: the connection has broken. */
+  /** Called when reliable messages to `to` were lost because the connection broke. */
   unreachable?(to: number): void;
-  /** The process is about to end for good. */
+  /** Called just before the process ends permanently. */
   leave?(): void;
   /** What properties and the trace see of the node. Called after every other handler. */
   state?(): Local;
@@ -46,7 +46,7 @@ export interface ProtocolNode<Message extends ProtocolMessage = Any, Params = An
 }
 
 export interface SendOptions {
-  /** On a connection: once and in order, or `unreachable` follows. Otherwise as a datagram. */
+  /** If set, the message arrives once and in order, or `unreachable` is called. Otherwise it is sent as a datagram. */
   readonly reliable?: boolean;
   /** The size on the wire, if it is not that of the JSON. */
   readonly bytes?: number;
@@ -58,7 +58,7 @@ export interface ProtocolDisk {
   get<T = Any>(key: string): T | undefined;
   set(key: string, value: unknown): void;
   delete(key: string): void;
-  /** In ascending order. */
+  /** All keys, in ascending order. */
   keys(): string[];
   /** Makes all writes so far safe against a loss of power. */
   sync(): void;

@@ -25,12 +25,15 @@ export class KeyValueDisk {
     this.#undo = [];
   }
 
-  /** After `kept` the operating system still has the unsynced writes, so a later loss of power may undo them. */
+  /**
+   * Applies a crash. After a `kept` crash the operating system still has the unsynced writes, so a later power loss may
+   * undo them.
+   */
   crash(fate: DiskFate, rng: Rng): void {
     if (fate === "kept") return;
     if (fate === "lost") this.#values.clear();
     else {
-      // Losing all of them is the case that finds most faults, so it is drawn half of the time.
+      // Losing all unsynced writes finds the most bugs, so it is chosen half of the time.
       const surviving = rng.below(2) === 0 ? 0 : rng.below(this.#undo.length + 1);
       for (const [key, before] of this.#undo.slice(surviving).reverse()) this.#put(key, before);
     }

@@ -30,7 +30,7 @@ export function isPlain(object: unknown): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** For people to read: a set as a list, a map as an object. */
+/** JSON for display: a Set becomes a list, and a Map an object. */
 export function readableJson(value: unknown): string {
   return JSON.stringify(value ?? null, (_key, part: unknown) => {
     if (part instanceof Set) return [...(part as Set<unknown>)];

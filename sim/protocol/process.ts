@@ -28,7 +28,7 @@ export interface ProtocolRun {
   readonly world: SimWorld;
   readonly code: UserCode;
   make(node: ProtocolNode): Protocol;
-  /** A handler of this node has run. */
+  /** Called after a handler of node `n` has run. */
   handled(n: number, hasNewState: boolean): void;
 }
 
@@ -44,7 +44,7 @@ const maxMessageBytes = 16 * 1024 * 1024;
 const longestTimerMs = 365 * 86_400_000;
 
 export class Process implements Program {
-  /** What `state()` returned last; undefined without that handler. */
+  /** The last result of the protocol's `state()`; undefined if it has no such handler. */
   state: unknown;
   started = false;
   readonly #run: ProtocolRun;
@@ -54,7 +54,7 @@ export class Process implements Program {
   #stateJson = "";
   /** The effects of the handler that is running; null between handlers. */
   #out: Effect[] | null = null;
-  /** By token: timers, and messages to the node itself. */
+  /** Pending timers and messages to the node itself, by token. */
   readonly #due = new Map<number, (out: Effect[]) => void>();
   readonly #tokens = new Map<string, number>();
   #nextToken = 0;
@@ -152,7 +152,7 @@ export class Process implements Program {
       this.#effects(path);
       disk.write(readString(key, path), json);
     };
-    // Made on demand: ten thousand nodes would each hold ten thousand numbers.
+    // Built on demand: otherwise ten thousand nodes would each hold ten thousand numbers.
     let peers: readonly number[] | undefined;
     return {
       n,
@@ -256,7 +256,7 @@ function readHandlers(given: unknown): Protocol {
     const problem = `must return handlers such as { start, message, timer }, not ${show(given)}`;
     throw new ScenarioError("protocol", problem);
   }
-  // An instance of a class has fields of its own.
+  // Only a plain object is checked for unknown keys: a class instance may have fields of its own.
   if (isPlain(given)) readObject(given, "protocol", handlerNames);
   for (const name of handlerNames) {
     const handler = (given as Record<string, unknown>)[name];

@@ -5,11 +5,11 @@
 import type { Failed, Properties } from "../module/properties.ts";
 import type { SimWorld } from "../world.ts";
 
-/** How long they must hold, after the faults are over, before the run ends. */
+/** How long the properties must hold, after the faults are over, before the run ends. */
 const steadyUs = 5_000_000;
 
 export class Settling {
-  /** −1 while one of them does not hold. */
+  /** Since when all properties have held; −1 while one of them does not. */
   sinceUs = -1;
   readonly #world: SimWorld;
   readonly #properties: Properties;

@@ -1,4 +1,4 @@
-/** Choices of a generator, drawn from one random stream. */
+/** Random choices for the generators, drawn from one stream. */
 import type { Rng } from "../../core/base/rng.ts";
 
 export class Draw {
@@ -8,7 +8,7 @@ export class Draw {
     this.#rng = rng;
   }
 
-  /** Uniform, both ends included. */
+  /** A uniformly distributed integer from `least` to `most`, both included. */
   between(least: number, most: number): number {
     return least + this.#rng.below(most - least + 1);
   }

@@ -20,7 +20,9 @@ export const randomSchemas = {
   minNodes: 1,
 } as const;
 
-/** Short, because the bugs a seed finds depend on its schema: many short runs find more than a few long ones. */
+/**
+ * Runs are short, because the bugs a seed finds depend on its schema: many short runs find more than a few long ones.
+ */
 const durationMs = 2000;
 /** A fault-free start in which all nodes get some rows, so that later writes conflict. */
 const quietMs = 300;

@@ -2,15 +2,15 @@
 import type { ColumnTraits } from "./values.ts";
 
 export interface ColumnShape extends ColumnTraits {
-  /** As written in SQL, quoted if necessary. */
+  /** The column's name as written in SQL, quoted if necessary. */
   readonly name: string;
-  /** Its definition, name included. */
+  /** The column's definition, including its name. */
   readonly sql: string;
   readonly isKey: boolean;
   readonly isGenerated: boolean;
   /** NOT NULL without a default: every INSERT has to name it. */
   readonly isRequired: boolean;
-  /** An INTEGER PRIMARY KEY. */
+  /** Whether the column is an INTEGER PRIMARY KEY. */
   readonly isRowid?: boolean;
   /** The table and the column that it refers to. */
   readonly parent?: { readonly table: string; readonly key: string };

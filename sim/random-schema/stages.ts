@@ -8,7 +8,7 @@ const tableWords = ["item", "part", '"order"', "log", "note", "tag"];
 
 export interface StageOptions {
   readonly stages: number;
-  /** An SQL expression for the present time. */
+  /** An SQL expression for the current time. */
   readonly now: string;
   /** Appended to all names, so that several schemas can coexist; empty by default. */
   readonly suffix?: string;

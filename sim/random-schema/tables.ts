@@ -44,7 +44,7 @@ const names = ["a", "b", "c", "d", "e", "f", '"select"', '"the ""x"""', "É", "g
 export function planTable(draw: Draw, name: string, mayBeLocal: boolean): TablePlan {
   const isLocal = draw.chance(10) && mayBeLocal;
   const isStrict = draw.chance(20);
-  // The most common key.
+  // The most common kind of key.
   if (draw.chance(35)) {
     const key = [{ name: "id", type: "INTEGER" }];
     return { name, isLocal, isStrict, withoutRowid: false, key };

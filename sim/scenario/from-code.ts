@@ -22,7 +22,8 @@ export function completeScenario(given: Scenario, isStrict: boolean): Scenario {
     : given;
   try {
     const parsed = defineScenario(file as ScenarioFile);
-    // The header of a trace has the scenario, with the keys in the caller's order.
+    // Return the caller's object if it is complete: the trace header shows the scenario with its keys in the caller's
+    // order.
     return hasAll(given, parsed) ? given : parsed;
   } catch (error) {
     if (isLenient && error instanceof ScenarioError && !(error instanceof ShapeError)) return given;

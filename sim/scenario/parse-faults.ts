@@ -21,7 +21,7 @@ import { groupsOfShares } from "./shares.ts";
 export interface FaultContext {
   readonly durationMs: number;
   readonly initialNodes: number;
-  /** Initial nodes and those that join. */
+  /** The number of nodes, including those that join later. */
   readonly nodeCount: number;
   readonly network: NetworkSpec;
 }

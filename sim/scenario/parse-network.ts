@@ -19,7 +19,7 @@ import { readMatrix } from "./parse-matrix.ts";
 import type { NetworkSpec, NodeSpec } from "./scenario.ts";
 import { maxNodes } from "./scenario.ts";
 
-/** One hour: a longer delay is probably in the wrong unit. */
+/** The largest latency, one hour: a longer one is probably in the wrong unit. */
 const maxLatencyMs = 3_600_000;
 
 export function readNetwork(json: unknown): NetworkSpec {
@@ -152,7 +152,7 @@ function readNode(json: unknown, path: string, n: number, network: NetworkSpec):
   };
 }
 
-/** Names of members are at most 255 bytes on the wire. */
+/** The longest node name in characters, since member names are at most 255 bytes on the wire. */
 const maxNameLength = 60;
 
 export function readName(json: unknown, path: string, n: number): string {
@@ -183,7 +183,7 @@ export function defaultRegion(n: number, network: NetworkSpec): string {
   return known?.[n % known.length] ?? "local";
 }
 
-/** Undefined if delays do not depend on regions. */
+/** The known region names; undefined if delays do not depend on regions. */
 function regionsOf({ latencyMs, latencyMatrix }: NetworkSpec): readonly string[] | undefined {
   return "geo" in latencyMs ? regionNames : latencyMatrix?.regions;
 }

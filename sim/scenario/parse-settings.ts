@@ -12,10 +12,10 @@ import type { Settings } from "./scenario.ts";
 
 const parts = ["swim", "gossip", "sync"] as const;
 
-/** These follow from the scenario's `profile`, `broadcast` and `signed`. */
+/** These settings cannot be set directly: they follow from the scenario's `profile`, `broadcast` and `signed`. */
 const derived = new Set(["profile", "mode", "exchangesRows"]);
 
-/** All other numbers must be at least 1: a repeating delay of 0 would stop the clock. */
+/** The settings that may be 0. All other numbers must be at least 1: a repeating delay of 0 would stop the clock. */
 const mayBeZero = new Set([
   "indirectProbes",
   "lastWordMs",

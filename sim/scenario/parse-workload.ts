@@ -19,11 +19,11 @@ import type { OpJson, RowJson, Workload } from "./scenario.ts";
 export interface WorkloadContext {
   readonly durationMs: number;
   readonly tables: readonly TableSchema[];
-  /** Initial nodes and those that join. */
+  /** The number of nodes, including those that join later. */
   readonly nodeCount: number;
 }
 
-/** A fill of this many rows already takes a transaction of hundreds of megabytes. */
+/** The most rows in a fill. This many already take a transaction of hundreds of megabytes. */
 const maxFillRows = 1_000_000;
 
 const randomKeys = [

@@ -25,10 +25,10 @@ import { checkTimeline } from "./timeline.ts";
 
 export type ParsedScenario =
   | { readonly ok: true; readonly scenario: Scenario }
-  /** One line, beginning with the file's name. */
+  /** `error` is one line that begins with the file's name. */
   | { readonly ok: false; readonly error: string };
 
-/** A day of virtual time. */
+/** The longest run: a day of virtual time. */
 const maxDurationMs = 86_400_000;
 
 const keys = [
@@ -89,7 +89,7 @@ export function defineScenario(scenario: ScenarioFile): Scenario {
   return readScenario(scenario, "scenario");
 }
 
-/** A number is the same seed as its digits. */
+/** Reads a seed. A number is equivalent to the string of its digits. */
 export function readSeed(json: unknown): string {
   return typeof json === "number" ? String(json) : readString(json, "seed");
 }
@@ -149,7 +149,7 @@ function readScenario(json: unknown, file: string): Scenario {
   };
 }
 
-/** Only the shapes: the names are checked against the module. */
+/** Reads the keys for a module, checking only their types. The names are checked against the module later. */
 function readForModule({ params, clients, off }: JsonObject): Partial<Scenario> {
   const named = (json: unknown, path: string) => readObject(json, path, Object.keys(json ?? {}));
   const counts = Object.entries(named(clients ?? {}, "clients")).map(([name, count]) => [

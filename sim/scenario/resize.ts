@@ -46,7 +46,7 @@ function entries(json: unknown): readonly JsonObject[] {
   return (json ?? []) as readonly JsonObject[];
 }
 
-/** One line for each planned cut that other nodes bridge, so that it separates no data. */
+/** One warning for each planned cut that other nodes bridge, so that it separates no data. */
 export function bridges({ nodes, faults }: Scenario, isResized: boolean): string[] {
   const joinsMs = faults.flatMap((fault) => (fault.kind === "join" ? [fault.atMs] : []));
   const lines = faults.flatMap((fault, i) => {

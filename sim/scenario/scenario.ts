@@ -12,7 +12,7 @@ import type { TaggedValue } from "../../core/trace/tagged-value.ts";
 
 export interface Scenario {
   readonly name: string;
-  /** One sentence for lists. */
+  /** A one-sentence description, shown in lists of scenarios. */
   readonly summary: string;
   readonly nodes: readonly NodeSpec[];
   readonly durationMs: number;
@@ -41,9 +41,9 @@ export interface Scenario {
   readonly catalog?: CatalogSpec;
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
-  /** Values of the protocol that differ from the profile's. */
+  /** Protocol settings that override the profile's. */
   readonly settings?: Settings;
-  /** A part of the first phase that is measured by itself. */
+  /** A time span of the first phase that is measured separately. */
   readonly window?: WindowSpec;
   /** For a module: values of its parameters. */
   readonly params?: Readonly<Record<string, unknown>>;
@@ -115,14 +115,14 @@ export interface CollectSpec {
   readonly everyMs: number;
   /** A member that is down for longer than this no longer blocks collection. */
   readonly forgetAfterMs: number;
-  /** The size of a snapshot on the network. If absent, one arrives whole after 100 ms. */
+  /** The size of a snapshot on the network. If absent, a snapshot arrives in one step after 100 ms. */
   readonly snapshotBytes?: number;
 }
 
 export interface CatalogSpec {
   /** How long the rows of a dead node stay. */
   readonly reapAfterMs: number;
-  /** Registrations, deregistrations and removals, at all nodes together. */
+  /** The rate of registrations, deregistrations and removals, over all nodes together. */
   readonly ratePerSec: number;
 }
 
@@ -133,7 +133,7 @@ export interface NetworkSpec {
   readonly loss: number;
   readonly duplicate: number;
   readonly corrupt: number;
-  /** Per directed link; null is unlimited. */
+  /** The bandwidth of each directed link; null is unlimited. */
   readonly bandwidthBytesPerSec: number | null;
   /**
    * What a cut does to connections. `simple`, if absent: they break at once and are back at once. `quic`: they
@@ -213,7 +213,7 @@ export const usualKinds = nemesisKinds.filter(
 
 export type NemesisKind = (typeof nemesisKinds)[number];
 
-/** A fault that stays is never lifted: not by `heal`, and not at the end of the first phase. */
+/** A fault with `stays` set is permanent: neither `heal` nor the end of the first phase lifts it. */
 export type Fault = FaultOfKind & { readonly stays?: boolean };
 
 type FaultOfKind =
@@ -316,7 +316,7 @@ type FaultOfKind =
       readonly toMs: number;
       readonly everyMs: number;
       readonly kinds: readonly NemesisKind[];
-      /** What its crashes may do to a disk. If absent, anything. */
+      /** What the nemesis's crashes may do to a disk. If absent, all outcomes are possible. */
       readonly disks?: readonly DiskFate[];
     };
 
@@ -326,7 +326,7 @@ export const defaultSchema: readonly string[] = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)",
 ];
 
-/** Limited because a pair of nodes is encoded in one small integer (`network/links.ts`). */
+/** The most nodes in a run. A pair of nodes must fit in one small integer (`network/links.ts`). */
 export const maxNodes = 16_000;
 
 /** The most copies of one client of a module. */

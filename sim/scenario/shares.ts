@@ -1,7 +1,7 @@
 /** Groups of a partition that are given as shares of the nodes. */
 import { ScenarioError, show } from "./json-reader.ts";
 
-/** Thirds may be written as 0.33. */
+/** How far the sum of the shares may be from 1, so that thirds can be written as 0.33. */
 const tolerance = 0.011;
 
 /** Cuts the nodes 0 to `nodes` − 1 into consecutive groups. One share may be "rest". */

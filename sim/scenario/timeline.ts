@@ -57,7 +57,7 @@ export function checkTimeline(
   });
 }
 
-/** The faults on a node that would end each kind. */
+/** For each kind of fault, the later faults on the same node that would end it. */
 export const endedBy: Readonly<Partial<Record<Fault["kind"], readonly Fault["kind"][]>>> = {
   crash: ["restart"],
   pause: ["resume", "crash"],

@@ -14,7 +14,7 @@ import { roughScenarios } from "./rough.ts";
 
 export interface BuiltIn {
   readonly name: string;
-  /** One sentence. */
+  /** A one-sentence description of the scenario. */
   readonly summary: string;
   /** The default and the minimum number of nodes. */
   readonly nodes: number;

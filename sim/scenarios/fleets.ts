@@ -1,4 +1,4 @@
-/** Many nodes that come and go. */
+/** Scenarios with many nodes that join and leave. */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range, writes } from "./parts.ts";
 

@@ -10,7 +10,7 @@ const troubled = {
   expect: { convergeWithinMs: 60_000 },
 };
 
-/** A branch has to stay away for longer than these scenarios last. */
+/** Excludes `branch`, whose nodes must stay cut off for longer than these scenarios last. */
 const shortFaults = nemesisKinds.filter((kind) => kind !== "branch");
 
 const randomNemesis = {
@@ -65,7 +65,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
     build: () => ({
       durationMs: 40_000,
       ...troubled,
-      // So that the branch is declared down soon.
+      // The fast profile declares the cut-off nodes down soon.
       profile: "fast",
       // With a single data column, an update looks like an insert.
       schema: ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"],
@@ -80,7 +80,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
           kinds: ["crash", "link", "join"],
         },
       ],
-      // After seven times as long the branch would collect too.
+      // After seven times `forgetAfterMs`, the cut-off nodes would collect tombstones too.
       collect: { everyMs: 1000, forgetAfterMs: 5000 },
     }),
   },

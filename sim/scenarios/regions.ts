@@ -51,7 +51,7 @@ export const regionScenarios: readonly BuiltIn[] = [
         { kind: "restart", atMs: 16_000, node: 4 },
         { kind: "move", atMs: 20_000, node: 1, region: "nrt" },
         { kind: "move", atMs: 26_000, node: 0, region: "ams" },
-        // All nodes then in `nrt` are told to leave it at once.
+        // All nodes that are in `nrt` at that time are moved out of it at once.
         ...range(0, nodes).flatMap((node) =>
           node === 1 || node % places.length === 2
             ? [{ kind: "move", atMs: 32_000, node, region: "ams" }]
@@ -103,7 +103,7 @@ export const regionScenarios: readonly BuiltIn[] = [
       faults: [
         { kind: "random", fromMs: 500, toMs: 23_000, everyMs: 2500, kinds: regionFaults },
         { kind: "random", fromMs: 500, toMs: 23_000, everyMs: 4000, kinds: ["move"] },
-        // Long enough to be left behind, one after the other.
+        // These nodes are down long enough to be left behind, one after the other.
         ...[2, 5, 1]
           .filter((node) => node < nodes)
           .flatMap((node, i) => [

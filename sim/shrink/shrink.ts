@@ -32,14 +32,14 @@ export interface ShrinkProgress {
 export interface ScenarioSize {
   readonly nodes: number;
   readonly faults: number;
-  /** Operations of explicit transactions, and random workloads. */
+  /** The number of operations in explicit transactions, plus the number of random workloads. */
   readonly writes: number;
   /** With a module: the copies of its clients. */
   readonly clients?: number;
 }
 
 export interface Shrunk {
-  /** Carries its seed: `patina sim FILE` fails without further options. */
+  /** The shrunk scenario. It includes its seed, so `patina sim FILE` fails without further options. */
   readonly scenario: Scenario;
   readonly check: CheckName;
   readonly size: ScenarioSize;
@@ -72,7 +72,7 @@ export function sizeOf(scenario: Scenario): ScenarioSize {
   return { ...size, clients: Object.values(scenario.clients).reduce((a, b) => a + b, 0) };
 }
 
-/** Null when the run does not fail at all. */
+/** Shrinks a failing scenario. Returns null if the run does not fail at all. */
 export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk | null {
   checkOptions(options, optionKeys, true);
   const search = new Search(options);
@@ -105,7 +105,7 @@ interface Failure {
   readonly check: CheckName;
   readonly atMs: number;
   readonly detail: string;
-  /** As it ran, with the defaults of the module. */
+  /** The scenario as it ran, with the module's defaults filled in. */
   readonly scenario: Scenario;
   readonly explicit: Scenario;
 }
@@ -120,7 +120,7 @@ class Search {
   /** The violation's message, with its numbers masked. */
   wanted = "";
   runs = 0;
-  /** When the best scenario fails. */
+  /** The virtual time at which the smallest scenario so far fails. */
   #atMs = Infinity;
   readonly #options: ShrinkOptions;
 

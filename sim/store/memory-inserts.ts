@@ -7,7 +7,7 @@ import type { PreparedChange } from "../../core/crdt/merge.ts";
 import type { Origin } from "../../core/crdt/origin.ts";
 import type { OwnInserts, VersionRange } from "../../core/node/store.ts";
 
-/** By each author that the store has written as, and by version. */
+/** The inserted rows, by each author that the store has written as, and then by version. */
 export type MemoryInserts = Map<ActorId, Map<number, readonly PreparedChange[]>>;
 
 /** A run of markers, or one row of an `Arrival`. Its fingerprint is computed only if it is asked for. */

@@ -19,7 +19,7 @@ import type { MemoryState } from "./memory-state.ts";
 export class MemoryRegion {
   #name = "";
   #mark: RegionMark = "";
-  /** Regional tables take no writes until then. */
+  /** Regional tables refuse writes until this wall-clock time. */
   #closedUntilMs = -Infinity;
 
   constructor(name: string) {

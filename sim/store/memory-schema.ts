@@ -140,7 +140,7 @@ export function latestIn(state: MemoryState, changes: readonly RowChange[]): Hlc
   );
 }
 
-/** Whether it is a change that waits for its author's earlier versions, and some are missing (SC13). */
+/** Whether the version is a schema change that needs its author's earlier versions, and some are missing (SC13). */
 export function lacksCopies({ log, version, chunks }: StoredVersion): boolean {
   if (version === 1 || [...log.held.gaps(1, version - 1)].length === 0) return false;
   return chunks.some(({ payload }) => decodeChanges(payload).some(needsCopies));

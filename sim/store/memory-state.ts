@@ -45,23 +45,23 @@ function rulesOf(schema: readonly string[]): readonly TableRules[] {
 }
 
 export class MemoryState {
-  /** Sorted by name. */
+  /** The tables, sorted by name. */
   tables: ReadonlyMap<string, MemoryTable> = new Map();
-  /** By table id, the name that versions use. */
+  /** The tables by id, the name that versions use. */
   #byId: ReadonlyMap<string, MemoryTable> = new Map();
   #rules: Rules = { tables: [], byId: new Map(), gone: new Set() };
   readonly #constraintsAllowed: boolean;
-  /** One per table. */
+  /** The hash sum of each table. */
   #sums: readonly StateSum[] = [];
   /** The sums of the regional tables; null if there never were any. */
   #regional: ReadonlySet<StateSum> | null = null;
   /** The sum of the schema table. */
   #schemaSum: StateSum | null = null;
   #summary = emptySummary;
-  /** Null: no tombstone was ever forgotten. */
+  /** The tombstones that were collected; null if there never were any. */
   forgotten: Forgotten | null = null;
   arrivals: MemoryArrival[] = [];
-  /** The causal length that the last merged change found. */
+  /** The causal length that the row had before the last merged change. */
   #before = 0;
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */

@@ -88,7 +88,10 @@ class Answer {
     return null;
   }
 
-  /** The first piece always fits; otherwise an oversized chunk could never be served. */
+  /**
+   * Whether `more` bytes would exceed the limit. The first item always fits; otherwise an oversized chunk could never
+   * be served.
+   */
   #isFull(more: number): boolean {
     const empty = this.#chunks.length === 0 && this.#overwritten.length === 0;
     return !empty && this.#bytes + more > this.#maxBytes;

@@ -10,7 +10,7 @@ import type { ActorHoldings, Chunk, PartialHolding, VersionRange } from "../../c
 export class StoredVersion extends Origin {
   readonly log: VersionLog;
   readonly chunks: readonly Chunk[];
-  /** Why it is not applied; null when it is. */
+  /** Why the version is quarantined; null if it is applied. */
   quarantined: string | null = null;
 
   /** `dead`: the list that the version adds itself to when its last live piece is overwritten. */
@@ -33,13 +33,13 @@ export interface PartialVersion {
   readonly first: Chunk;
   readonly chunks: Map<number, Chunk>;
   readonly have: IntervalSet;
-  /** Whether it is already listed in the result of the current `receive`. */
+  /** Whether the version is already listed in the result of the current `receive`. */
   listed: boolean;
 }
 
 export class VersionLog {
   readonly actor: ActorId;
-  /** Held whole, as content or as marker. */
+  /** The versions held in full, with content or as markers. */
   readonly held = new IntervalSet();
   /** The held versions whose content is gone. */
   readonly overwritten = new IntervalSet();

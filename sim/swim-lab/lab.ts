@@ -25,11 +25,11 @@ export interface LabOptions {
   readonly seed: string;
   readonly nodes: number;
   readonly config?: SwimConfig;
-  /** One-way delay, uniform. */
+  /** The range of one-way delays, which are uniformly distributed. */
   readonly latencyMs?: { readonly min: number; readonly max: number };
   readonly loss?: number;
   readonly duplicate?: number;
-  /** Check every change of every view; costs 13 bytes a pair of nodes. */
+  /** Whether to check every change of every node's view. Costs 13 bytes per pair of nodes. */
   readonly watch?: boolean;
   /** Whether every node knows all others from the start (the default). Otherwise each is alone until told to join. */
   readonly warm?: boolean;
@@ -185,7 +185,7 @@ export class SwimLab {
     this.node(index).pause();
   }
 
-  /** What arrived meanwhile is handled before the timers that are due. */
+  /** Resumes a paused node. Messages that arrived meanwhile are handled before the timers that are due. */
   resume(index: number): void {
     this.node(index).resume();
   }
@@ -198,7 +198,7 @@ export class SwimLab {
     this.node(index).block(stalls);
   }
 
-  /** `lateFirst`: the stalled activities continue before the queued messages are read. */
+  /** Unblocks network I/O. With `lateFirst`, the stalled activities continue before the queued messages are read. */
   unblock(index: number, lateFirst = false): void {
     this.node(index).unblock(lateFirst);
   }
@@ -243,7 +243,7 @@ export class SwimLab {
     return this.#index.get(of) ?? -1;
   }
 
-  /** Nodes that run. */
+  /** The nodes that are running. */
   *running(): Generator<LabNode & { membership: Membership }> {
     for (const node of this.nodes) {
       if (node.membership !== null) yield node as LabNode & { membership: Membership };

@@ -12,7 +12,7 @@ export interface NemesisOptions {
   readonly nodes: number;
   /** How long faults go on. */
   readonly troubleSec: number;
-  /** How long the cluster may take to agree once they are lifted. */
+  /** How long the cluster may take to agree once the faults are lifted. */
   readonly calmSec: number;
   readonly loss?: number;
   readonly config?: SwimConfig;

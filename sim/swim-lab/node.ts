@@ -13,7 +13,7 @@ export interface LabWorld extends HostWorld {
   noticed(node: LabNode, notice: Notice): void;
 }
 
-/** Reads the time since the run began. */
+/** A clock that returns the time since the run began. */
 const trueClock = new WallClock(-epochWallMs, 0);
 
 /**

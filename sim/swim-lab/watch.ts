@@ -26,7 +26,7 @@ const maxViolations = 100;
 export class Watch {
   readonly violations: Violation[] = [];
   readonly #lab: SwimLab;
-  /** By observer, then by subject. */
+  /** The last view seen, by observing node and then by member. */
   readonly #views: (Map<number, View> | undefined)[] = [];
 
   constructor(lab: SwimLab) {

@@ -40,7 +40,7 @@ function columnArgOf({ keyNames, dataNames, keyAffinities, dataAffinities }: Tab
   };
 }
 
-/** The rowid argument, if the table stores clocks by rowid. Its affinity is a placeholder. */
+/** The rowid argument, if the table stores clocks by rowid. The affinity given for it is only a placeholder. */
 function rowidArg(plan: TablePlan, side: string): Told[] {
   return plan.rowids === null ? [] : [{ sql: `${side}.${rowidName}`, affinity: "text" }];
 }

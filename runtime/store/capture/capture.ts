@@ -68,7 +68,7 @@ export class Capture {
   #args: unknown[][] = none;
   /** Whether there were more than `maxChanges` changes. */
   #overflowed = false;
-  /** The row that the current statement inserts next, and its table. */
+  /** The table of the row that the current statement inserts next. The row itself is in the next field. */
   #expectedPlan: TablePlan | null = null;
   #expected: unknown[] = none;
   /** For a multi-row insert: all its rows, and how many have been inserted. */
@@ -144,7 +144,7 @@ export class Capture {
     this.#expectedPlan = null;
   }
 
-  /** Discards the changes of a transaction that is rolled back. */
+  /** Discards the captured changes of a transaction that is rolled back. */
   fail(): void {
     this.forget();
   }

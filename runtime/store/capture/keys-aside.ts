@@ -19,7 +19,7 @@ import { readKey } from "./row-changes.ts";
 import type { TriggerFrames } from "./trigger-frames.ts";
 
 const aborts: InsertConflict = { or: "abort", upserts: false, ignores: false, ignoresFor: [] };
-/** A wildcard for the table name: no real table has this one. */
+/** Stands for any table: no real table has an empty name. */
 export const anyTable = "";
 const kinds = ["key", "value", "upsert"] as const;
 
@@ -88,7 +88,11 @@ export class KeysAside {
     this.#plans.delete(plan.n);
   }
 
-  /** @returns whether to skip the new row. @throws if its key is taken */
+  /**
+   * Checks a new row's key against the aside rows.
+   * @returns whether to skip the new row
+   * @throws if its key is taken
+   */
   #skipsKey(plan: TablePlan, key: readonly unknown[]): boolean {
     const { or, upserts, ignores, ignoresFor } = this.#conflictOf(plan);
     if (ignores || (this.#isDirectInsert(plan) && this.#found.has(nameOf(plan, key)))) return true;

@@ -30,9 +30,9 @@ export class RowChange {
   born = false;
   /** Data columns after the transaction; complete when `born`. */
   values: Value[] = noValues;
-  /** The rowid under which its clock was stored before the transaction, as far as known; 0 if stored by key. */
+  /** The rowid under which the row's clock was stored before the transaction, as far as known; 0 if stored by key. */
   rowidBefore = 0;
-  /** Its final rowid; 0 if it has none that a clock can be stored under. */
+  /** The row's rowid after the transaction; 0 if it has none that a clock can be stored under. */
   rowid = 0;
   /** In a reentrant table: the data columns just before the first change to this key; null if there was none. */
   was: readonly Value[] | null = null;
@@ -42,11 +42,11 @@ export class RowChange {
   asideWas: readonly Value[] | null = null;
   /** Whether an aside row was changed to this key. */
   movedHere = false;
-  /** Whether it stood aside before the transaction. */
+  /** Whether the row was in the aside table before the transaction. */
   stoodAside = false;
-  /** Whether it stands aside after the transaction. */
+  /** Whether the row is in the aside table after the transaction. */
   standsAside = false;
-  /** How many captured changes it combines. */
+  /** How many captured changes were combined into this one. */
   touches = 0;
   /** Whether any change was captured in the table itself, rather than in its aside table. */
   told = false;
@@ -76,7 +76,7 @@ export class RowChange {
     this.alive = now !== null;
     this.born = this.alive && (!isThere || this.left);
     this.values = now ?? noValues;
-    // Rules out the fast paths.
+    // A count above 1 keeps this change off the fast paths.
     this.touches = 2;
   }
 
@@ -99,7 +99,7 @@ export class RowChange {
       this.born = !wasAlive || this.movedHere;
       this.values = beside as Value[];
     }
-    // Rules out the fast paths.
+    // A count above 1 keeps this change off the fast paths.
     this.touches = 2;
   }
 

@@ -7,7 +7,9 @@ import type { Db } from "../file/db.ts";
 
 interface Frame {
   readonly trigger: string;
-  /** The table that the trigger's current statement inserts into or updates, case-folded; null if it does neither. */
+  /**
+   * The table that the trigger's current statement inserts into or updates, case-folded; null for any other statement.
+   */
   changes: string | null;
 }
 

@@ -14,7 +14,7 @@ export class Scrub {
   readonly #engine: Engine;
   #pass: Generator<undefined, void> | null = null;
   #messages: string[] = [];
-  /** Damaged or missing pieces found by the current pass, or by the last one if none is running. */
+  /** The number of damaged or missing items found by the current pass, or by the last one if none is running. */
   damage = 0;
 
   constructor(engine: Engine) {
@@ -107,7 +107,10 @@ export class Scrub {
     }
   }
 
-  /** Returns undefined if damage was found. Damaged SQLite pages still stop all work, as everywhere else. */
+  /**
+   * Runs one read of the scan. Returns undefined if it finds damage. Damaged SQLite pages still stop all work, as
+   * everywhere else.
+   */
   #try<T>(look: () => T): T | undefined {
     try {
       return look();

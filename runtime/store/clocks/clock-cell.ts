@@ -226,7 +226,7 @@ export interface ColumnShape {
   readonly slots: readonly number[];
   /** For each data column, the last log id before it existed; 0 if it was there from the start. */
   readonly since: readonly number[];
-  /** The largest of `since`. */
+  /** The largest value in `since`. */
   readonly lastSince: number;
 }
 

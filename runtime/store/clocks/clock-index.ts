@@ -21,7 +21,7 @@ export class ClockIndex {
   #slots = new Int32Array(minSlots);
   /** How many list entries are in the hash table. */
   #hashed = 0;
-  /** Sorted by key. A clock in the list overrides a span for its row. */
+  /** The buffered spans, sorted by key. A single clock in the list overrides the span for its row. */
   #spans: ClockRange[] = [];
 
   /** Buffered clocks, including those that a later one for the same row overrides. A span counts as one. */
@@ -38,7 +38,7 @@ export class ClockIndex {
     this.#list.push(clock);
   }
 
-  /** None of the span's rows may have a buffered clock. */
+  /** Buffers a span. None of its rows may have a buffered clock already. */
   putSpan(span: ClockRange): void {
     const at = this.#spansUpTo(span.first);
     if (at === this.#spans.length) this.#spans.push(span);
@@ -47,7 +47,7 @@ export class ClockIndex {
 
   get(rowKey: RowKey): BufferedClock | undefined {
     const list = this.#list;
-    // Keep the table at most half full, so that probes stay short.
+    // Keep the hash table at most half full, so that probes stay short.
     let size = this.#slots.length;
     while (2 * list.length > size) size *= 4;
     if (size > this.#slots.length) {
@@ -128,7 +128,7 @@ function byKey(left: BufferedClock, right: BufferedClock): number {
   return left.rowKey < right.rowKey ? -1 : left.rowKey > right.rowKey ? 1 : 0;
 }
 
-/** Odd, and random per process: an attacker who knew it could send keys that all collide. */
+/** The hash multiplier: odd, and random per process, since an attacker who knew it could send keys that all collide. */
 const multiplier = 2 * randomInt(2 ** 30) + 1;
 
 function hashOf(rowKey: RowKey): number {

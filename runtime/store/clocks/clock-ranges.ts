@@ -11,7 +11,7 @@ import type { StatementCache } from "../file/db.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { mark } from "../../process/marks.ts";
 
-/** Keys with a larger absolute value are in no span. */
+/** Keys with a larger absolute value are never stored in a span. */
 export const maxRangeKey = 2 ** 52;
 
 export interface ClockRange {
@@ -180,11 +180,11 @@ function keyOf([key]: ClockOfKey): number | bigint {
 export interface ClockTable {
   /** The number of the table whose clocks these are, for `patina_span`. */
   readonly n: number;
-  /** The quoted name of that table, for messages. */
+  /** The quoted name of the user's table, for error messages. */
   readonly table: string;
   /** The quoted name of the clock table. */
   readonly clock: string;
-  /** Key columns. */
+  /** The key columns of the clock table. */
   readonly clockKeys: readonly string[];
   readonly keyAffinities: readonly Affinity[];
   /** Whether the key is an INTEGER PRIMARY KEY. If so, a clock that is not found may be in a span. */
@@ -194,6 +194,6 @@ export interface ClockTable {
 }
 
 interface CountedClocks extends ClockTable {
-  /** Live rows plus tombstones. */
+  /** The number of live rows plus tombstones. */
   readonly known: number;
 }

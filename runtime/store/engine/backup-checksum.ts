@@ -7,17 +7,17 @@ import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import type { Db } from "../file/db.ts";
 
 const table = "patina_backup_checksum";
-/** The field holds SQLite's file change counter, then the digest, both in hex. */
+/** The checksum field holds SQLite's file change counter, then the digest, both in hex. */
 const counterDigits = 8;
 const blank = "0".repeat(counterDigits + 64);
-/** The header has that counter twice (sqlite.org/fileformat2.html, section 1.3). */
+/** The offsets of the file change counter, which the header has twice (sqlite.org/fileformat2.html, section 1.3). */
 const counterOffsets = [24, 92] as const;
 
 export function dropChecksum(db: Db): void {
   db.exec(`DROP TABLE IF EXISTS ${table}`);
 }
 
-/** Must be the last write to a database in rollback-journal mode. */
+/** Stores the checksum. This must be the last write to the database, which must be in rollback-journal mode. */
 export function writeChecksum(db: Db): void {
   dropChecksum(db);
   db.exec(`CREATE TABLE ${table} (value TEXT); INSERT INTO ${table} VALUES ('${blank}')`);
@@ -31,7 +31,10 @@ export function writeChecksum(db: Db): void {
   }
 }
 
-/** `none`: the file has no checksum, or SQLite has written to it since, as VACUUM or a node does. */
+/**
+ * Verifies the checksum. Returns `none` if the file has none, or SQLite has written to it since, as VACUUM or a node
+ * does.
+ */
 export function verifyChecksum(db: Db): "valid" | "invalid" | "none" {
   const offset = fieldOffset(db);
   if (offset === null) return "none";
@@ -46,7 +49,7 @@ export function verifyChecksum(db: Db): "valid" | "invalid" | "none" {
   }
 }
 
-/** SQLite puts the first row of a table at the end of its root page. */
+/** The file offset of the checksum field. SQLite puts the first row of a table at the end of its root page. */
 function fieldOffset(db: Db): number | null {
   const page = db.prepare("SELECT rootpage FROM sqlite_schema WHERE name = ?").pluck().get(table);
   if (typeof page !== "number") return null;
@@ -60,7 +63,7 @@ function read(file: number, at: number, length: number): Buffer {
 
 function digestOf(file: number, fieldAt: number): string {
   const hash = createHash("sha256");
-  // A multiple of every page size, so the field lies within one piece.
+  // The buffer size is a multiple of every page size, so the checksum field is never split between two reads.
   const piece = Buffer.alloc(2 ** 20);
   for (let at = 0; ; ) {
     const length = readSync(file, piece, 0, piece.length, at);

@@ -7,7 +7,10 @@ import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { partialOf } from "./backup.ts";
 
-/** Process ids are reused, and no backup takes this long. */
+/**
+ * Temporary files older than this are removed even if a process has their id: ids are reused, and no backup takes this
+ * long.
+ */
 const abandonedMs = 86_400_000;
 const noteEnding = ".note";
 let made = 0;
@@ -34,7 +37,10 @@ function partialsOf(to: string): readonly string[] {
   return [partialOf(to), `${partialOf(to)}-journal`];
 }
 
-/** Call before this process makes temporary files: in a container it may have the id of the one that was killed. */
+/**
+ * Removes the temporary files of killed processes. Call before this process creates its own: in a container it may have
+ * the same id as the killed one.
+ */
 export function removeLeftovers(base: string): void {
   const [folder, prefix] = [dirname(base), basename(base)];
   attempt(() => {
@@ -74,7 +80,7 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** Cleaning up never fails a backup or a start. */
+/** Runs `act` and ignores its errors: a failed cleanup must not fail a backup or a start. */
 function attempt(act: () => void): void {
   try {
     act();

@@ -23,7 +23,7 @@ export interface Regional {
   readonly tables: readonly string[];
 }
 
-/** Null if the database has no regional tables. */
+/** Reads the database's regional tables and their region. Null if it has none. */
 export function regionalOf(db: Db): Regional | null {
   const there = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_region'").get();
   if (there === undefined) return null;
@@ -56,7 +56,7 @@ export function dropOrigin(db: Db): void {
   db.exec("DROP TABLE IF EXISTS patina_backup");
 }
 
-/** Counts every row. */
+/** Describes the contents of a backup. Scans every table to count its rows. */
 export function contentsOf(db: Db): BackupContents {
   const names = db
     .prepare("SELECT name FROM patina_object WHERE kind = 'table' ORDER BY name")

@@ -100,7 +100,7 @@ function createPrivate(path: string): void {
   try {
     writeFileSync(path, "", { flag: "wx", mode: 0o600 });
   } catch {
-    // SQLite runs into the same problem next, and callers know its error codes.
+    // Ignore the error: SQLite runs into the same problem next, and callers know its error codes.
   }
 }
 

@@ -305,7 +305,7 @@ export class ClockBuffer {
   }
 }
 
-/** Copies BLOBs: a key outlives the buffer that it was read from. */
+/** Copies a key, including its BLOBs, since the key outlives the buffer that it was read from. */
 function copyKey(key: readonly Value[]): readonly Value[] {
   return key.some((value) => value instanceof Uint8Array) ? key.map(owned) : key;
 }
@@ -318,7 +318,7 @@ function foldClocks(statements: StatementCache, plan: TablePlan): void {
   const { overlay, rowids } = plan;
   if (overlay.size === 0) return;
   const writer = new ClockWriter(statements, plan);
-  // Spans first, since single clocks override them.
+  // Write spans first, since single clocks override them.
   for (const span of overlay.spans) addRange(statements, plan, span);
   if (rowids === null) for (const { key, cell } of overlay.inOrder()) writer.add(key, cell);
   else {

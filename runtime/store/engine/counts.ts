@@ -12,7 +12,7 @@ export interface StoreCounts {
   readonly quarantined: number;
   /** Versions with missing chunks. */
   readonly partial: number;
-  /** Known authors. */
+  /** The number of known authors. */
   readonly actors: number;
 }
 

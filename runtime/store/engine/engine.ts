@@ -84,12 +84,12 @@ export class Engine {
   /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
   identity: StoreIdentity;
-  /** Null: versions are not signed. */
+  /** Signs this node's versions; null if they are not signed. */
   sealer: Sealer | null = null;
   clock: HybridClock;
   /** Replicated tables, sorted by name. */
   plans: ReadonlyMap<string, TablePlan> = new Map();
-  /** Keyed by the table ids that versions use, like `rules`. */
+  /** The same tables, keyed by the ids that versions use, like `rules`. */
   byId: ReadonlyMap<string, TablePlan> = new Map();
   rules: ReadonlyMap<string, TableRules> = new Map();
   /** The ids of dropped tables. Writes to them are ignored. */
@@ -98,7 +98,7 @@ export class Engine {
   held: HeldTables = new Map();
   /** The wall clock at the last merge request; 0 if there was none. */
   nowMs = 0;
-  /** Null if changes are not captured. */
+  /** The change capture; null if changes are not captured. */
   capture: Pick<Capture, "silence" | "endSilence" | "forgetSilence"> | null = null;
   /** Whether the in-memory state matches the file. */
   usable = true;
@@ -242,7 +242,7 @@ export class Engine {
     return this.#nextId - 1;
   }
 
-  /** CHECK constraints and foreign keys are enforced in local transactions, but not in merges. */
+  /** Begins a transaction. CHECK constraints and foreign keys are enforced in local transactions, but not in merges. */
   begin(mode: "local" | "merge" = "merge"): void {
     if (this.constrained) this.hold(mode);
     // SQLite refuses a nested BEGIN.
@@ -277,7 +277,10 @@ export class Engine {
     this.statements.get("RELEASE patina_member").run();
   }
 
-  /** @param changedMemory whether the member changed in-memory state, which is then reloaded. */
+  /**
+   * Rolls back one transaction of a group commit.
+   * @param changedMemory whether it changed in-memory state, which is then reloaded
+   */
   undoMember(changedMemory: boolean): void {
     this.statements.get("ROLLBACK TO patina_member").run();
     this.statements.get("RELEASE patina_member").run();
@@ -287,14 +290,14 @@ export class Engine {
     this.usable = true;
   }
 
-  /** Commits a group. All its members must have ended. */
+  /** Commits a group of transactions. All of them must have ended. */
   commitGroup(): void {
     this.changes.committing();
     this.statements.get("COMMIT").run();
     this.changes.committed(this.lastId);
   }
 
-  /** The transaction will change too many clocks to buffer, so they are written directly. */
+  /** Call if the transaction will change too many clocks to buffer. They are then written directly. */
   beginBulk(): void {
     this.waiting.writeDirectly(this.plans.values());
   }
@@ -363,7 +366,10 @@ export class Engine {
     return { effects, live };
   }
 
-  /** @param mustFold the transaction's changes are in no redo record, so they must be folded now. */
+  /**
+   * Commits the transaction.
+   * @param mustFold whether its changes are in no redo record, and so must be folded now
+   */
   commit(mustFold = false): void {
     this.#prepareCommit(mustFold);
     this.changes.committing();

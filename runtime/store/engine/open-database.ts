@@ -52,7 +52,7 @@ export interface DatabaseOptions {
 // 16 % less, but a table scan costs 12 % more and reading a 2 KB row 17 % more.
 
 /**
- * SQLite checkpoints the write-ahead log at this many pages (63 MiB). Larger is cheaper, since a page that many
+ * SQLite checkpoints the write-ahead log at this many pages (63 MiB). A larger log is cheaper, since a page that many
  * transactions write is copied only once. But a commit waits for the checkpoint, and opening after a crash reads the
  * whole log. A node checkpoints sooner, between transactions (`writer/process/wal-upkeep.ts`).
  */
@@ -89,8 +89,9 @@ export function openDatabase(options: DatabaseOptions): Db {
 }
 
 /**
- * A process killed between writing a commit and syncing it leaves a commit that may be only in the OS cache. The next
- * process sees that commit and treats it as durable, so it must sync the log first.
+ * Syncs the write-ahead log left by an earlier process. A process killed between writing a commit and syncing it leaves
+ * a commit that may be only in the OS cache. The next process sees that commit and treats it as durable, so it must
+ * sync the log first.
  */
 function syncLeftoverWal(path: string): void {
   const log = `${path}-wal`;
@@ -159,7 +160,7 @@ function upgrade(db: Db, { beforeUpgrade }: DatabaseOptions): void {
   const columnsOf = (table: string): unknown[] =>
     db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
   const before = db.pragma("user_version", { simple: true }) as number;
-  // Release 0.1.0 wrote layout 8 without these two.
+  // Release 0.1.0 wrote layout 8 without the column `normalised` and the table `patina_inserted`.
   const hasNormalised = columnsOf("patina_state").includes("normalised");
   if (before >= layoutVersion && hasNormalised && columnsOf("patina_inserted").length > 0) return;
   beforeUpgrade?.(db);

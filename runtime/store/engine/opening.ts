@@ -11,7 +11,10 @@ export class Opening {
   readonly #before: StoredOpening | null;
   #now: StoredOpening;
 
-  /** Writes to the file, so an unwritable file fails at once. @throws StoreOpenError */
+  /**
+   * Records the opening in the file, so an unwritable file fails at once.
+   * @throws StoreOpenError
+   */
   constructor(
     engine: Engine,
     state: StoredState,
@@ -24,7 +27,8 @@ export class Opening {
     this.renewal = renewal;
     this.#before = renewal === null ? state.opened : null;
     this.#now = { backup: false, bootId, place, address: state.opened.address, durable };
-    // A possible image keeps its old record until `settle`, so the suspicion survives restarts.
+    // If the file may be a disk image, the old record is kept until `settle`, so that the check is repeated after a
+    // restart.
     this.#write(this.mayBeImage ? { ...state.opened, durable } : this.#now);
   }
 

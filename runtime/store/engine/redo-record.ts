@@ -18,9 +18,9 @@ import type { RefChanges } from "../log/log-origin.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface TableRedo {
-  /** Number of the table. */
+  /** The table's number in `patina_object`. */
   readonly n: number;
-  /** The digest after the transaction. */
+  /** `a` and `b` are the two halves of the table's digest after the transaction. */
   readonly a: number;
   readonly b: number;
   readonly rows: number;
@@ -40,7 +40,7 @@ export interface RedoRecord {
   readonly live: RefChanges;
   /** For a locally committed version, fingerprints of the rows that it inserted; otherwise null. */
   readonly inserted: readonly number[] | null;
-  /** For received versions. */
+  /** For received versions: the entries for the arrival log (`arrival-log.ts`). */
   readonly arrivals: readonly LoggedArrival[];
 }
 

@@ -22,7 +22,7 @@ export interface Renewal {
 }
 
 export interface RenewalOptions {
-  /** For messages. */
+  /** The database's path, for error messages. */
   readonly path: string;
   /** The ids to use if renewal is needed. */
   readonly actor: ActorId;
@@ -39,7 +39,8 @@ export function renewalOf(state: StoredState, options: RenewalOptions): Renewal 
   if (opened.backup) return { why: "backup", what: options.renew ?? "node", before };
   if (options.renew !== null) return { why: "asked", what: options.renew, before };
   if (isCopy(opened.place, options.place)) return { why: "copy", what: "actor", before };
-  // A killed process loses nothing; a machine that stops loses unsynced writes.
+  // Commits can only be lost across a reboot: a killed process loses nothing, but a stopped machine loses unsynced
+  // writes.
   const sameBoot = opened.bootId !== "" && opened.bootId === options.bootId;
   if (clean || opened.durable || sameBoot) return null;
   return { why: "lost commits", what: "actor", before };

@@ -6,7 +6,10 @@ import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
 import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./open-database.ts";
 
-/** Null if the cluster was never reseeded, or the database does not exist yet. @throws StoreOpenError */
+/**
+ * Reads the reseed id. Null if the cluster was never reseeded, or the database does not exist yet.
+ * @throws StoreOpenError
+ */
 export function reseedIdOf(path: string): number | null {
   checkDatabaseFile(path);
   if (!holdsDatabase(path)) return null;
@@ -28,7 +31,10 @@ export function holdsDatabase(path: string): boolean {
   return existsSync(path) && statSync(path).size > 0;
 }
 
-/** No node may have the database open. @throws StoreOpenError */
+/**
+ * Stores the reseed id. No node may have the database open.
+ * @throws StoreOpenError
+ */
 export function writeReseedId(path: string, id: number): void {
   let db: Database.Database | null = null;
   try {

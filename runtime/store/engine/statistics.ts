@@ -50,7 +50,8 @@ export class Statistics {
       db.exec(`ANALYZE main.${quoteName(table)}`);
       return;
     }
-    // Without an index SQLite would read the whole table to count its rows. This creates `sqlite_stat1`, and loads it.
+    // For a table without an index, store the row count directly: SQLite would read the whole table to count. This
+    // statement creates and loads `sqlite_stat1`.
     const load = "ANALYZE main.sqlite_schema";
     db.exec(load);
     db.prepare("DELETE FROM sqlite_stat1 WHERE tbl = ?").run(table);
@@ -72,7 +73,9 @@ export class Statistics {
     });
   }
 
-  /** Rows of local tables are not counted, so the last rowid serves as an estimate. */
+  /**
+   * The row count of each table. The store keeps no count for local tables, so their last rowid serves as an estimate.
+   */
   #tableSizes(): { readonly name: string; readonly rows: number }[] {
     const { db, plans } = this.#engine;
     const local = db

@@ -37,7 +37,7 @@ export interface StoredOpening {
 
 export function readState(statements: StatementCache): StoredState {
   const row = statements.get("SELECT * FROM patina_state").get() as Record<string, unknown>;
-  // All three share one column: releases that know only the boot id see it as a different boot.
+  // The three values share one column. A release that knows only the boot id sees it as a different boot.
   const [bootId = "", place = "", address = ""] = (row["boot"] as string).split(" ");
   return {
     actor: row["actor"] as ActorId,
@@ -90,7 +90,7 @@ export function writeState(statements: StatementCache, state: Omit<StoredState, 
     );
 }
 
-/** Also clears `clean`: a shutdown counts as unclean unless it sets the flag again. */
+/** Records how the file was opened. Also clears `clean`: a shutdown counts as unclean unless it sets the flag again. */
 export function writeOpening(
   statements: StatementCache,
   { bootId, place, address, durable }: StoredOpening,
@@ -100,7 +100,7 @@ export function writeOpening(
     .run(`${bootId} ${place} ${address}`, Number(durable));
 }
 
-/** A log row that is not folded. */
+/** A log row whose redo record has not been folded into the metadata tables yet. */
 export interface UnfoldedRow {
   readonly id: number;
   readonly actor: number;

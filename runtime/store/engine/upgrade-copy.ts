@@ -11,7 +11,8 @@ export interface UpgradeCopy {
 }
 
 /**
- * A failed copy does not keep the file from opening: peers have its rows, and the upgrade is one transaction.
+ * Copies the file. A failed copy does not keep the file from opening: peers have its rows, and the upgrade is one
+ * transaction.
  * @returns null for a restored backup, whose original serves as the copy
  */
 export function copyBeforeUpgrade(db: Db): UpgradeCopy | null {

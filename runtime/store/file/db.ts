@@ -7,7 +7,7 @@ import { type Thresholds, thresholds as ofProcess } from "../../process/threshol
 export type Db = Database.Database;
 export type Statement = Database.Statement;
 
-/** Spread arguments go on the stack, which cannot hold tens of thousands. */
+/** The most parameters passed as spread arguments. These go on the stack, which cannot hold tens of thousands. */
 const maxArguments = 1024;
 
 /** `statement.run(parameters)`, but faster: better-sqlite3 reads spread arguments in half the time of an array. */

@@ -6,7 +6,7 @@ import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** A disk writes this much in a few milliseconds. */
+/** The bytes written between two syncs. A disk writes this much in a few milliseconds. */
 const pieceBytes = 2 ** 21;
 const lookMs = 5;
 
@@ -42,7 +42,7 @@ export class GentleSync {
   /** @param path the file need not exist yet. */
   constructor(path: string, writer: Pausable) {
     void this.#run(path, writer).catch(() => {
-      // The writing process hits the same error and reports it.
+      // Ignore the error: the writing process hits the same one and reports it.
     });
   }
 

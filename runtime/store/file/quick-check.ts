@@ -2,8 +2,8 @@
 import type { Db } from "./db.ts";
 
 /**
- * Ignores CHECK violations: after a merge they are conflicts, not damage.
- * @returns at most `most` lines; none if the file is intact
+ * Returns at most `most` problems, or none if the file is intact. Ignores CHECK violations: after a merge they are
+ * conflicts, not damage.
  */
 export function quickCheck(db: Db, most: number): string[] {
   const ignores = db.pragma("ignore_check_constraints", { simple: true }) as number;

@@ -67,7 +67,7 @@ export function fromSqlExact(raw: unknown): Value {
 
 function plainValue(raw: unknown): Value {
   if (raw === null || typeof raw === "string") return raw;
-  // A Buffer is a Uint8Array too, but prints and compares as something else.
+  // Return a plain Uint8Array: a Buffer prints and compares differently.
   const bytes = raw as Uint8Array;
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -31,7 +31,7 @@ export function isAboutRow(error: unknown): boolean {
   return classOfCode((error as { code?: unknown }).code) === "statement";
 }
 
-/** Null when the error is not about the file. */
+/** Converts an error about the file to a `StoreError`; null for any other error. */
 export function storeError(path: string, error: unknown): StoreError | null {
   if (error instanceof StoreError) return error;
   if (error instanceof OpError) return null;
@@ -68,7 +68,10 @@ function explain(kind: ErrorClass, code: string, path: string, message: string):
   }
 }
 
-/** SQLite quotes what it could not read, and in a damaged file that may be any bytes. */
+/**
+ * Makes a message one printable line: SQLite quotes what it could not read, and in a damaged file that may be any
+ * bytes.
+ */
 function oneLine(message: string): string {
   const text = message.replace(/[^\x20-\x7e]+/g, " ").trim();
   return text.length > 200 ? `${text.slice(0, 200)} …` : text;

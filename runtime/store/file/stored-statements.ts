@@ -12,7 +12,7 @@ export function storedStatements(db: { prepare(sql: string): unknown }): string[
   const objects = select.all() as { kind: string; local: number; sql: string }[];
   objects.sort((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind));
   return objects.map(({ kind, local, sql }) => {
-    // The marker of a local table may have preceded the statement.
+    // The `patina: local` comment may have come before the statement, and so be missing from its stored text.
     const lacksMarker = kind === "table" && local === 1 && !takeApart(sql).local;
     return lacksMarker ? sql.replace(/^CREATE(\s+TABLE\b)?/i, "$& /* patina: local */") : sql;
   });

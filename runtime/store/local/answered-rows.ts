@@ -10,8 +10,8 @@ export interface AnsweredRows {
 }
 
 /**
- * The limit for a whole transaction, roughly as JSON: other writers wait meanwhile, and the rows stay in memory until
- * the response is sent.
+ * The size limit for all results of a transaction, estimated as JSON: other writers wait meanwhile, and the rows stay
+ * in memory until the response is sent.
  */
 const maxBytes = 8 * 1024 * 1024;
 

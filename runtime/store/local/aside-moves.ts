@@ -14,9 +14,9 @@ export interface MovingRow {
 
 export class AsideMoves {
   readonly #capture: Capture;
-  /** By the index of the captured change. */
+  /** The tracked rows, by the index of the captured change. */
   readonly #rows = new Map<number, MovingRow>();
-  /** By current key. */
+  /** The tracked rows, by table and current key. */
   readonly #byKey = new Map<TablePlan, Map<string, MovingRow>>();
   #readTo: number;
 

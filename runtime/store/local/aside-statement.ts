@@ -14,7 +14,7 @@ import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface AsideStatement {
   readonly plan: TablePlan;
-  /** Null if the statement changes no aside rows. */
+  /** The rewritten statement; null if the statement changes no aside rows. */
   readonly sql: string | null;
   readonly onConflict: OnConflict;
   /** The conflict clauses of an INSERT; otherwise null. */

@@ -59,7 +59,7 @@ export class AsideWrites {
     this.#references.forget();
   }
 
-  /** Whether any row stood aside when the transaction began. If not, none can during it. */
+  /** Whether any row stood aside when the transaction began. If not, none can be moved aside during it. */
   get any(): boolean {
     return this.#engine.hasAsides;
   }
@@ -76,8 +76,9 @@ export class AsideWrites {
   }
 
   /**
-   * Null if the statement uses something that the aside table lacks: a rowid, or a column that SQLite may fail to
-   * compute. Also null for an upsert on anything but the key, which is the aside table's only constraint.
+   * Prepares a statement for the aside table. Null if it uses something that the aside table lacks: a rowid, or a
+   * column that SQLite may fail to compute. Also null for an upsert on anything but the key, which is the aside table's
+   * only constraint.
    */
   #prepare(sql: string): Statement | null {
     try {
@@ -122,7 +123,7 @@ export class AsideWrites {
       const sql = `DELETE FROM ${asideOf(plan)} WHERE ${whereKey(plan)}`;
       this.#engine.statements.get(sql).run(plan.keyToSql(key));
     };
-    // First, so that foreign-key actions also run for the rows that this deletes.
+    // Check unique values first, so that foreign-key actions also run for the rows that this check deletes.
     this.#values.check(mark, onConflict, { remove, left });
     const checked = this.#capture.length;
     const following = new Following(this.#engine, this.#capture, this.#references, {
@@ -323,7 +324,7 @@ class Following {
     if (error === null) return null;
     let before = this.#tryInsert(plan, was);
     if (before.key !== null && textOf(plan, before.key) === textOf(plan, was)) {
-      // Another row has taken its old key.
+      // Another row has taken this row's old key.
       before = this.#tryInsert(plan, [...key, ...was.slice(key.length)]);
     }
     if (rival === null)
@@ -368,7 +369,7 @@ class Following {
     } catch (error) {
       if (!isAboutRow(error)) throw error;
       const { code } = error as { code?: string };
-      // Its references were already checked in the aside table.
+      // The row's foreign keys were already checked in the aside table.
       if (code === "SQLITE_CONSTRAINT_FOREIGNKEY") return { error: null, key: null };
       if (!isUnique(code)) return { error: error as Error, key: null };
       const set = `${names.at(-1)} = ${names.at(-1)}`;
@@ -380,7 +381,7 @@ class Following {
     }
   }
 
-  /** A whole row: the key, then the data columns. */
+  /** Reads a whole row: the key, then the data columns. */
   #read(table: string, plan: TablePlan, key: Raw): Raw | null {
     const names = [...plan.keyNames, ...plan.dataNames].join(", ");
     return this.#get(`SELECT ${names} FROM ${table} WHERE ${whereKey(plan)}`, key) ?? null;

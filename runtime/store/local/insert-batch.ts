@@ -20,7 +20,7 @@ const maxColumns = 32;
 /** Batching also gains nothing for rows with more text than this. */
 const maxUnits = 1024;
 
-/** A preallocated parameter buffer, since a growing array is copied again and again. */
+/** A preallocated parameter buffer, since a growing array would be copied repeatedly. */
 const room: SqlValue[] = Array.from(
   { length: usualThresholds.insertRows * maxColumns },
   () => null,
@@ -44,7 +44,7 @@ export class InsertBatch {
   #stored = Number.NaN;
   #rows: SqlValue[][] = none;
   readonly #transactions: Transactions;
-  /** The transaction in which these cached keys were last valid; −1 for none. */
+  /** The transaction in which `#greatest` and `#stored` were last valid; −1 for none. */
   #known = -1;
 
   constructor(statements: StatementCache, capture: Capture, transactions: Transactions) {
@@ -53,7 +53,10 @@ export class InsertBatch {
     this.#transactions = transactions;
   }
 
-  /** Begins a transaction. It keeps the previous one's state, unless another kind of transaction came between. */
+  /**
+   * Begins a transaction. The cached keys of the previous one are kept, unless another kind of transaction came
+   * between.
+   */
   begin(): void {
     if (this.#known !== this.#transactions.begun - 1) this.forget();
   }
@@ -106,7 +109,10 @@ export class InsertBatch {
     this.#known = this.#transactions.begun;
   }
 
-  /** @param alone how many rows at the end get a statement each. */
+  /**
+   * Inserts all deferred rows.
+   * @param alone how many rows at the end are inserted by a statement each
+   */
   #runAll(alone: number): void {
     const count = this.#rows.length;
     if (count === 0) return;

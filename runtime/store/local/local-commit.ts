@@ -186,7 +186,7 @@ class LocalCommit {
   dense = false;
   /** The origin of the new version; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
-  /** Fingerprints of the rows that it inserts. */
+  /** Fingerprints of the rows that the transaction inserts. */
   readonly #inserted: number[] = [];
 
   constructor(
@@ -363,7 +363,7 @@ class LocalCommit {
     if (i < 0) return false;
     const value = values[i] as Value;
     if (valuesEqual(before[i] as Value, value)) return true;
-    // First, since it may read other clocks.
+    // Get the version first, since creating it may read other clocks.
     const origin = this.#version();
     const { causalLength, sentinel, ids } = readClockText(plan, cell);
     const slot = plan.slots[i] as number;
@@ -449,7 +449,9 @@ class LocalCommit {
     return own.actor === this.#author ? own : actors.findOrAdd(this.#author);
   }
 
-  /** Only a far-future stamp can be ahead of the clock. */
+  /**
+   * The latest stamp that the transaction overwrites. It matters only if a far-future stamp may be ahead of the clock.
+   */
   #latestOverwritten(): Hlc | null {
     const engine = this.#engine;
     let latest: Hlc | null = null;

@@ -95,7 +95,10 @@ function isReadOnlyPragma(tokens: readonly Token[]): boolean {
   return token?.kind === "name" && pragmaTells(foldCase(token.name), argument);
 }
 
-/** Without directives. @throws OpError */
+/**
+ * The statement's tokens, without `patina:` comments.
+ * @throws OpError
+ */
 export function tokensOf(sql: string): Token[] {
   try {
     return tokenize(sql).filter(({ kind }) => kind !== "directive");
@@ -114,7 +117,7 @@ function rollback(tokens: readonly Token[]): StatementKind {
   return { type: "rollbackTo", name: nameAt(tokens, at) };
 }
 
-/** Savepoint names ignore the case of ASCII letters, as in SQLite. */
+/** The savepoint name at `at`, case-folded: as in SQLite, these names ignore the case of ASCII letters. */
 function nameAt(tokens: readonly Token[], at: number): string {
   const token = tokens[at];
   if (token?.kind !== "name" && token?.kind !== "string") throw refused("a savepoint has a name");
@@ -125,7 +128,10 @@ function nameAt(tokens: readonly Token[], at: number): string {
   return name;
 }
 
-/** The store's own tables may be read; its functions may not be called. */
+/**
+ * Refuses forbidden uses of internal names: the store's own tables may only be read, and its functions may not be
+ * called.
+ */
 function refuseInternalName(tokens: readonly Token[], i: number, verb: string): void {
   const own = ownName(tokens, i);
   if (own === null) return;

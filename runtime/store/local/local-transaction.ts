@@ -19,7 +19,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
 import { InsertBatch } from "./insert-batch.ts";
 
-/** Positional, or named without the prefix character. */
+/** Statement parameters: positional, or named without the prefix character. */
 export type Parameters = readonly Value[] | Readonly<Record<string, Value>>;
 
 /** Receives the result of a statement that returns rows. */
@@ -222,7 +222,7 @@ export class OpenTransaction implements LocalTransaction {
     return changes;
   }
 
-  /** SQLite may have to choose keys for the rows that the statement inserts. */
+  /** Prepares generated keys for the rows that the statement may insert without one. */
   #prepareKeys({ kind, statement, asks }: Prepared): void {
     if (kind.type !== "statement" || statement.readonly) return;
     for (const plan of asks) this.#keys.look(plan);
@@ -274,7 +274,10 @@ export class OpenTransaction implements LocalTransaction {
     return true;
   }
 
-  /** @returns what to throw. */
+  /**
+   * Handles a failed statement.
+   * @returns the error to throw
+   */
   #failed(prepared: Prepared, mark: number, error: Error): Error {
     this.#session.asides.left.forget();
     if (!this.#db.inTransaction || endsTransaction(prepared.kind, error)) return this.#doom(error);
@@ -331,7 +334,7 @@ function ended(): OpError {
 
 interface Savepoint {
   readonly name: string;
-  /** How many changes were captured when it was set. */
+  /** How many changes had been captured when the savepoint was set. */
   readonly mark: number;
 }
 

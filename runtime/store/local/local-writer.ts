@@ -18,7 +18,7 @@ import { isAboutRow, storeError } from "../file/store-error.ts";
 export type MemberOutcome = CommitOutcome | { readonly type: "threw"; readonly error: unknown };
 
 export interface LocalWriterOptions {
-  /** For messages. */
+  /** The database's path, for error messages. */
   readonly path: string;
   /** The payload size at which a version is split into chunks. */
   readonly chunkBytes: number;
@@ -62,11 +62,12 @@ export class LocalWriter {
   }
 
   /**
-   * One outcome per body, in order. If the commit itself fails, each is run again on its own.
+   * Commits a group, and returns one outcome per body, in order. If the commit itself fails, each is run again on its
+   * own.
    * @throws if the file is damaged
    */
   group(wallMs: number, bodies: readonly (() => void)[]): MemberOutcome[] {
-    // A deferred foreign key would be checked for all members at once.
+    // With a deferred foreign key, each transaction commits alone: SQLite would check it only once for the whole group.
     if (bodies.length === 1 || this.#engine.deferred)
       return bodies.map((body) => this.#commitAlone(wallMs, body));
     const outcomes: MemberOutcome[] = [];
@@ -98,7 +99,7 @@ export class LocalWriter {
       if (begun) engine.rollback();
       const failed = this.#outcomeOf(error);
       if (!begun) return bodies.map(() => failed);
-      // SQLite aborts the whole group if one member runs out of disk space or memory.
+      // SQLite aborts the whole group if one of its transactions runs out of disk space or memory.
       return bodies.map((body) => this.#commitAlone(wallMs, body));
     }
     this.#placeFreed();
@@ -187,7 +188,10 @@ export class LocalWriter {
     return !this.#engine.usable || storeError(this.#path, error)?.damaged === true;
   }
 
-  /** @throws `error` if it concerns the whole store, not one member */
+  /**
+   * Converts an error to a transaction's outcome.
+   * @throws `error` if it concerns the whole store, not one transaction
+   */
   #outcomeOf(error: unknown): MemberOutcome {
     if (this.#endsStore(error)) throw error;
     try {

@@ -53,7 +53,10 @@ function tableOf(engine: Engine, plan: TablePlan, { standsAside }: RowChange): R
   return standsAside && aside !== null ? aside : table;
 }
 
-/** U+FFFD may stand for invalid UTF-8, so this checks the raw bytes. @throws OpError */
+/**
+ * Checks that text is valid UTF-8. U+FFFD may stand for invalid bytes, so this reads the raw bytes.
+ * @throws OpError
+ */
 function checkText(table: RowTable, plan: TablePlan, key: readonly Value[], i: number): void {
   const bytes = table.bytesOf(key, i);
   assert(bytes !== null, "a written row exists");

@@ -15,7 +15,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 /** The parsed form of such a statement. */
 export interface InsertForm {
   readonly table: string;
-  /** Null means all of the table's columns, in declared order. */
+  /** The column list; null means all of the table's columns, in declared order. */
   readonly columns: readonly string[] | null;
   /** The number of parameters. */
   readonly count: number;

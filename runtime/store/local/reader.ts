@@ -39,7 +39,7 @@ export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}
   try {
     db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
     checkLayout(db, path);
-    // Triggers call these, so without stubs a write could not be explained.
+    // Triggers call these functions, so EXPLAIN of a write would fail without stubs.
     for (const name of ownFunctions) db.function(name, { varargs: true }, () => null);
     // A sort may be larger than memory. Setting this drops TEMP views, so it comes before they are added.
     db.pragma("temp_store = FILE");

@@ -53,7 +53,10 @@ export function referenceHint(
   return null;
 }
 
-/** RESTRICT aborts a statement before its changes are captured. @param table the table that it writes, case-folded */
+/**
+ * The hint for a RESTRICT error, which aborts a statement before its changes are captured.
+ * @param table the table that the statement writes, case-folded
+ */
 export function restrictHint(
   { plans, statements }: Engine,
   references: References,
@@ -80,7 +83,7 @@ function valuesOf(plan: TablePlan, names: readonly string[], row: readonly unkno
   return names.map((name) => (row[all.indexOf(foldCase(name))] ?? null) as SqlValue);
 }
 
-/** A captured update has only one column. */
+/** The foreign-key values that a captured update has set. A captured update records only one column. */
 function updated(
   plan: TablePlan,
   { from }: Reference,

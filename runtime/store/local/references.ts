@@ -6,15 +6,15 @@ import type { Engine } from "../engine/engine.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
 export interface Reference {
-  /** The tables that may hold child rows: the child table and its aside table. Quoted. */
+  /** The quoted names of the tables that may hold child rows: the child table and its aside table. */
   readonly children: readonly string[];
-  /** The child columns. Quoted. */
+  /** The quoted names of the child columns. */
   readonly from: readonly string[];
-  /** Their values for SET DEFAULT, in SQL. */
+  /** The child columns' defaults for SET DEFAULT, as SQL. */
   readonly defaults: readonly string[];
-  /** The columns referred to. Quoted. */
+  /** The quoted names of the parent columns. */
   readonly to: readonly string[];
-  /** Their positions in a captured row: the key, then the data columns. */
+  /** The parent columns' positions in a captured row, which has the key first, then the data columns. */
   readonly positions: readonly number[];
   readonly onUpdate: string;
   readonly onDelete: string;

@@ -23,23 +23,23 @@ import { mayBatch } from "./insert-batch.ts";
 export interface Prepared {
   readonly kind: StatementKind;
   readonly statement: Statement;
-  /** The table that it inserts into or updates, case-folded; null if it does neither. */
+  /** The table that the statement inserts into or updates, case-folded; null if it does neither. */
   readonly changes: string | null;
-  /** The table that it writes, case-folded, or null. */
+  /** The table that the statement writes, case-folded, or null. */
   readonly writes: string | null;
-  /** Set if its parameters may give the whole inserted row. */
+  /** Set if the statement's parameters may give the whole inserted row. */
   readonly insert: PlainInsert | null;
   /** The statement as written, which runs when `insert` gives the row. */
   readonly plain: Statement;
-  /** Set if its parameters may give the whole row except the key. */
+  /** Set if the statement's parameters may give the whole row except the key. */
   readonly missing: MissingKey | null;
-  /** The tables for which it may request generated keys (`key-runs.ts`). */
+  /** The tables for which the statement may request generated keys (`key-runs.ts`). */
   readonly asks: readonly TablePlan[];
   /** The same statement for aside rows; null if it cannot affect any. */
   readonly aside: AsideStatement | null;
 }
 
-/** Enough tokens to identify the table that it writes. */
+/** The statement's first tokens: enough to identify the table that it writes. */
 function firstWords(tokens: readonly Token[]): readonly Token[] {
   const from = mainVerb(tokens);
   return tokens.slice(from, from + 8);

@@ -23,7 +23,7 @@ type Key = readonly Value[];
 /** A row of a table that a statement has written. */
 interface Written {
   readonly key: Key;
-  /** Its previous key; null for a new row. */
+  /** The row's previous key; null for a new row. */
   readonly was: Key | null;
   /** The previous values of the data columns that changed. */
   readonly before: (Value | undefined)[];
@@ -31,7 +31,10 @@ interface Written {
 
 interface Waiting {
   readonly key: Key;
-  /** The row that has held its values throughout; null if none has. Undefined if the aside row itself changed. */
+  /**
+   * The table row that has held this aside row's unique values throughout; null if none has. Undefined if the aside row
+   * itself changed.
+   */
   rival: string | null | undefined;
 }
 
@@ -39,7 +42,7 @@ interface Waiting {
 interface Taken {
   readonly key: Key;
   readonly columns: readonly string[];
-  /** The previous key of the row that took them, or its key if it is new. */
+  /** The previous key of the row that took the values, or its current key if it is new. */
   readonly by: Key;
   readonly isNew: boolean;
 }
@@ -47,7 +50,7 @@ interface Taken {
 /** What a statement did to one table. */
 class Writes {
   readonly rows = new Map<string, Written>();
-  /** The keys of the aside rows that it changed. */
+  /** The keys of the aside rows that the statement changed. */
   readonly aside = new Set<string>();
   /** The conflict action for new rows. */
   readonly or: OnConflict;

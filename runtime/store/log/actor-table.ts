@@ -30,7 +30,7 @@ export class ActorLog {
   readonly partials = new Map<number, PartialVersion>();
   /** Whether `patina_actor` has a row for this author. */
   stored: boolean;
-  /** Whether that row is out of date. */
+  /** Whether this author's `patina_actor` row is out of date. */
   changed: boolean;
 
   constructor(n: number, actor: ActorId, held: IntervalSet, stored: boolean) {

@@ -12,7 +12,7 @@ import { readFingerprints, writeFingerprints } from "./insert-log.ts";
 export const arrivalLogTable =
   "CREATE TABLE IF NOT EXISTS patina_arrived (at INTEGER PRIMARY KEY, entries BLOB NOT NULL);";
 
-/** About two million rows, or more if their keys are consecutive integers. */
+/** The size limit of the log: about two million rows, or more if their keys are consecutive integers. */
 const maxBytes = 16 * 1024 * 1024;
 
 /** An `Arrival` whose author is given by its number. */
@@ -50,11 +50,11 @@ const none: readonly LoggedArrival[] = [];
 
 export class ArrivalLog {
   readonly #statements: StatementCache;
-  /** Off while versions are copied from another store. */
+  /** Whether arrivals are recorded. Off while versions are copied from another store. */
   isOn = true;
   /** Entries that are not folded yet. */
   #waiting: LoggedArrival[] = [];
-  /** How many of those entries are in redo records. */
+  /** How many entries of `#waiting` are already in redo records. */
   #logged = 0;
 
   constructor(statements: StatementCache) {

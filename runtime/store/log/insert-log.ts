@@ -41,7 +41,9 @@ export function readFingerprints(r: Reader, before = 0): number[] {
 class WaitingInserts {
   /** For each inserting version, its distance from the previous one and its fingerprints. */
   readonly bytes = new Writer();
-  /** The first version, and the last one that inserted; 0 while it is empty. */
+  /**
+   * The first buffered version and, in the next field, the last one that inserted rows; 0 while the buffer is empty.
+   */
   first = 0;
   last = 0;
   #lastFingerprint = 0;
@@ -63,7 +65,7 @@ class WaitingInserts {
 
 export class InsertLog {
   readonly #statements: StatementCache;
-  /** By the number of the author: a node has a second one for regional tables. */
+  /** The buffered inserts, by author number: a node has a second author for regional tables. */
   readonly #waiting = new Map<number, WaitingInserts>();
 
   constructor(statements: StatementCache) {
@@ -104,7 +106,7 @@ export class InsertLog {
     for (const waiting of this.#waiting.values()) waiting.clear();
   }
 
-  /** The first recorded version of this author; null: there is none. */
+  /** The first recorded version of this author, or null if there is none. */
   firstOf(actor: number): number | null {
     const sql = "SELECT first FROM patina_inserted WHERE actor = ? AND last = 0";
     return (this.#statements.pluck(sql).get(actor) as number | undefined) ?? null;

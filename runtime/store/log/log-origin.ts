@@ -21,7 +21,7 @@ export class LogOrigin extends Origin {
   delta = 0;
   readonly #touched: LogOrigin[];
   #listed = false;
-  /** When it was last used, by the counter in `Origins`. */
+  /** When this origin was last used, by the counter in `Origins`. */
   asked = 0;
 
   constructor(id: number, actor: ActorId, hlc: Hlc, version: number, touched: LogOrigin[]) {
@@ -75,7 +75,7 @@ export class Origins {
   readonly #actors: ActorTable;
   readonly #packs: PackedLog;
   readonly #select: Statement;
-  /** Indexed by the id's low bits. A new entry evicts the old one, unless a row in use may refer to it. */
+  /** A cache indexed by the log id's low bits. A new entry evicts the old one, unless a row in use may refer to it. */
   readonly #cache: (LogOrigin | undefined)[];
   /** Origins whose cache slot is held by another origin in use. */
   readonly #displaced = new Map<number, LogOrigin>();
@@ -141,7 +141,8 @@ export class Origins {
     let changes = noChanges;
     for (const origin of this.#touched) {
       const delta = origin.settle();
-      // Most transactions have one or two: an array literal takes a third of the memory that `push` allocates.
+      // Most transactions have one or two changes, and an array literal takes a third of the memory that `push`
+      // allocates.
       if (delta === 0) continue;
       if (changes.length === 0) changes = [origin.id, delta];
       else changes.push(origin.id, delta);
@@ -167,7 +168,7 @@ export class Origins {
   }
 }
 
-/** Preallocated, since a growing array is copied again and again. */
+/** Preallocates a cache, since a growing array would be copied repeatedly. */
 function emptyCache(length: number): (LogOrigin | undefined)[] {
   return Array.from({ length }, () => undefined);
 }

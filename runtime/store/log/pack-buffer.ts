@@ -5,7 +5,7 @@
 import type { Hlc } from "../../../core/clock/hlc.ts";
 import { HeadWriter } from "./version-pack.ts";
 
-/** Numbers stored per version. */
+/** How many numbers are stored per version. */
 const width = 7;
 
 export class PackBuffer {

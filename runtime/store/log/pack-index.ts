@@ -18,7 +18,7 @@ export class PackEntry {
   readonly first: number;
   readonly last: number;
   readonly bytes: number;
-  /** When it was last used, by the counter in `PackIndex`. */
+  /** When this pack head was last used, by the counter in `PackIndex`. */
   asked = 0;
   readonly #reader: HeadReader;
   /** The reader's state at every 16th version, as far as it has read. */
@@ -94,7 +94,7 @@ export class PackEntry {
 
 /** An LRU cache of pack heads. */
 export class PackIndex {
-  /** Sorted by their first log id. */
+  /** The cached heads, sorted by their first log id. */
   #heads: PackEntry[] = [];
   #bytes = 0;
   #now = 0;

@@ -24,7 +24,7 @@ export class PackedLog {
   readonly #thresholds: Thresholds;
   /** Rows of `patina_log` that are waiting to be packed, by id. */
   readonly #waiting = new PackBuffer();
-  /** Their payloads and seals, concatenated. */
+  /** The payloads and seals of the waiting rows, concatenated. */
   readonly #content: Writer;
   /** Log rows up to this id are already packed, or will never be. */
   #packed = 0;
@@ -365,7 +365,7 @@ export class PackedLog {
   }
 }
 
-/** For messages. */
+/** The name of a pack in error messages. */
 function nameOfPack(first: number): string {
   return `the versions packed from log row ${first} onward`;
 }

@@ -11,7 +11,7 @@ const zstdOptions = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 const plain = 0;
 const zstd = 1;
-/** Written by older releases. */
+/** The compression code for deflate, which only older releases write. */
 const deflate = 2;
 
 /** A chunk's metadata, stored in the columns next to its payload. */
@@ -28,11 +28,11 @@ export interface ChunkHead {
 
 export interface StoredPayload {
   /**
-   * −1 − (4 × the CRC-32 of `bytes` and the head + the compression code). Before layout 4: 4 × the CRC-32 of `bytes`
-   * alone + the compression code.
+   * The checksum and compression code in one number: −1 − (4 × the CRC-32 of `bytes` and the head + the code). Before
+   * layout 4: 4 × the CRC-32 of `bytes` alone + the code.
    */
   readonly sum: number;
-  /** Valid until the next payload is stored. */
+  /** The bytes to store. Valid only until the next payload is stored. */
   readonly bytes: Uint8Array;
 }
 
@@ -90,7 +90,7 @@ function isIntact(sum: number, bytes: Uint8Array, head: ChunkHead | null): boole
     if (sum >= 0) return compressionOf(sum) <= deflate && Math.floor(sum / 4) === crc32(bytes);
     return Math.floor((-1 - sum) / 4) === crcOf(head, bytes, compressionOf(sum));
   } catch {
-    // A column no longer has the type that was written.
+    // The row is damaged: a column no longer has the type that was written.
     return false;
   }
 }
@@ -123,7 +123,7 @@ function crcOf(head: ChunkHead | null, bytes: Uint8Array, how: number): number {
 }
 
 function putNumber(at: number, number: number): void {
-  // A NULL would be written as 0.
+  // Reject other types: a NULL would silently be written as 0.
   if (typeof number !== "number") throw new TypeError("a number was decoded as another type");
   copiedView.setFloat64(at, number, true);
 }

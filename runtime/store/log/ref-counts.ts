@@ -7,7 +7,7 @@ import { CorruptionError } from "../file/store-error.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { StatementCache } from "../file/db.ts";
 
-/** Counts of one block; log row `id` is in block `floor(id / 256)`. */
+/** The number of reference counts in one block. Log row `id` is in block `floor(id / 256)`. */
 const idsPerBlock = 256;
 
 /** The change buffer's capacity between folds; a large transaction grows it temporarily. */
@@ -216,7 +216,7 @@ function encodeBlock(codes: Float64Array): Uint8Array {
   assert(width !== undefined, "a version has fewer than 2^32 pieces");
   const bytes = new Uint8Array(1 + size * width);
   bytes[0] = width;
-  // Most versions have few pieces.
+  // Most versions have few references, so their counts fit in one byte.
   if (width === 1) for (let i = 0; i < size; i++) bytes[1 + i] = codes[i] as number;
   else encodeWide(codes, bytes, size, width);
   return bytes;

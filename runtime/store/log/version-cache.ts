@@ -4,7 +4,7 @@
  */
 
 export class VersionCache {
-  /** Indexed by the id's low bits; 0 is an empty slot. A new entry evicts the old one. */
+  /** The cached log ids, indexed by their low bits; 0 is an empty slot. A new entry evicts the old one. */
   readonly #ids: Float64Array;
   /** The author's number. */
   readonly #actors: Int32Array;

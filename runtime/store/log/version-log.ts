@@ -36,7 +36,8 @@ export class VersionLog {
   #tail: Run[] = [];
   #tailSize = 0;
   /**
-   * Fast inserts for unsigned one-chunk versions of author `#preparedAuthor`. The second is for a stamp with counter 0.
+   * Fast INSERT statements for unsigned one-chunk versions of author `#preparedAuthor`. The second is for a stamp with
+   * counter 0.
    */
   #insertUnsigned: Statement | null = null;
   #insertZeroCounter: Statement | null = null;
@@ -48,7 +49,7 @@ export class VersionLog {
     this.#live = live;
   }
 
-  /** Versions not listed in `patina_run` yet. */
+  /** The number of versions not listed in `patina_run` yet. */
   get tailSize(): number {
     return this.#tailSize;
   }

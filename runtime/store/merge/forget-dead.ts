@@ -64,7 +64,7 @@ export class DeadRows {
         engine.fold();
       });
     } catch (error) {
-      // A bug would recur in every slice and block all other upkeep, so the rest waits for the next era.
+      // A bug would recur in every step and block all other maintenance, so the remaining work waits for the next era.
       if (error instanceof InvariantError) [this.#tablesLeft, this.#joined] = [[], null];
       throw error;
     }
@@ -145,7 +145,7 @@ export class DeadRows {
     const last = plan.byInteger
       ? this.#dropByInteger(plan, maxRows)
       : this.#dropByKey(plan, maxRows);
-    // Updated last, because no span may cover more rows than `plan.known`.
+    // Update the count last, because no span may ever cover more rows than `plan.known`.
     plan.dead -= this.#count;
     if (last === null) this.#nextTable();
     else this.#after = last;

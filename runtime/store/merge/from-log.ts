@@ -40,7 +40,7 @@ export function mergeFromLog(
     batch.flush();
     gathered = [];
   };
-  // Read in full first, because merging writes to the log being read.
+  // Read all versions first, because merging writes to the log being read.
   const versions = Array.from(versionsIn(engine));
   for (const version of versions) {
     const origin = engine.origins.get(version.id);

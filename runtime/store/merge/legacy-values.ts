@@ -23,7 +23,7 @@ export function normaliseStored(engine: Engine): void {
   try {
     engine.fold();
     for (const plan of engine.plans.values()) {
-      // Keys first, while no clocks are buffered.
+      // Normalise the keys first, while no clocks are buffered.
       if (!plan.schema.rowidKey) normaliseKeys(engine, plan);
       if (plan.rules.hasCounters) normaliseCounters(engine, plan);
     }

@@ -31,8 +31,8 @@ export function prepareVersion(engine: Engine, chunks: readonly Chunk[]): Prepar
   const { rules, gone, region, held, nowMs } = engine;
   const first = chunks[0] as Chunk;
   const isRegional = region.isKept && region.has(first.actor);
-  // A store built from a snapshot holds back nothing that the donor has applied: later it could not tell which of those
-  // rows were deleted.
+  // A store built from a snapshot holds back nothing that the snapshot's source has applied: later it could not tell
+  // which of those rows were deleted.
   const mayBeHeld = held.size > 0 && engine.roots === null && !engine.isOwn(first);
   let bytes = 0;
   for (const { payload } of chunks) bytes += payload.length;
@@ -84,7 +84,7 @@ export class VersionMerge {
   readonly #engine: Engine;
   #gathered: Gathered[] = [];
   #count = 0;
-  /** Changes merged in earlier batches. */
+  /** The number of changes merged in earlier batches. */
   #merged = 0;
   readonly #tallies: Tally[] = [];
   /** Which of the gathered changes to merge, per table and in order; null means all. */

@@ -58,7 +58,7 @@ class Receiving {
   readonly #accepted: Accepted[] = [];
   /** Partial versions that this call started or extended, in order of their first chunk. */
   readonly #touched = new Map<PartialVersion, ActorLog>();
-  /** Their new chunks, not written yet. */
+  /** The new chunks of those partial versions, not written yet. */
   readonly #fresh = new Map<PartialVersion, Chunk[]>();
   #farFuture = 0;
   #marked = false;
@@ -120,7 +120,10 @@ class Receiving {
     this.#outcomes.push({ type: "rejected", actor, version, why });
   }
 
-  /** Null if the chunk contradicts those already buffered. It is unknown which is correct, so all are dropped. */
+  /**
+   * Buffers a chunk. Returns null if it contradicts those already buffered: it is unknown which are correct, so all are
+   * dropped.
+   */
   #buffer(log: ActorLog, chunk: Chunk): PartialVersion | null {
     const { version, index, count, hlc } = chunk;
     const held = log.partials.get(version);

@@ -56,7 +56,7 @@ function knows(rows: RowBatch, plan: TablePlan, { key }: RowState): boolean {
   return values !== null && rows.knows(values, encodeKeyText(values));
 }
 
-/** False for an invalid state, which is refused before anything changes. */
+/** Runs `merge`. Returns false if the row state is invalid, which is detected before anything changes. */
 function tryMerge(merge: () => boolean): boolean {
   try {
     return merge();
@@ -97,7 +97,7 @@ class Stamps {
   readonly #found = new Map<string, LogOrigin>();
   readonly #made: LogOrigin[] = [];
 
-  /** One pass over the log, however many stamps there are. */
+  /** Looks up all stamps in a single pass over the log. */
   constructor(engine: Engine, wallMs: number, states: readonly RowState[]) {
     this.#engine = engine;
     this.#wallMs = wallMs;

@@ -37,18 +37,18 @@ class HeldRow {
   readonly key: readonly Value[];
   readonly keyText: string;
   readonly rowKey: RowKey;
-  /** Null if the row never existed. */
+  /** The row's clock before the transaction; null if the row never existed. */
   clockBefore: ClockCell | null = null;
   /** The full merge state, built on demand. Until then `clock` and `values` describe the row. */
   row: Row | null = null;
   clock: ClockCell | null = null;
-  /** Empty unless the row is alive. */
+  /** The row's data columns; empty unless the row is alive. */
   values: readonly Value[] = none;
   /** The rowid under which the clock is stored; 0 if it is stored under the key. */
   rowid = 0;
   /** The values now in the table; null if the row is not there. */
   shown: readonly Value[] | null = null;
-  /** The rowid it got when this batch inserted it. */
+  /** The rowid that the row got when this batch inserted it. */
   bornAs = 0;
   /** Whether the row stands aside. */
   aside = false;
@@ -132,8 +132,8 @@ export class RowBatch {
   }
 
   /**
-   * Once every member has the tombstone, a change whose causal length is not greater must belong to a row that was
-   * created again. The tombstone is then ignored.
+   * Ignores the row's tombstone if every member has it and the change's causal length is not greater. Such a change
+   * must belong to a row that was inserted again.
    */
   #forgetDead(held: HeldRow, causalLength: number): void {
     const { collected, origins } = this.#engine;
@@ -399,7 +399,7 @@ export class RowBatch {
       (stays ? staying : moving).push(held);
     }
     moving.push(...this.#tryUpdate(staying));
-    // Removes all of them before placing any, so that none is found at its old place.
+    // Remove all moving rows before placing any, so that none is found at its old place.
     for (const { aside, key } of moving) if (aside) places.liftAside(key);
     places.lift(moving);
     for (const held of moving) if (held.alive) places.seek(this.#rowOf(held));

@@ -173,7 +173,8 @@ export class RowPlaces {
     for (const rival of rivals) {
       const { key, values } = rival.row;
       this.#seekers.push(rival);
-      // With a single unique index, rows that conflicted with the rival also conflict with the heir, and rank after it.
+      // With a single unique index, rows that conflicted with the displaced row also conflict with its replacement, and
+      // rank after it.
       if (heir === null || uniques.length > 1) this.callRivals(key, values);
       else if (worksOut) inheritRivals(this.#engine.statements, this.#plan, key, heir.key);
     }
@@ -263,8 +264,8 @@ export class RowPlaces {
   }
 
   /**
-   * Why SQLite would reject the row even without its rivals; null if it would not. The reported reason must not depend
-   * on whether the rivals arrived first.
+   * Why SQLite would reject the row even without the rows it conflicts with; null if it would not. The reported reason
+   * must not depend on whether those rows arrived first.
    */
   #whyRefused(row: Row, rivals: readonly Seeker[]): string | null {
     const { statements } = this.#engine;

@@ -118,7 +118,7 @@ class Answer {
     return null;
   }
 
-  /** False when the answer is full. */
+  /** Adds a chunk to the answer. Returns false if the answer is full. */
   #take(chunk: Chunk): boolean {
     const size = chunkSize(chunk);
     if (this.#isFull(size)) return false;
@@ -127,7 +127,9 @@ class Answer {
     return true;
   }
 
-  /** The first piece always fits; otherwise a large one could never be sent. */
+  /**
+   * Whether `more` bytes would exceed the limit. The first item always fits; otherwise a large one could never be sent.
+   */
   #isFull(more: number): boolean {
     const empty = this.#chunks.length === 0 && this.#overwritten.length === 0;
     return !empty && this.#bytes + more > this.#maxBytes;

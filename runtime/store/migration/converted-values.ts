@@ -90,7 +90,10 @@ export function restoreConverted(
   }
 }
 
-/** A copy has the converted value, and some node may have dropped the content of a version that all members hold. */
+/**
+ * Whether some node may lack the original value: a copied row has only the converted one, and the content of a version
+ * that all members hold may have been dropped.
+ */
 function mayLackOriginal({ clock, collected }: Engine, origin: Origin | null): boolean {
   if (origin === null || origin.version === 0) return true;
   const isStable = collected.stableOf(origin.actor)?.has(origin.version) === true;

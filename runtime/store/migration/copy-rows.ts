@@ -70,7 +70,7 @@ export function keptDefault({ defaultValue }: ColumnSchema, after: ColumnSchema)
 interface Filled {
   readonly column: ColumnSchema;
   readonly wasGenerated: boolean;
-  /** Undefined for a row that stands aside and has no such value. */
+  /** The column's value for a row; undefined for a row that stands aside and has no such value. */
   readonly valueOf: (row: Row) => Value | undefined;
 }
 

@@ -47,7 +47,8 @@ export class FormerTable {
   /** Saves rows of the old table, in the transaction that removes them. */
   static keep(engine: Engine, { id }: SchemaStep, plan: TablePlan, rows: readonly Row[]): void {
     const { db } = engine;
-    // `done` lists what must happen only once: rival changes that were sent rows, and new names that were carried over.
+    // The table `done` lists steps that must happen only once: sending rows to a concurrent change, and carrying over
+    // new names.
     db.exec(
       "CREATE TABLE IF NOT EXISTS patina_former (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, sql TEXT NOT NULL, done TEXT NOT NULL DEFAULT '[]', UNIQUE (change, id))",
     );
@@ -87,7 +88,7 @@ export class FormerTable {
     return (all as [number, string, string][]).map((row) => new FormerTable(engine, ...row));
   }
 
-  /** Frees the former tables of all changes except these. */
+  /** Deletes the saved former tables of all schema changes except these. */
   static forgetBut({ db }: Engine, changes: ReadonlySet<string>): void {
     if (!isTable(db, "patina_former")) return;
     const all = db.prepare("SELECT n, change FROM patina_former").all() as {
@@ -156,7 +157,10 @@ export class FormerTable {
     });
   }
 
-  /** The changes that late rows make, computed without the saved rows. @param sender the author who wrote them */
+  /**
+   * The changes that late rows make, computed without the saved rows.
+   * @param sender the author who wrote the late rows
+   */
   strandedIn(states: readonly RowState[], target: Target, sender: string): MergedRow[] {
     const rows = states.map((state) => {
       const row = this.#blank(state.key);

@@ -29,7 +29,7 @@ export interface LateStore {
   copy(wallMs: number, chunks: readonly Chunk[]): CommitOutcome;
 }
 
-/** Rows that are still to be sent to the maker of a change. */
+/** The table of rows that are still to be sent to the node that made a schema change. */
 const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
 
@@ -76,7 +76,7 @@ export class LateRows {
       if (only !== null && ids.every((id) => rules.position(id) === undefined)) continue;
       db.exec(lateTable);
       if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
-      // The maker has late rows too if a full disk kept it from applying its change at once.
+      // The node that made the change has late rows too, if a full disk kept it from applying the change at once.
       for (const row of rows) {
         const written = versionsOf(rules, row, only)[identity.actor] ?? 0;
         if (written > (step.held[identity.actor] ?? 0))
@@ -85,7 +85,10 @@ export class LateRows {
     }
   }
 
-  /** Sends late rows to their makers, and takes over those sent to this node. Call between transactions. */
+  /**
+   * Sends late rows to the nodes that rebuilt their tables, and merges those sent to this node. Call between
+   * transactions.
+   */
   *carry(wallMs: number, rows: () => readonly SchemaRow[]): Generator<CommitOutcome> {
     if (!this.#mayCarry) return;
     this.#mayCarry = false;
@@ -166,7 +169,7 @@ export class LateRows {
       if (former === null) continue;
       const [author, version] = batch.id.split("/");
       if ((this.#engine.actors.find(author as ActorId)?.complete ?? 0) < Number(version)) {
-        // Waits until its author's earlier versions have arrived.
+        // Retry once the author's earlier versions have arrived.
         this.#mayCarry = true;
         continue;
       }
@@ -176,7 +179,10 @@ export class LateRows {
     }
   }
 
-  /** Takes over the waiting rows in place of makers that are gone (`stranded-rows.ts`). Stop at the first failure. */
+  /**
+   * Takes over late rows that wait for a node that is gone (`stranded-rows.ts`). The caller must stop at the first
+   * failure.
+   */
   *adopt(wallMs: number, rows: readonly SchemaRow[]): Generator<CommitOutcome> {
     const engine = this.#engine;
     if (!engine.plans.has(schemaTable)) return;
@@ -184,7 +190,7 @@ export class LateRows {
     for (const batch of waitingRows(engine)) {
       const { owner, id, name } = batch;
       const sql = formerDefinition(rows, name);
-      // The change has not arrived yet, or this node is its maker and merges them itself.
+      // Skip the rows if the change has not arrived yet, or if this node made it and so merges them itself.
       if (sql === null || !steps.some((step) => step.id === owner)) continue;
       if (FormerTable.find(engine, owner, name) !== null) continue;
       const former = FormerTable.standIn(engine, owner, sql);
@@ -235,7 +241,7 @@ export class LateRows {
     return told;
   }
 
-  /** Describes the rows that wait for their maker, one line per table. */
+  /** Describes the late rows that wait for the node that rebuilt their table, one line per table. */
   waiting(): readonly string[] {
     if (!this.#engine.plans.has(schemaTable)) return [];
     const counts = new Map<string, number>();

@@ -35,7 +35,7 @@ interface Slot {
   causalLength: number;
   /** Null if no live row has this key. */
   values: Values | null;
-  /** What is to be written; null: nothing. */
+  /** The values to write under this key; null if there are none. */
   written: Values | null;
 }
 
@@ -96,7 +96,7 @@ export class LateWriter {
     return true;
   }
 
-  /** A copy loses to any client write since, so it is safe to write all of its values. */
+  /** Sets the values to write. A copy loses to any later client write, so it is safe to write all of them. */
   #set(slot: Slot, values: Values): void {
     if (slot.values === null) slot.causalLength++;
     slot.values = slot.written = values;

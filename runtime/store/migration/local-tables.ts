@@ -24,7 +24,7 @@ export interface MadeUp {
   readonly table: string;
   readonly column: string;
   readonly count: number;
-  /** The value they get; undefined if the default is evaluated for each row. */
+  /** The value that these rows get; undefined if the default is evaluated for each row. */
   readonly value: Value | undefined;
 }
 
@@ -121,7 +121,10 @@ function keepsDefinitions(from: Declared, to: Declared): boolean {
   return [...columnsOf(from)].every(([id, { sql }]) => (next.get(id)?.sql ?? sql) === sql);
 }
 
-/** @param shelf the name under which the table is kept instead */
+/**
+ * Drops a local table.
+ * @param shelf if set, the table is kept under this name instead
+ */
 function drop(db: Db, { name }: SchemaObject, shelf?: string): void {
   dropReaders(db, storedSchema(db), [name]);
   db.prepare(
@@ -217,7 +220,7 @@ export function sameRow(keys: readonly Pair[], rowids: Pair): string {
   return `${keys.map((pair) => pair.join(" IS ")).join(" AND ")} AND (${isWhole} OR ${byRowid})`;
 }
 
-/** The table that holds the AUTOINCREMENT counter for a copy, if there was one. */
+/** The name of the table that saves the AUTOINCREMENT counter for a copy, if the original had one. */
 export function counterOf(copy: string): string {
   return `${copy}_counter`;
 }
@@ -231,7 +234,7 @@ export function saveCounter(db: Db, table: string, copy: string, schema = "main"
     db.exec(`CREATE TABLE main.${counterOf(copy)} AS ${counter}`);
 }
 
-/** Never lowers the counter. */
+/** Restores the saved AUTOINCREMENT counter, but never lowers the current one. */
 export function restoreCounter(db: Db, table: string, copy: string): void {
   if (!isTable(db, counterOf(copy))) return;
   const name = quoteText(table);
@@ -249,7 +252,7 @@ interface ColumnInfo {
   readonly pk: number;
 }
 
-/** Without generated columns. */
+/** The table's columns, without generated ones. */
 export function storedColumns(db: Db, table: string): ColumnInfo[] {
   return db.prepare("SELECT * FROM pragma_table_info(?)").all(table) as ColumnInfo[];
 }

@@ -8,7 +8,7 @@ import type { Engine } from "../engine/engine.ts";
 import type { SchemaSource } from "../sql/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
-/** See the Store port. */
+/** Implements `Store.mayLeaveRegion` (`core/node/store.ts`). */
 export function mayLeaveRegion(engine: Engine, wallMs: number, upTo: number): boolean {
   const { region, actors } = engine;
   if ((actors.find(engine.regionalActor)?.head ?? 0) === upTo) return true;
@@ -59,7 +59,7 @@ function storedSources({ db }: Engine): readonly SchemaSource[] {
     .prepare("SELECT kind, name, local, sql FROM patina_object WHERE sql <> '' ORDER BY n")
     .all() as { kind: string; name: string; local: number; sql: string }[];
   return objects.map(({ kind, name, local, sql }) => {
-    // The marker of a local table may have preceded the statement.
+    // The `patina: local` comment may have come before the statement, and so be missing from its stored text.
     const before = local === 1 ? "/* patina: local */ " : "";
     return { name: `${kind} ${name}`, text: before + sql };
   });

@@ -50,7 +50,7 @@ export function followLocalRows(
   const rowid = rowidOf(db, now.name);
   const all: Pair[] = rowid === null ? keys : [...keys, ["patina_rowid", rowid]];
   if (all.length === 0) return;
-  // The plus removes the affinity, which would keep SQLite from using the index.
+  // The unary plus removes the affinity, which would keep SQLite from using the index.
   const isSame = sameRow(
     keys.map(([there, here]) => [there, `+old.${here}`]),
     ["patina_rowid", rowid === null ? "NULL" : `+old.${rowid}`],

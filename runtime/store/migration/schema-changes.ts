@@ -96,7 +96,7 @@ export class SchemaChanges {
   followed = 0;
   /** Whether an undo may have arrived that lacks rows written by this node. */
   #mayRestore = true;
-  /** Changes that are waiting for their copied rows; null if not looked up yet. */
+  /** Schema changes that are waiting for their copied rows; null if not looked up yet. */
   #lacking: readonly HeldVersion[] | null = null;
   #isUnfinished = false;
   /** Copies that the last `apply` has applied with their tables. */
@@ -158,7 +158,10 @@ export class SchemaChanges {
     return this.#store.merge(() => releaseQuarantined(this.#engine, wallMs));
   }
 
-  /** As `SqliteStore.changeSchema`. @throws SchemaRefusedError */
+  /**
+   * Implements `SqliteStore.changeSchema`.
+   * @throws SchemaRefusedError
+   */
   change(wallMs: number, files: readonly SchemaSource[], options: ApplyOptions): CommitOutcome {
     const before = storedSchema(this.#engine.db);
     const { sources, split, anew, unrebuilt } = this.#resolveIdentities(files, before, options);
@@ -401,8 +404,8 @@ export class SchemaChanges {
         return this.#tables.change(all, { ...how, fill: hasCopies ? fill : undefined });
       } catch (error) {
         if (!(error instanceof MissingAsideTableError)) throw error;
-        // SQLite rejected a copied row. The ordinary release from quarantine that follows creates an aside table for
-        // it.
+        // SQLite rejected a copied row. Retry without the copies: their later release from quarantine creates an aside
+        // table for it.
         return this.#tables.change(all, how);
       }
     });
@@ -485,7 +488,10 @@ export class SchemaChanges {
     }, ids);
   }
 
-  /** A node that joined later lacks the previous schema or rows, so its undo would drop what it should restore. */
+  /**
+   * Whether this node was already a member when the change was made. A node that joined later lacks the previous schema
+   * or rows, so its undo would drop what it should restore.
+   */
   #wasThereFor({ atMs, from }: SchemaStep): boolean {
     return !this.#undo.isNew || (this.#sources.upSinceMs <= atMs && from === this.#tablesDigest());
   }
@@ -503,7 +509,7 @@ export class SchemaChanges {
     }
   }
 
-  /** As `UndoChoice.next`. */
+  /** The next change that can be undone; see `UndoChoice.next`. */
   undoable(wallMs: number, asked: string | null = null, mayLack = false): Undoable | NotUndoable {
     return this.#choice.next(stepsIn(this.#cluster.rows()), wallMs, asked, mayLack);
   }
@@ -523,7 +529,10 @@ export class SchemaChanges {
     return outcome;
   }
 
-  /** A local table whose rows do not fit stays as it is, and gets its saved values once they do. */
+  /**
+   * Whether all saved data of the record has been restored. A local table whose rows do not fit stays as it is, and
+   * gets its saved values once they do.
+   */
   #isUsedUp(steps: readonly SchemaStep[], record: UndoRecord): boolean {
     const mayWait = (record.local ?? []).length > 0 && this.#cluster.left.length > 0;
     return !this.#isUnfinished && !mayWait && this.#choice.isUsedUp(steps, record);

@@ -53,7 +53,7 @@ export interface Lost {
   readonly regional: boolean;
   /** Set if only columns are dropped: the id of their table. The copy then has `lifeColumn`. Older records lack both. */
   readonly rowsIn?: string;
-  /** The node has moved to another region since, and the copy is empty. */
+  /** Set if the node has moved to another region since, which emptied the copy. */
   readonly isEmptied?: true;
 }
 
@@ -67,7 +67,10 @@ export interface UndoRecord {
   /** The names of the local tables that are saved. Older records lack this field and the following ones. */
   readonly local?: readonly string[];
   readonly had?: Had;
-  /** Other changes arrived with this one. The record holds what all of them dropped, but cannot undo any. */
+  /**
+   * Whether other changes arrived together with this one. The record then holds what all of them dropped, but cannot
+   * undo any.
+   */
   readonly isShared?: boolean;
 }
 
@@ -110,7 +113,7 @@ export class UndoRecords {
     this.#db = engine.db;
   }
 
-  /** Whether this node has seen no change yet. */
+  /** Whether this node has seen no schema change yet. */
   get isNew(): boolean {
     if (!isTable(this.#db, "patina_undo")) return true;
     return this.#db.prepare("SELECT 1 FROM patina_undo LIMIT 1").get() === undefined;
@@ -141,7 +144,7 @@ export class UndoRecords {
     lost.forEach(({ table, keys, columns, rowsIn }, i) => {
       const names = [...keys, ...columns].map(quoteName).join(", ");
       const copy = this.#copyOf(id, i);
-      // The columns have no types, so that no value is converted.
+      // The copy's columns have no types, so that no value is converted.
       const life = rowsIn === undefined ? "" : `, ${lifeColumn} INTEGER DEFAULT 1`;
       this.#db.exec(`CREATE TABLE ${copy} (${names}${life})`);
       for (const from of [table, asideNameOf(table)]) {

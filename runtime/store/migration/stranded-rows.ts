@@ -24,7 +24,7 @@ export function formerDefinition(rows: readonly SchemaRow[], id: string): string
     if (row.kind === "table" && row.id === id) return { ...row, gone: false };
     if (row.owner !== id) return [];
     const isDropped = row.kind === "column" && row.gone;
-    // Another column may have its name by now.
+    // Rename a dropped column, since another column may have its name by now.
     return isDropped ? { ...row, name: `${row.id}~dropped`, gone: false } : row;
   });
   return schemaFromRows(own).objects[0]?.sql ?? null;

@@ -130,7 +130,7 @@ export class TableChanges {
   /** Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed. */
   change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
     const gone = goneIn(this.#cluster.rows()).columns;
-    // The first dropped column changes how rows are hashed, even if this node never had that column.
+    // A table's rows are hashed differently once any column has been dropped, even one that this node never had.
     const rehashed = [...this.#engine.plans.values()].filter(
       ({ id, rules }) => rules.hashesSentinels && gone.has(id),
     );

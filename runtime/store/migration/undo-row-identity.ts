@@ -17,7 +17,7 @@ export const lifeColumn = "patina_life";
 /** A table of saved values. */
 export interface Saved {
   readonly copy: string;
-  /** Its key columns, in the order of the primary key. */
+  /** The saved table's key columns, in the order of the primary key. */
   readonly keys: readonly string[];
   /** The table that has the rows now. */
   readonly plan: TablePlan;

@@ -22,16 +22,16 @@ const marginMs = 60_000;
 
 /** A node to ask instead. */
 export interface OtherNode {
-  /** One of its authors. */
+  /** An author id of that node. */
   readonly author: string;
-  /** Empty if unknown. */
+  /** The node's name; empty if unknown. */
   readonly name: string;
 }
 
 /** Rows that this node cannot restore. */
 export interface Lack {
   readonly table: string;
-  /** Null if no other node is known to have them. */
+  /** Another node that has the rows; null if none is known. */
   readonly ask: OtherNode | null;
 }
 
@@ -41,7 +41,7 @@ export class UndoSources {
   readonly #marked = new Map<string, number>();
   /** The wall-clock time at which the node started. */
   upSinceMs = Number.POSITIVE_INFINITY;
-  /** Whether the node held no versions at that time. */
+  /** Whether the node held no versions when it started. */
   beganEmpty = false;
 
   constructor(engine: Engine) {
@@ -56,7 +56,10 @@ export class UndoSources {
     return news;
   }
 
-  /** @param atMs when the change was made */
+  /**
+   * What this node holds now, to be stored with the undo data.
+   * @param atMs when the change was made
+   */
   had(atMs: number, tables: readonly string[]): Had {
     const { byId, nowMs, region } = this.#engine;
     const sinceMs = Math.min(atMs, nowMs) - marginMs;

@@ -27,9 +27,9 @@ export interface NextTable {
   readonly plan: TablePlan;
   readonly schema: TableSchema;
   readonly object: SchemaObject;
-  /** Its indexes that can reject a row. */
+  /** The table's indexes that can reject a row. */
   readonly indexes: readonly SchemaObject[];
-  /** Those of them that the change creates. */
+  /** The indexes in `indexes` that the change creates. */
   readonly newIndexes: readonly SchemaObject[];
   /** Only for an undo: the values that it writes. */
   readonly copies?: UndoCopies | undefined;
@@ -67,7 +67,7 @@ export function affectedTables(
       const table = { ...one, indexes, newIndexes, copies };
       const isSame = old.sql === one.object.sql && newIndexes.length === 0;
       if (isSame && had.length === indexes.length) return [];
-      // A row that comes back may displace another.
+      // An aside row that returns to the table may displace another row.
       return !hasAside && keepsValues(table) && fitsInPlace(db, old, table) ? [] : [table];
     });
   } finally {
@@ -76,7 +76,7 @@ export function affectedTables(
   }
 }
 
-/** An index on plain columns accepts any row, unless it is UNIQUE. */
+/** The table's indexes that can reject a row. An index on plain columns accepts any row, unless it is UNIQUE. */
 function rejectingIndexes(objects: readonly SchemaObject[], table: string): SchemaObject[] {
   return objects.filter(({ kind, table: on, unique, tokens }) => {
     if (kind !== "index" || foldCase(on) !== foldCase(table)) return false;

@@ -37,11 +37,11 @@ export interface TrialResult {
   rows: number;
   /** Rows that are in the table now, and would stand aside. */
   aside: number;
-  /** SQLite's error for the first of them. */
+  /** SQLite's error for the first row that would stand aside. */
   why: string;
   /** Rows that stay in the table, but break a CHECK. */
   unchecked: number;
-  /** By the column's new name. */
+  /** The values that would change, by the column's new name. */
   readonly replaced: Map<string, Replaced>;
 }
 
@@ -61,7 +61,7 @@ const everything = new Uint8Array(0);
  * @throws SchemaRefusedError
  */
 export function tryRows(engine: Engine, table: NextTable, isRewritten: boolean): TrialResult {
-  // An empty name gives a file that SQLite deletes by itself.
+  // An empty name opens a temporary file that SQLite deletes by itself.
   const db: Db = new Database("");
   try {
     db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; BEGIN");
@@ -149,7 +149,7 @@ class RowTrial {
     replaced.set(column, found);
   }
 
-  /** Sorts on the disk, as the table may not fit in memory. */
+  /** Yields the rows in rank order. Sorts on disk, as the table may not fit in memory. */
   *#inRankOrder(): Generator<Value[]> {
     const db = this.#db;
     if (this.#unique === null) {
@@ -194,7 +194,10 @@ class RowTrial {
     }
   }
 
-  /** Follows `remade-tables.ts` and `copy-rows.ts`. The function takes the rank of a copied cell. */
+  /**
+   * Returns a function that converts a row as `remade-tables.ts` and `copy-rows.ts` would. Its second argument is the
+   * rank of a copied cell.
+   */
   #converter(): (row: Row, copied: Rank) => Cell[] {
     const engine = this.#engine;
     const { plan, schema, copies } = this.#table;

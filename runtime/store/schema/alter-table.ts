@@ -160,7 +160,10 @@ export class TableAlterer {
   }
 }
 
-/** A replicated table could be rewritten instead. */
+/**
+ * The message for a change that cannot be made in place. Adds that local tables are never rewritten, if that would have
+ * helped.
+ */
 function whyIn({ local }: SchemaObject, { problem, advice, needsRewrite }: Obstacle): string {
   const never = local && needsRewrite ? ", and local tables are never rewritten" : "";
   return `${problem}${never}; ${advice}`;

@@ -62,9 +62,9 @@ export interface Emptied {
 
 /** Rows that a node saved when a local table, or columns of it, were dropped. */
 export interface SavedLocal {
-  /** The table that holds them. */
+  /** The table that holds the saved rows. */
   readonly copy: string;
-  /** Its column names, by the ids that the columns have now. */
+  /** That table's column names, by the ids that the columns have now. */
   readonly columns: ReadonlyMap<string, string>;
 }
 
@@ -102,7 +102,7 @@ export interface ApplyOptions {
   readonly leaving?: (plan: TablePlan, rows: readonly Row[]) => void;
   /** Runs in the same transaction once the tables have their new form, so readers never see them unfilled. */
   readonly fill?: (() => void) | undefined;
-  /** Use only with the current schema: nothing else changes. */
+  /** Tables to recreate empty. Use only with the current schema, so that nothing else changes. */
   readonly emptied?: Emptied;
   /**
    * Receives the tables and columns that are kept although the sources omit them. If absent, omitting them is refused.
@@ -469,7 +469,10 @@ function allColumns(db: Db, table: string): string[] {
   return db.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table) as string[];
 }
 
-/** A changed row is passed twice to an SQL function, which takes at most 1,000 arguments. */
+/**
+ * The most columns in a replicated table: a changed row is passed twice to an SQL function, which takes at most 1,000
+ * arguments.
+ */
 const maxColumns = 400;
 
 /** Captures the changes of the tables that `engine` has. */

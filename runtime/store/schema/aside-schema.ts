@@ -64,7 +64,7 @@ function remake(db: Db, schema: TableSchema, wanted: string): void {
   const values = schema.columns.map(({ name, defaultValue }) => {
     return had.has(name) ? quoteName(name) : literal(db, defaultValue);
   });
-  // Not `patina_moving`: that may hold the main table's rows at this point.
+  // Do not use `patina_moving` as the temporary table: it may hold the main table's rows at this point.
   db.exec(`CREATE TABLE patina_remade AS SELECT ${values.join(", ")} FROM ${aside}`);
   db.exec(`DROP TABLE ${aside}; ${wanted}`);
   db.exec(`INSERT INTO ${aside} (${columns.join(", ")}) SELECT * FROM patina_remade`);
@@ -150,7 +150,7 @@ function references(db: Db, schema: TableSchema, written: string): Referring[] {
     .prepare("SELECT * FROM pragma_foreign_key_list(?) ORDER BY id, seq")
     .all(schema.name) as ReferenceRow[];
   const names = new Map(schema.columns.map(({ name }) => [foldCase(name), name]));
-  // The pragma does not say which key is deferred, so all are. They are still checked, at the commit.
+  // The pragma does not say which foreign key is deferred, so defer all of them. They are still checked at the commit.
   const waits = tokenize(written).some((token) => isWord(token, "DEFERRED"));
   const list: Referring[] = [];
   for (const columns of Map.groupBy(rows, ({ id }) => id).values()) {

@@ -5,7 +5,7 @@ import { putTogether, takeApart } from "../../../core/crdt/schema-text.ts";
 import { oneLine, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import type { ObjectKind, SchemaObject } from "../sql/schema-source.ts";
 
-/** Singular and plural. */
+/** The singular and plural of each kind of object, for messages. */
 const words: Readonly<Record<ObjectKind | "column" | "row", readonly [string, string]>> = {
   table: ["table", "tables"],
   column: ["column", "columns"],
@@ -145,7 +145,7 @@ function takeNames<T>(was: Map<string, T>, is: ReadonlyMap<string, T>, nameOf: (
 
 interface Column {
   readonly name: string;
-  /** Its definition, with single spaces. */
+  /** The column's definition, with white space reduced to single spaces. */
   readonly sql: string;
 }
 

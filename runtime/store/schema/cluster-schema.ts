@@ -104,7 +104,7 @@ export class ClusterSchema {
     const rows = this.rows();
     if (files !== null) [this.#files, this.#builtIn] = ownAndBuiltIn(files);
     if (rows.length === 0) {
-      // A node without schema files does not ask for an empty schema.
+      // Having no schema files does not mean asking for an empty schema.
       const changed = apply(this.#files === null ? this.#withStored(files) : files, options);
       this.#applied = this.#digest;
       return changed;
@@ -162,7 +162,8 @@ export class ClusterSchema {
     );
     return settled.map(({ sql }, i) => {
       const { source, line, local } = objects[i] as SchemaObject;
-      // Keeps line numbers for error messages. The marker of a local table may have preceded the statement.
+      // Blank lines keep the line numbers for error messages. The `patina: local` comment may have come before the
+      // statement.
       const before = "\n".repeat(line - 1) + (local ? "/* patina: local */ " : "");
       return { name: source, text: before + sql };
     });
@@ -190,7 +191,10 @@ function ownAndBuiltIn(
   return [own, objectsOf(files.filter(({ builtIn }) => builtIn === true)) ?? []];
 }
 
-/** Null if the files declare nothing. @throws SchemaRefusedError */
+/**
+ * The objects that the files declare; null if there are none.
+ * @throws SchemaRefusedError
+ */
 function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | null {
   const split = splitSchema(files);
   if (!split.ok) throw new SchemaRefusedError(split.refusal);

@@ -60,7 +60,7 @@ export function unlikeCluster(
 }
 
 export interface ClusterSources {
-  /** Each is named after the object it creates. */
+  /** The schema's statements. Each source is named after the object that it creates. */
   readonly sources: readonly ClusterSource[];
   /** Objects left out because they conflict with another. */
   readonly left: readonly string[];

@@ -246,8 +246,8 @@ export function conflictsView(
 
 /**
  * SQL for the last columns of the view: the index that keeps row `a` out, its columns, and the key of the winning row.
- * For an index with expressions or a WHERE, SQL that compares two rows might fail. Such an index is named only by
- * elimination, if it is the only one, and without a rival.
+ * For an index with expressions or a WHERE, SQL that compares two rows might fail. Such an index is named only if it is
+ * the only candidate, and without the winning row's key.
  */
 function lostTo(schema: TableSchema, uniques: readonly UniqueIndex[]): readonly string[] {
   const rivals = new Map<UniqueIndex, string>();

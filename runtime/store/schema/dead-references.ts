@@ -35,7 +35,7 @@ export function deadReferences(objects: readonly SchemaObject[]): SchemaRefusal[
 
 function whyNoRow(db: Database.Database, table: string): string | null {
   try {
-    // Never run: compiling it is enough to resolve the foreign keys.
+    // This INSERT is never run: compiling it is enough to resolve the foreign keys.
     db.prepare(`INSERT INTO ${quoteName(table)} DEFAULT VALUES`);
     return null;
   } catch (error) {

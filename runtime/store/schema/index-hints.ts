@@ -21,7 +21,7 @@ export function withHint(message: string): string {
 
 const timeFunctions = "DATE TIME DATETIME JULIANDAY UNIXEPOCH STRFTIME TIMEDIFF".split(" ");
 const timeWords = ["now", "localtime", "utc"];
-/** These mean "now" in place of a time value. After one, they only set its precision. */
+/** As the first argument, these words mean "now". After a time value, they only set its precision. */
 const fractionWords = ["subsec", "subsecond"];
 
 /**

@@ -23,7 +23,7 @@ export function withKeysNotNull(
   return edited(object.sql, edits);
 }
 
-/** The same for the definition of one column. */
+/** Like `withKeysNotNull`, for the definition of one column. */
 export function withKeyNotNull(definition: string, schema: TableSchema, column: string): string {
   const isOpen = isKey(schema, column) && !saysNotNull(definition);
   return isOpen ? `${definition} NOT NULL` : definition;

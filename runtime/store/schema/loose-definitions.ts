@@ -7,7 +7,7 @@ import { isGenerated, spellingOf } from "../../../core/crdt/schema-text.ts";
 import { type Token, tokenize } from "../../../core/crdt/sql-tokens.ts";
 import { defaultClause } from "./expression-defaults.ts";
 
-/** Which of those parts must not change in this case. */
+/** Which parts of a column's definition must not change. */
 export interface Kept {
   readonly type: boolean;
   readonly notNull: boolean;
@@ -32,7 +32,7 @@ export function essenceOf(sql: string, keeps: Kept = { type: false, notNull: fal
   return spellingOf(text, kept);
 }
 
-/** Equal for table constraints that are spelled differently and mean the same. */
+/** A string that is equal for table constraints that are spelled differently but mean the same. */
 export function essenceOfConstraint(sql: string): string {
   return spellingOf(sql, wordsOf(sql));
 }

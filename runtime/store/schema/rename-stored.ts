@@ -59,7 +59,10 @@ export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): 
   return true;
 }
 
-/** SQLite cannot rename every column. Disk errors are not refusals: the change is retried after them. */
+/**
+ * Converts SQLite's error for a column that it cannot rename into a schema refusal. Disk errors are not converted: the
+ * change is retried after them.
+ */
 function asRefusal(
   error: unknown,
   { name, options }: TableText,
@@ -67,7 +70,8 @@ function asRefusal(
 ): unknown {
   const { code, message } = error as { readonly code?: string; readonly message: string };
   if (code !== "SQLITE_ERROR") return error;
-  // SQLite 3.54 misses the INTEGER PRIMARY KEY in a UNIQUE constraint of such a table.
+  // SQLite 3.54 overlooks the INTEGER PRIMARY KEY in a UNIQUE constraint when it renames columns of a WITHOUT ROWID
+  // table.
   const hint = /\bROWID\b/i.test(options)
     ? "; if a UNIQUE constraint includes the key, remove that constraint first, in a separate change"
     : "";

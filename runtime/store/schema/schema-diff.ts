@@ -44,7 +44,7 @@ function isUnique(definition: string): boolean {
 /** A column that changed in no way that affects how its values are stored. */
 export interface Redefined {
   readonly column: string;
-  /** Its old and new definitions. */
+  /** The column's old definition; the next field has the new one. */
   readonly was: string;
   readonly sql: string;
   /** The error to report if rows depend on the default. */
@@ -116,8 +116,9 @@ export function tableDiff(now: SchemaObject, next: SchemaObject): TableDiff {
 }
 
 /**
- * A column or a CHECK with another text is edited in place. Other constraints cannot be, so their spelling must not count.
- * Nor do the quotes around a column's name, which the cluster's schema does not keep.
+ * The text by which definitions are compared. A column or a CHECK with a different text is edited in place. Other
+ * constraints cannot be, so their spelling is ignored. So are the quotes around a column's name, which the cluster's
+ * schema does not keep.
  */
 function keyOf({ column, sql, text }: Definition): string {
   if (column === null) return isCheck(sql) ? text : essenceOfConstraint(sql);

@@ -16,7 +16,7 @@ const maxPrepared = 256;
 
 export class SimulatedQueries {
   readonly #db: Db;
-  /** Properties run the same few queries after every change. */
+  /** Prepared queries. A module's properties run the same few after every change. */
   readonly #prepared = new Map<string, Statement>();
 
   constructor(db: Db) {

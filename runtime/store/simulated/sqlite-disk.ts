@@ -267,7 +267,7 @@ export class SqliteDisk {
   #torn = false;
   /** Which id the next open must replace, after adopting an image or after a power loss. */
   #renew: "actor" | "node" | null = null;
-  /** The node's highest epoch, and the file that an adopted image replaced. */
+  /** The node's highest identity epoch. The next field holds the file that an adopted image replaced. */
   #epoch = 0;
   #aside: { readonly path: string; readonly schema: readonly string[] } | null = null;
 

@@ -9,7 +9,7 @@ export interface CheckExpression {
   readonly mayFail: boolean;
 }
 
-/** In the order in which the schema has them. */
+/** The table's CHECK conditions, in declared order. */
 export function checkExpressions(statement: string): CheckExpression[] {
   const tokens = tokenize(statement);
   const checks: CheckExpression[] = [];

@@ -13,7 +13,7 @@ export const schemaHint =
 const transactionHint =
   "send all statements of a transaction in one request; it commits after the last one, and rolls back if one fails";
 
-/** `writes`: sent as a query, it gets the same error as an INSERT. */
+/** By keyword. If `writes` is set, the statement gets the same error as an INSERT when it is sent as a query. */
 const refused: Readonly<Record<string, { readonly hint: string; readonly writes: boolean }>> = {
   BEGIN: { hint: transactionHint, writes: true },
   COMMIT: { hint: transactionHint, writes: true },
@@ -44,7 +44,7 @@ export function isWriteVerb(verb: string): boolean {
   return writeVerbs.has(verb) || refused[verb]?.writes === true;
 }
 
-/** This includes read-only pragmas, which are allowed as queries. */
+/** The error for any PRAGMA in a transaction. This includes read-only pragmas, which are allowed as queries. */
 export const pragmaInTransaction: StatementRefusal = {
   why: "PRAGMA is not allowed in a transaction",
   hint: "send a read-only pragma as a query; settings belong in the node's configuration",

@@ -18,7 +18,10 @@ export interface SchemaSource {
   /** File name, for messages. */
   readonly name: string;
   readonly text: string;
-  /** Comes with Patina. It must follow the user's files, whose objects replace those of the same name here. */
+  /**
+   * Set for a source that is built into Patina. It must come after the user's files, whose objects replace those of the
+   * same name.
+   */
   readonly builtIn?: true;
 }
 
@@ -32,7 +35,7 @@ export interface SchemaObject {
   /** Whether it is a table or virtual table whose rows stay on this node. */
   readonly local: boolean;
   readonly unique: boolean;
-  /** From CREATE to the last token, without the semicolon. */
+  /** The statement, from CREATE to the last token, without the semicolon. */
   readonly sql: string;
   readonly tokens: readonly Token[];
   readonly source: string;
@@ -165,8 +168,8 @@ function objectsOf(source: SchemaSource): SchemaObject[] {
 }
 
 /**
- * SQLite treats such characters as letters: with one in place of the space, `v TEXT` would be a column name without a
- * type.
+ * Refuses look-alike and invisible characters. SQLite treats them as letters: with one in place of the space, `v TEXT`
+ * would be a column name without a type.
  */
 function refuseOddCharacters(token: Token): void {
   if (token.kind !== "name" || token.quote !== "") return;
@@ -310,8 +313,8 @@ function refuseRegional(
 }
 
 /**
- * No statement contains CREATE twice.
- * @throws SchemaError if one runs on into the next, which would then seem to be dropped.
+ * Detects a missing semicolon by a second CREATE in one statement.
+ * @throws SchemaError, since the second object would otherwise seem to be dropped
  */
 function refuseMissingSemicolon(words: readonly Token[], what: string): void {
   if (isWord(words[1], "VIRTUAL")) return;

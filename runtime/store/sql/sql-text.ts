@@ -59,7 +59,7 @@ export function eachPart(
   return true;
 }
 
-/** A doubled quote stands for itself, but brackets have no escape. */
+/** Finds the end of a quoted part. A doubled quote stands for itself, but brackets have no escape. */
 function endOfQuoted(sql: string, from: number, close: string): number {
   let end = sql.indexOf(close, from + 1);
   if (close === "]") return end;

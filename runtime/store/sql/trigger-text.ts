@@ -5,9 +5,9 @@ import type { Token } from "../../../core/crdt/sql-tokens.ts";
 import { type SchemaObject } from "./schema-source.ts";
 
 export interface TriggerStatement {
-  /** Without the semicolon. */
+  /** The statement's text, without the semicolon. */
   readonly sql: string;
-  /** The table that it writes to, folded; null: it writes none. */
+  /** The table that the statement writes to, case-folded; null if it writes none. */
   readonly writes: string | null;
 }
 
@@ -25,7 +25,7 @@ export interface TriggerText {
   readonly statements: readonly TriggerStatement[];
 }
 
-/** Null if it is malformed, in which case SQLite rejects it too. */
+/** Parses a trigger. Null if it is malformed, in which case SQLite rejects it too. */
 export function readTrigger({ sql, tokens, name }: SchemaObject): TriggerText | null {
   const base = (tokens[0] as Token).at;
   const textOf = (from: number, to: number): string => {

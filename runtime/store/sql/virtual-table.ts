@@ -12,7 +12,7 @@ const showing: ReadonlySet<string> = new Set(["fts5vocab", "fts4aux"]);
 
 export interface VirtualTable {
   readonly module: string;
-  /** Whether it has no rows of its own and only exposes those of a search table. */
+  /** Whether the table has no rows of its own and only exposes those of another virtual table. */
   readonly shows: boolean;
   /** The FTS5 external content table; null if there is none. */
   readonly content: string | null;
@@ -31,7 +31,7 @@ export function readVirtual({ tokens }: SchemaObject): VirtualTable {
   };
 }
 
-/** FTS5 reads `name = value`, where the value is a word or quoted in any way. */
+/** The value of an FTS5 option. FTS5 reads `name = value`, where the value is a word or quoted in any way. */
 function option(tokens: readonly Token[], name: string): string | null {
   const at = tokens.findIndex((token, i) => {
     const isFirst = isPunctuation(tokens[i - 1], "(") || isPunctuation(tokens[i - 1], ",");

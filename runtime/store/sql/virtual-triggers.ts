@@ -23,7 +23,7 @@ export interface IndexTrigger {
 }
 
 export class VirtualTriggers {
-  /** By folded name. */
+  /** The schema's virtual tables, by case-folded name. */
   readonly virtual: ReadonlyMap<string, SchemaObject>;
   readonly #texts: ReadonlyMap<string, TriggerText>;
 

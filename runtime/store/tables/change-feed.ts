@@ -171,12 +171,12 @@ export class ChangeFeed {
     if (before === null) return;
     for (const table of reshapedTables(before, tableShapes(this.#db))) {
       this.addTable(table);
-      // Its rows cannot be looked up, since the table's previous form no longer exists.
+      // The table's rows cannot be looked up, since its previous form no longer exists.
       this.#exact.drop(table);
     }
   }
 
-  /** Replaces the rows of tables with too many changes by the table name. */
+  /** For a table with too many changed rows, records the whole table as changed instead of listing them. */
   #shorten(): void {
     mark("changes: shortened");
     const counts = new Map<TablePlan, number>();

@@ -32,7 +32,7 @@ export class ExactRows {
   #keys = new Map<string, readonly string[]>();
   readonly #maxAtOnce: number;
 
-  /** @param maxAtOnce rows per change, so that handling one never takes long */
+  /** @param maxAtOnce the most rows in one reported change, so that handling it never takes long */
   constructor(db: Db, maxAtOnce: number) {
     this.#maxAtOnce = maxAtOnce;
     this.#db = db;

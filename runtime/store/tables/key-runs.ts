@@ -18,10 +18,12 @@ import type { TablePlan } from "./table-plan.ts";
 /** Generated keys are above those that users choose by hand, and small enough for JavaScript numbers and our clocks. */
 const minKey = 2 ** 48;
 const maxKey = maxRangeKey;
-/** A table's first key falls in a range of this size. That leaves enough keys above it for 200,000 opens. */
+/**
+ * The size of the range from which a table's first key is drawn. That leaves enough keys above it for 200,000 opens.
+ */
 const firstRoom = 2 ** 51;
 const nextRoom = 2 ** 34;
-/** If fewer keys than this are free before the next existing row, the run moves elsewhere. */
+/** If fewer keys than this are free before the next existing row, counting restarts at another key. */
 const minFree = 2 ** 16;
 
 export const keyTableSql =
@@ -43,9 +45,9 @@ interface Run {
 
 export class KeyRuns {
   readonly #statements: StatementCache;
-  /** Random, and different each time the file is opened. */
+  /** The random seed, which is different each time the file is opened. */
   #seed: string;
-  /** By folded name of the table. */
+  /** The key runs, by case-folded table name. */
   readonly #runs = new Map<string, Run>();
   /** Runs saved in a transaction that has not committed yet. */
   readonly #uncommitted = new Set<Run>();

@@ -16,9 +16,9 @@ import { columnsInOrder } from "./table-columns.ts";
 /** A table whose keys are generated. */
 export interface KeyedTable {
   readonly name: string;
-  /** Its INTEGER PRIMARY KEY. */
+  /** The name of the table's INTEGER PRIMARY KEY column. */
   readonly key: string;
-  /** As returned by `columnsInOrder`. */
+  /** The table's columns, as returned by `columnsInOrder`. */
   readonly columns: readonly string[];
 }
 
@@ -70,7 +70,7 @@ export function mainVerb(tokens: readonly Token[]): number {
   if (!isWord(tokens[0], "WITH")) return 0;
   let at = isWord(tokens[1], "RECURSIVE") ? 2 : 1;
   for (;;) {
-    // name [(columns)] AS [[NOT] MATERIALIZED] (select)
+    // Each common table expression has the form: name [(columns)] AS [[NOT] MATERIALIZED] (select)
     at++;
     if (isPunctuation(tokens[at], "(")) at = closing(tokens, at) + 1;
     while (at < tokens.length && !isPunctuation(tokens[at], "(")) at++;
@@ -122,7 +122,7 @@ class Insert {
     const place = list === null ? table.columns.indexOf(table.key) : this.#placeOf(table, list, at);
     const count = list === null ? table.columns.length : (at - list - 1) / 2;
     const next = nextKeySql(table.name);
-    // SQLite evaluates the key of a single row once more for BEFORE triggers, but a subquery only once.
+    // SQLite evaluates the key expression of a single row a second time for BEFORE triggers, but a subquery only once.
     const once = `(SELECT ${next})`;
     if (this.#isWord(at, "DEFAULT")) {
       const end = (this.#tokens[at + 1] as Token).end;

@@ -31,7 +31,7 @@ export function dropRival(
   statements.get('DELETE FROM patina_rival WHERE n = ? AND "key" = ?').run(n, encodeKey(key));
 }
 
-/** Keys of the rows that wait for this one. */
+/** The keys of the aside rows that wait for this row to release its unique values. */
 export function waitingFor(
   statements: StatementCache,
   { n, keyAffinities }: TablePlan,

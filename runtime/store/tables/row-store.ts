@@ -30,7 +30,7 @@ export class MissingAsideTableError extends Error {
 export class RowStore {
   readonly plan: TablePlan;
   readonly table: RowTable;
-  /** Null if the table has no UNIQUE constraint and no row has had to stand aside yet. */
+  /** The aside table; null if the table has no UNIQUE constraint and no row has had to stand aside yet. */
   readonly aside: RowTable | null;
   readonly #statements: StatementCache;
   readonly #changes: ChangeFeed;

@@ -28,10 +28,12 @@ export interface ColumnBirth {
   readonly since: number;
 }
 
-/** Keyed by the name that versions use for a data column. */
+/** The `ColumnBirth` of each data column, keyed by the id that versions use. */
 export type ColumnBirths = ReadonlyMap<string, ColumnBirth>;
 
-/** A clock takes about 10 bytes, so rows this close together share their pages. */
+/**
+ * The largest key gap between rows that count as dense. A clock takes about 10 bytes, so such rows share their pages.
+ */
 const maxGap = 8;
 
 export class TablePlan implements ClockShape, ClockTable {
@@ -73,7 +75,7 @@ export class TablePlan implements ClockShape, ClockTable {
   /** CHECK conditions that SQLite fails to evaluate for some values. */
   readonly checks: readonly string[];
   readonly byInteger: boolean;
-  /** A row may be changed while it is being changed; see `reentrant-tables.ts`. */
+  /** Whether a statement may change a row again while it is still changing it; see `reentrant-tables.ts`. */
   reentrant = false;
   /** Everything the plan was built from; equal for equal plans. */
   madeFrom = "";
@@ -144,7 +146,7 @@ export class TablePlan implements ClockShape, ClockTable {
     this.#rowidKey = schema.rowidKey;
   }
 
-  /** Live rows plus tombstones. */
+  /** The number of live rows plus tombstones. */
   get known(): number {
     return this.sum.rows + this.dead;
   }
@@ -178,7 +180,7 @@ export class TablePlan implements ClockShape, ClockTable {
     return last - first <= count * maxGap;
   }
 
-  /** A key as parameters. */
+  /** Converts a key to statement parameters. */
   keyToSql(key: readonly Value[]): SqlValue[] {
     return key.map((value, i) => toSql(value, this.keyAffinities[i] ?? "blob"));
   }
@@ -201,7 +203,7 @@ export function clockNameOf(table: string): string {
 /** The clock table of a replicated table: its key, and one packed value. */
 export function clockTableSql(schema: TableSchema): string {
   const name = quoteName(clockNameOf(schema.name));
-  // Without a constraint that could fail, SQLite keeps no journal of each statement.
+  // Declare no constraint that could fail, so that SQLite needs no statement journal.
   if (schema.rowidKey) return `CREATE TABLE ${name} (k0 INTEGER PRIMARY KEY, c INTEGER)`;
   const keys = schema.keyColumns.map((column, i) => {
     const { affinity } = schema.columns[column] as ColumnSchema;

@@ -77,7 +77,7 @@ function namesInIndex(db: Db, index: string): string[] {
   return namesIn(tokens.slice(tokens.findIndex((token) => isPunctuation(token, "("))));
 }
 
-/** Empty for an index that SQLite created for a constraint. */
+/** The CREATE statement of a table or index; empty for an index that SQLite created for a constraint. */
 function statementOf(db: Db, type: "table" | "index", name: string): string {
   const sql = db.prepare("SELECT sql FROM sqlite_schema WHERE type = ? AND name = ?").pluck();
   return (sql.get(type, name) as string | null) ?? "";
