@@ -127,7 +127,7 @@ export class ActorLedger {
       };
       this.#partials.set(version, part);
     }
-    assert(part.count === count, "a version has one count of chunks");
+    assert(part.count === count, "all chunks of a version have the same chunk count");
     return part;
   }
 

@@ -70,12 +70,12 @@ export abstract class Host {
   }
 
   pause(): void {
-    assert(this.life === "running", "a running node is paused");
+    assert(this.life === "running", "only a running node can be paused");
     this.life = "paused";
   }
 
   resume(): void {
-    assert(this.life === "paused", "a paused node is resumed");
+    assert(this.life === "paused", "only a paused node can be resumed");
     this.life = "running";
     this.loop.resume();
   }
@@ -127,7 +127,7 @@ export abstract class Host {
 
   /** Starts a process. The caller has already incremented `boot`. */
   protected launch(program: Program): void {
-    assert(!this.up, "a node boots when it is down");
+    assert(!this.up, "only a node that is down can boot");
     this.#program = program;
     this.life = "running";
     this.loop.start();

@@ -119,7 +119,7 @@ export class SimNode extends Host {
    * @param canCopy whether disks can be copied, which rebuilding a node after a collection takes
    */
   boots(profile: ReplicaProfile, shared: SharedByReplicas, canCopy = true): void {
-    assert(this.replica === null, "a node boots when it is down");
+    assert(this.replica === null, "only a node that is down can boot");
     const wallMs = this.clock.read(this.#kernel.nowUs);
     const opened = this.disk.open({
       schema: this.schema,
@@ -227,7 +227,7 @@ export class SimNode extends Host {
   }
 
   leave(): void {
-    assert(this.life === "running", "a running node leaves");
+    assert(this.life === "running", "only a running node can leave");
     this.leaving = true;
     this.signal({ type: "leave" });
   }

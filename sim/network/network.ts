@@ -112,7 +112,7 @@ export class Network {
     bytes: Uint8Array,
     departUs: number,
   ): void {
-    assert(from !== to, "a node sends to others");
+    assert(from !== to, "a node does not send to itself");
     const now = this.#kernel.nowUs;
     const fromBoot = this.#port.bootOf(from);
     assert(fromBoot >= 0, "only a running node sends");

@@ -41,7 +41,7 @@ class MemoryDisk implements Disk {
 
   open(options: Parameters<Disk["open"]>[0]): ReturnType<Disk["open"]> {
     const { schema, freshActor, freshNodeId, wallMs, region = "", name = "" } = options;
-    assert(!this.#open, "a disk is open once");
+    assert(!this.#open, "a disk is not opened twice");
     this.#open = true;
     const held = this.#contents;
     if (held === null) {

@@ -458,7 +458,7 @@ export class MemoryStore implements Store {
   }
 
   asCopyOf(source: Store, work: () => void): void {
-    assert(source instanceof MemoryStore, "a store is a copy of one of its kind");
+    assert(source instanceof MemoryStore, "a store is copied from a store of the same kind");
     this.#source = source;
     work();
     this.#source = null;
@@ -468,7 +468,7 @@ export class MemoryStore implements Store {
   }
 
   withOriginsOf(source: Store, work: () => void): void {
-    assert(source instanceof MemoryStore, "a store is a copy of one of its kind");
+    assert(source instanceof MemoryStore, "a store is copied from a store of the same kind");
     const before = this.#state.arrivals.slice();
     work();
     const regional = source.#state.arrivals.filter((one) =>

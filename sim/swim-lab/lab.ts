@@ -235,7 +235,7 @@ export class SwimLab {
 
   node(index: number): LabNode {
     const node = this.nodes[index];
-    assert(node !== undefined, "a node of the lab");
+    assert(node !== undefined, "the node exists in the lab");
     return node;
   }
 

@@ -86,7 +86,7 @@ export class LabNode extends Host {
   }
 
   protected carryOut(effect: Effect): void {
-    assert(effect.type === "notify", "memberships send, time and notify");
+    assert(effect.type === "notify", "membership emits only messages, timers and notices");
     this.#world.noticed(this, effect.notice);
   }
 

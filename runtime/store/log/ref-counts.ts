@@ -147,7 +147,7 @@ export class RefCounts {
 
   /** All counted rows with their counts. Everything must be folded first. */
   *all(): Generator<readonly [id: number, count: number]> {
-    assert(this.isEmpty, "counts are read when they are folded");
+    assert(this.isEmpty, "reference counts are folded before they are read");
     const blocks = this.#statements.get("SELECT block, counts FROM patina_live").raw().all();
     for (const [block, counts] of blocks as [number, Uint8Array][]) {
       const codes = decodeBlock(counts);
