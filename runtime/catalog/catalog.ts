@@ -52,6 +52,7 @@ export class Catalog {
   readonly #log: Logger;
   /** Null until the node is ready. */
   #keeper: KeeperHost | null = null;
+  #hasReread = false;
   /** Null while the keeper is not waited for. */
   #readyPoll: NodeJS.Timeout | null = null;
 
@@ -147,6 +148,9 @@ export class Catalog {
   /** Only a node that has caught up knows whether its name is free. */
   async #startKeeper(): Promise<void> {
     if (this.node.unready !== null) return;
+    // The report that the node is ready can overtake the store's reports of the rows that it has merged.
+    if (!this.#hasReread) this.#follower.reread();
+    this.#hasReread = true;
     await this.#follower.settled();
     if (this.#readyPoll === null || this.#follower.failure !== null) return;
     this.#stopPolling();

@@ -46,6 +46,11 @@ export class TableFollower {
     await this.#reading;
   }
 
+  /** Reads all rows again, including those whose change has not been reported yet. */
+  reread(): void {
+    this.#changed(null);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#unsubscribe();

@@ -62,6 +62,9 @@ function warningsOf(db: Database.Database, node: string, files: Definitions | nu
      AND NOT EXISTS (SELECT 1 FROM catalog_nodes WHERE name = m.name) ORDER BY name`,
     node,
   );
+  const shared = all(
+    "SELECT name FROM catalog_members WHERE state = 'alive' GROUP BY name HAVING count(*) > 1",
+  );
   const critical = all(
     `SELECT id || coalesce(' (' || nullif(substr(iif(type = 'maintenance', notes, output), 1, 80), '') || ')', '')
      FROM catalog_checks WHERE node = ? AND status = 'critical' ORDER BY id`,
@@ -86,6 +89,7 @@ function warningsOf(db: Database.Database, node: string, files: Definitions | nu
       "definition",
       (list) => `in the files not in effect: ${list}; run patina reload`,
     ),
+    ...warning(shared, "name", (list) => `used by several running nodes: ${list}; rename them`),
     ...warning(critical, "critical check", (list) => `on this node: ${list}`),
   ];
 }

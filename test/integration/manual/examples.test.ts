@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { buildProgram } from "../../../runtime/cli/program.ts";
+import { catalogSchema } from "../../../runtime/catalog/schema.ts";
 import { loadConfig } from "../../../runtime/config/load-config.ts";
 import { SqliteStore } from "../../../runtime/store/sqlite-store.ts";
 import { actorId } from "../../../core/base/ids.ts";
@@ -120,7 +121,7 @@ describe("sql", () => {
     const named = (table: string): boolean =>
       texts.some((text) => text.includes(`TABLE ${table} `));
     const others = givenTables.split("\n").filter((text) => !named(text.split(" ")[2] ?? ""));
-    const schema = [others.join("\n"), ...texts.filter(isSchema)];
+    const schema = [others.join("\n"), catalogSchema.text, ...texts.filter(isSchema)];
     const store = new SqliteStore({ path: ":memory:", actor: actorId("a".repeat(32)), schema });
     for (const text of texts) {
       if (isSchema(text)) continue;

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import type { Catalog } from "../../../../runtime/catalog/catalog.ts";
+import { Catalog } from "../../../../runtime/catalog/catalog.ts";
 import { dropNode, reapNode } from "../../../../runtime/catalog/statements.ts";
 import { temporaryFolder } from "../../../support/patina-process.ts";
 import {
@@ -140,4 +140,23 @@ test("CA05, CA07: a dead node is reaped without removals; what SQL wrote stays, 
   await passHours(3);
   expect(all()).toEqual(["external", "n0", "sql"]);
   expect(rows("SELECT * FROM catalog_absences")).toEqual([]);
+});
+
+test("a joining node does not take a name whose row is merged but not reported yet", async () => {
+  const { node, config, log, sql } = await smallCatalog();
+  const joining = {
+    unready: "catching up" as string | null,
+    transact: node.transact.bind(node),
+    members: () => [member("twin", "alive")],
+    onMember: () => () => {},
+    onChange: () => () => {},
+  };
+  const self = { name: "twin", addr: "10.0.0.9:8787", region: "iad", nodeId: "cd".repeat(16) };
+  const options = { config: config.catalog!, node: joining, path: node.path, self, log };
+  const catalog = await Catalog.open(options);
+  await sql("INSERT INTO catalog_nodes (name, member) VALUES ('twin', 'twin:8787')");
+  joining.unready = null;
+  await catalog.settled();
+  catalog.close();
+  expect(catalog.failure).toContain("in use by the member at twin:8787");
 });
