@@ -6,7 +6,11 @@ import type { CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./recor
 const sql = (text: string, ...parameters: Value[]): Statement => ({ sql: text, parameters });
 
 /** @param key the names of the key columns */
-function upsert(table: string, key: string, row: Readonly<Record<string, Value>>): Statement {
+export function upsert(
+  table: string,
+  key: string,
+  row: Readonly<Record<string, Value>>,
+): Statement {
   const columns = Object.keys(row);
   const set = columns
     .filter((column) => !key.split(", ").includes(column))

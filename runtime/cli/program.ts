@@ -8,6 +8,7 @@ import { add as agent } from "./commands/agent.ts";
 import { add as canary } from "./commands/canary.ts";
 import { add as completion } from "./commands/completion.ts";
 import { add as config } from "./commands/config.ts";
+import { add as consul } from "./commands/consul.ts";
 import { add as demo } from "./commands/demo.ts";
 import { add as exec } from "./commands/exec.ts";
 import { add as doctor } from "./commands/doctor.ts";
@@ -61,6 +62,7 @@ const commands: readonly AddCommand[] = [
   exec,
   template,
   services,
+  consul,
   members,
   status,
   syncState,

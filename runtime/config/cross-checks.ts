@@ -19,7 +19,8 @@ export function crossCheck(all: readonly SettingInForce[], complaints: ConfigErr
   };
   const known = (...keys: readonly string[]): boolean =>
     keys.every((key) => !complaints.doubts(key));
-  for (const keys of [tlsKeys, ["api.tls.cert_file", "api.tls.key_file"]]) {
+  const pairs = ["api.tls", "consul.client.tls"].map((at) => [`${at}.cert_file`, `${at}.key_file`]);
+  for (const keys of [tlsKeys, ...pairs]) {
     const why = known(...keys) ? missingOf(keys, value, origin) : null;
     if (why !== null) complaints.add(why, ...keys);
   }

@@ -421,6 +421,30 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: 0,
     about: "how long resolvers may cache an answer",
   },
+  "consul.client.address": {
+    form: "text",
+    schema: hostPort,
+    about:
+      "the Consul agent that patina consul sync reads; default: 127.0.0.1:8500, or port 8501 with TLS",
+  },
+  "consul.client.tls.ca_file": {
+    form: "text",
+    schema: filePath,
+    path: true,
+    about: "the authority of that agent's certificate; turns HTTPS on",
+  },
+  "consul.client.tls.cert_file": {
+    form: "text",
+    schema: filePath,
+    path: true,
+    about: "a client certificate for that agent",
+  },
+  "consul.client.tls.key_file": {
+    form: "text",
+    schema: filePath,
+    path: true,
+    about: "the key of that client certificate",
+  },
   "subscriptions.keep_minutes": {
     form: "number",
     schema: whole(1, 525_600),

@@ -153,6 +153,8 @@ function awaitingRestart(before: LoadedConfig, after: LoadedConfig): ReadonlySet
   const was = new Map(before.settings.map(({ key, value }) => [key, value]));
   const changed = after.settings
     .filter(({ key, value }) => !live.has(key) && !isDeepStrictEqual(was.get(key), value))
+    // Only `patina consul sync` reads these.
+    .filter(({ key }) => !key.startsWith("consul."))
     // A reload picks up other TLS files, but cannot turn TLS on or off.
     .filter(
       ({ key, value }) => !/\.tls\./.test(key) || (value === null) !== (was.get(key) === null),

@@ -58,6 +58,8 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 export const cannotRun: Readonly<Record<string, string>> = {
   "README.md: npm ci": installs,
   "README.md: npm cit                  # from a fresh clone: install, then npm test": searches,
+  "docs/from-consul.md: consul kv export -http-addr=127.0.0.1:8500 > kv.json":
+    "it needs Consul; test/integration/consul/sync.test.ts does the same",
   "docs/getting-started.md: npm ci": installs,
   "docs/live-queries.md: curl -sN http://127.0.0.1:8080/v1/subscriptions -H 'content-type: application/json' \\":
     goesOn,

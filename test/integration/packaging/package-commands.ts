@@ -26,6 +26,8 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
       args: [`${at("tokens.toml")}:${at("made.toml")}`, "--once", "--json", ...node],
       says: '"changed":true',
     },
+    // The node has neither the catalogue nor Corrosion's tables, so no agent is asked.
+    "consul sync": { args: [...node, "--once"], says: "has no tables to mirror into" },
     types: { args: node, says: "export interface Kv {" },
     status: { args: node, says: "n0" },
     members: { args: node, says: "n0" },

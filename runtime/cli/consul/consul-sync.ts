@@ -1,0 +1,95 @@
+/**
+ * One round of `patina consul sync`. Each round compares the agent with the rows that the node has now, so it also
+ * repairs rows that were reaped, restored from a backup or changed with SQL.
+ */
+import { hostname } from "node:os";
+import type { Parameter, PatinaClient, Status } from "../../client/client.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
+import type { ConsulAgent } from "./consul-agent.ts";
+import { catalogChanges, type Changes, corrosionChanges } from "./mirrors.ts";
+
+/** Corrosion's interval. */
+const rewriteEveryMs = 15 * 60_000;
+/** A large cluster's status is costly, and the node's name and tables rarely change. */
+const keepStatusMs = 30_000;
+
+/** For each table that changed, the number of rows. */
+export type Counts = Readonly<Record<string, { written: number; deleted: number }>>;
+
+export class ConsulSync {
+  readonly #agent: Pick<ConsulAgent, "read">;
+  readonly #client: PatinaClient;
+  readonly #now: () => number;
+  #status: { readonly value: Status; readonly atMs: number } | null = null;
+  #rewrittenMs: number;
+
+  constructor(
+    agent: Pick<ConsulAgent, "read">,
+    client: PatinaClient,
+    now = () => performance.now(),
+  ) {
+    this.#agent = agent;
+    this.#client = client;
+    this.#now = now;
+    this.#rewrittenMs = now();
+  }
+
+  /** Sends one transaction, or none if nothing has changed. @throws AgentError, NameInUseError, PatinaError, CliError */
+  async round(): Promise<Counts> {
+    const nowMs = this.#now();
+    if (this.#status === null || nowMs - this.#status.atMs > keepStatusMs)
+      this.#status = { value: await this.#client.status(), atMs: nowMs };
+    const status = this.#status;
+    // After a failure it is read again: the node may have restarted with another name or schema.
+    this.#status = null;
+    const rewritesAll = nowMs - this.#rewrittenMs >= rewriteEveryMs;
+    const changes = (await this.#changes(status.value, rewritesAll)).filter(
+      ({ deletes, upserts }) => deletes.length + upserts.length > 0,
+    );
+    // Deletes come first, because deleting an instance also deletes its checks.
+    const statements = [
+      ...changes.flatMap(({ deletes }) => deletes),
+      ...changes.flatMap(({ upserts }) => upserts),
+    ].map(({ sql, parameters }) => [sql, parameters as readonly Parameter[]] as const);
+    if (statements.length > 0) await this.#client.transaction(statements, { timeout: 60 });
+    if (rewritesAll) this.#rewrittenMs = nowMs;
+    this.#status = status;
+    return Object.fromEntries(
+      changes.map(({ table, deletes, upserts }) => [
+        table,
+        { written: upserts.length, deleted: deletes.length },
+      ]),
+    );
+  }
+
+  async #changes(status: Status, rewritesAll: boolean): Promise<Changes[]> {
+    const { name, schema } = status;
+    const hasCatalog = schema.tables.includes("catalog_instances");
+    const hasCorrosion = schema.tables.some((table) => /^consul_(services|checks)$/.test(table));
+    if (!hasCatalog && !hasCorrosion) {
+      throw new CliError(
+        exitCodes.configuration,
+        `node ${name} has no tables to mirror into; add [catalog] to its configuration, or ` +
+          "consul_services and consul_checks to its schema (docs/from-consul.md)",
+      );
+    }
+    const state = await this.#agent.read();
+    if (hasCatalog) await this.#requireName(status);
+    return [
+      ...(hasCatalog ? await catalogChanges(this.#client, name, state) : []),
+      ...(hasCorrosion ? await corrosionChanges(this.#client, hostname(), state, rewritesAll) : []),
+    ];
+  }
+
+  /** Two hosts with one name would delete each other's rows every second. */
+  async #requireName({ name, addr }: Status): Promise<void> {
+    const sql = "SELECT member FROM catalog_nodes WHERE name = ? AND member <> ?";
+    const [holder] = await this.#client.query(sql, [name, addr]).all();
+    if (holder !== undefined)
+      throw new NameInUseError(`the node name "${name}" is in use by the member at ${holder[0]}`);
+  }
+}
+
+export class NameInUseError extends Error {
+  override name = "NameInUseError";
+}
