@@ -55,10 +55,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const plan = { seconds: Number(values.seconds), dir };
   try {
     const own = await measure("Patina", () => PatinaFleet.make(dir, 3), ofPatina, parts, plan);
-    if (parts.includes("scale")) {
-      process.stderr.write("Patina: scale…\n");
-      own.push(...(await scale(plan)));
-    }
+    if (parts.includes("scale")) own.push(...(await shown("Patina: scale", scale(plan))));
     const other =
       !values["no-consul"] && isInstalled("consul", "Consul")
         ? await measure("Consul", () => ConsulFleet.make(dir), ofConsul, parts, plan)
@@ -94,14 +91,20 @@ async function measure<Of extends Fleet>(
     await fleet.start();
     await fleet.fill();
     const figures: Figure[] = [];
-    for (const [name, part] of parts) {
-      process.stderr.write(`${system}: ${name}…\n`);
-      figures.push(...(await part(fleet, plan)));
-    }
+    for (const [name, part] of parts)
+      figures.push(...(await shown(`${system}: ${name}`, part(fleet, plan))));
     return figures;
   } finally {
     await fleet.dispose();
   }
+}
+
+/** Prints a part's figures as progress, so that they survive a later failure. */
+async function shown(title: string, part: Promise<Figure[]>): Promise<Figure[]> {
+  process.stderr.write(`${title}…\n`);
+  const figures = await part;
+  for (const [label, value] of figures) process.stderr.write(`  ${label}: ${value}\n`);
+  return figures;
 }
 
 function isInstalled(program: string, what: string): boolean {
