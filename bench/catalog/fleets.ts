@@ -113,7 +113,8 @@ export abstract class Fleet {
     }
     for (let s = 0; s < serviceCount; s++) {
       await until(`all instances of s${s}`, async () => {
-        return (await this.server(0).addresses(`s${s}`)).length === instancesEach;
+        const { status, text } = await this.server(0).get(`health/service/s${s}?passing`);
+        return status === 200 && JSON.parse(text).length === instancesEach;
       });
     }
   }
@@ -186,8 +187,6 @@ export class ConsulFleet extends Fleet {
         retry_join: serf.map((port) => `127.0.0.1:${port}`),
         retry_interval: "1s",
         ports: { ...ports, serf_wan: -1, grpc: -1 },
-        // As Patina does: as many records as fit.
-        dns_config: { udp_answer_limit: 100 },
         disable_update_check: true,
       };
       const file = join(this.#dir, `n${i}.json`);
