@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { formatCount, median, percentile } from "../../runtime/cli/format.ts";
+import { cpuOfTree } from "../process-use.ts";
 import { type Fleet, serviceCount, until } from "./fleets.ts";
 
 export type Figure = readonly [label: string, value: string, aim?: string];
@@ -29,9 +30,10 @@ async function rate(
 ): Promise<Figure[]> {
   // A warm-up, for JIT compilation.
   await load(seconds);
-  const before = fleet.cpu();
+  const { pid } = fleet.server(0);
+  const before = cpuOfTree(pid);
   const answers = await load(seconds);
-  const cpuUs = ((fleet.cpu() - before) * 1e6) / answers;
+  const cpuUs = ((cpuOfTree(pid) - before) * 1e6) / answers;
   return [
     [`${what}: answers a second`, formatCount(Math.round(answers / seconds)), "3 × Consul"],
     [`${what}: CPU of each`, `${cpuUs.toFixed(0)} µs`],

@@ -39,7 +39,7 @@ export async function mockAgent(tls?: ServerOptions) {
   };
   const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer);
   await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(agent.stop);
+  onTestFinished(() => agent.stop());
   agent.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   return agent;
 }

@@ -84,9 +84,14 @@ export class ConsulSync {
   /** Two hosts with one name would delete each other's rows every second. */
   async #requireName({ name, addr }: Status): Promise<void> {
     const sql = "SELECT member FROM catalog_nodes WHERE name = ? AND member <> ?";
-    const [holder] = await this.#client.query(sql, [name, addr]).all();
+    const [holder] = await this.#client
+      .query(sql, [name, addr])
+      .objects<{ member: string }>()
+      .all();
     if (holder !== undefined)
-      throw new NameInUseError(`the node name "${name}" is in use by the member at ${holder[0]}`);
+      throw new NameInUseError(
+        `the node name "${name}" is in use by the member at ${holder.member}`,
+      );
   }
 }
 

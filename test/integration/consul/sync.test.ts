@@ -168,7 +168,10 @@ write = ["catalog_instances", "catalog_checks", "catalog_removals"]`;
   writeFileSync(config, more, { flag: "a" });
   const client = new PatinaClient({ address: (await cluster.start(0)).api, token: "sync" });
   onTestFinished(() => client.close());
-  const ids = async () => (await client.query("SELECT id FROM catalog_instances").all()).join();
+  const ids = async () =>
+    (
+      await client.query("SELECT group_concat(id ORDER BY id) FROM catalog_instances").all()
+    )[0]?.[0];
   mock.addService("a");
   const args = ["consul", "sync", "-c", config];
   expect(await patina(args)).toMatchObject({ status: 5, stderr: expect.stringMatching(/--token/) });
