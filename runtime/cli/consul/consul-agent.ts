@@ -150,7 +150,7 @@ function entriesOf<Entry extends v.GenericSchema>(
     const { issues, output } = v.safeParse(schema, entry, { abortEarly: true });
     if (issues === undefined) return output;
     const field = issues[0].path?.[0].key;
-    const fault = field === undefined ? "is not an object" : `has no valid ${String(field)}`;
+    const fault = typeof field === "string" ? `has no valid ${field}` : "is not an object";
     throw new Error(`the entry ${quoted(id)} ${fault}`);
   });
 }
