@@ -13,6 +13,7 @@ import { add as demo } from "./commands/demo.ts";
 import { add as exec } from "./commands/exec.ts";
 import { add as doctor } from "./commands/doctor.ts";
 import { add as experiment } from "./commands/experiment.ts";
+import { add as importFile } from "./commands/import.ts";
 import { add as leftOut } from "./commands/left-out.ts";
 import { add as members } from "./commands/members.ts";
 import { add as query } from "./commands/query.ts";
@@ -60,6 +61,7 @@ const commands: readonly AddCommand[] = [
   query,
   subscribe,
   exec,
+  importFile,
   template,
   services,
   consul,

@@ -1,0 +1,47 @@
+/** `--create`: adds tables and other objects to the cluster's schema, and keeps all that is there. */
+import { type PatinaClient, PatinaError } from "../../client/client.ts";
+import { CliError, exitCodes } from "../exit-codes.ts";
+import type { SchemaObject } from "./source.ts";
+
+/** Those that the node lacks. @throws PatinaError */
+export async function missingObjects(
+  client: PatinaClient,
+  objects: readonly SchemaObject[],
+): Promise<SchemaObject[]> {
+  const missing: SchemaObject[] = [];
+  for (const object of objects) {
+    const sql = "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE";
+    let exists = false;
+    for await (const _ of await client.query(sql, [object.name])) exists = true;
+    if (!exists) missing.push(object);
+  }
+  return missing;
+}
+
+/** @returns what was done, a line each. @throws CliError, PatinaError */
+export async function createObjects(
+  client: PatinaClient,
+  objects: readonly SchemaObject[],
+): Promise<readonly string[]> {
+  const textOf = (all: readonly string[]): string => all.map((sql) => `${sql}\n;\n`).join("");
+  try {
+    const files = [
+      { name: "the cluster's schema", text: textOf(await client.schema()) },
+      { name: "the imported schema", text: textOf(objects.map(({ sql }) => sql)) },
+    ];
+    const { plan, loses, nodes, notes = [] } = await client.planSchema(files);
+    if (loses.length > 0) {
+      throw new CliError(
+        exitCodes.schemaRefused,
+        `--create would change existing data (${loses.join("; ")}); use patina schema apply`,
+      );
+    }
+    return [...(await client.applySchema(files, { plan })), ...notes, ...nodes];
+  } catch (error) {
+    if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+    throw new CliError(
+      exitCodes.unauthorized,
+      "--create changes the cluster's schema, which needs an admin token",
+    );
+  }
+}

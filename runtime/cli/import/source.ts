@@ -1,0 +1,95 @@
+/** What the loader needs from a file, whatever its format. */
+import type { Value } from "../../../core/crdt/value.ts";
+import type { PatinaClient } from "../../client/client.ts";
+import type { NodeFlags } from "../node/find-node.ts";
+import type { Input } from "./input.ts";
+
+export type Format = "csv" | "tsv" | "json" | "ndjson" | "sql" | "sqlite";
+
+/** What to do with a row whose key exists. `fail` passes over a row that is there with the same values. */
+export type OnConflict = "fail" | "skip" | "update";
+
+export interface ImportFlags extends NodeFlags {
+  readonly table?: string;
+  readonly create?: true;
+  readonly key?: string;
+  readonly dryRun?: true;
+  readonly onConflict?: OnConflict;
+  readonly again?: true;
+  readonly format?: Format;
+  readonly encoding?: string;
+  readonly delimiter?: string;
+  readonly headerLine?: number;
+  readonly ignore?: string;
+  readonly null?: string;
+  readonly decimal?: "point" | "comma";
+  readonly dates?: "dmy" | "mdy" | "text";
+  readonly keepText?: true;
+  readonly json?: true;
+}
+
+/** Where rows go. Use one object for all rows of a table: neighbours that share it are sent in one statement. */
+export interface Target {
+  readonly table: string;
+  readonly columns: readonly string[];
+  /** The primary key, if all of it is among `columns`; otherwise empty. */
+  readonly key: readonly string[];
+}
+
+/** `at` is the line in the file or, in a database, the number of the row in its table. */
+export interface Row {
+  readonly target: Target;
+  readonly values: readonly Value[];
+  readonly at: number;
+}
+
+export interface Statement {
+  readonly sql: string;
+  readonly values: readonly Value[];
+  /** The table that it writes. */
+  readonly table: string;
+  readonly at: number;
+}
+
+export type Item = Row | Statement;
+
+/** Commits in one transaction. Usually a single row. */
+export type Group = readonly Item[];
+
+export interface SchemaObject {
+  readonly name: string;
+  /** One CREATE statement, as the cluster accepts it. */
+  readonly sql: string;
+  /** What was rewritten, a sentence each. */
+  readonly notes?: readonly string[];
+  /** Created after the rows, as a trigger must be. */
+  readonly isLate?: boolean;
+}
+
+export interface Source {
+  /** What was understood, for `--dry-run`: pairs such as "delimiter" and "semicolon". */
+  readonly facts: readonly (readonly [name: string, value: string])[];
+  /** Shown in every run. */
+  readonly notes: readonly string[];
+  /** What `--create` adds, unless the cluster has an object of that name. */
+  readonly schema: readonly SchemaObject[];
+  /**
+   * Whether writing everything twice gives the same result, as with rows that have keys. If not, the loader keeps a
+   * journal, and the same file must give the same groups in every run.
+   */
+  readonly isRepeatable: boolean;
+  /** The groups in the order of writing, any number at a time. Called once. @throws CliError at a wrong value. */
+  read(): AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>;
+  /** The place of an item in messages. Default: "FILE, line AT". */
+  placeOf?(item: Item): string;
+  /** From 0 to 1. Default: the part of the input that has been read. */
+  progress?(): number;
+  close?(): void;
+}
+
+export interface Opening {
+  readonly input: Input;
+  readonly flags: ImportFlags;
+  /** Null in a dry run that reaches no node. */
+  readonly client: PatinaClient | null;
+}
