@@ -8,6 +8,7 @@ import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
+import type { ReleasedErrorCode } from "./released-codes.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 
 /** Bound parameters: by position for plain `?`, or by name with the prefix that SQLite shows (`:a`, `@a`, `$a`, `?1`). */
@@ -52,7 +53,8 @@ export type ServiceErrorCode =
   | "internal"
   | "shutting_down"
   /** The client reads its answer too slowly. */
-  | "slow_consumer";
+  | "slow_consumer"
+  | ReleasedErrorCode;
 
 export class ServiceError extends Error {
   override name = "ServiceError";

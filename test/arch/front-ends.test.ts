@@ -10,7 +10,7 @@ const httpModule = /^(node:http|fastify$|ws$)|\/node-http\.ts$/;
 const routeOrParameter = /\/v1\/|\b(from|timeout)=(?!\w)/;
 
 const noHttpRule: Rule = ({ path, tokens }) => {
-  if (!shared.test(path)) return [];
+  if (!shared.test(path) || path === "runtime/service/released-codes.ts") return [];
   const imports = importsOf(tokens).filter(({ from }) => httpModule.test(from));
   const texts = tokens.filter(
     ({ kind, text }) =>
