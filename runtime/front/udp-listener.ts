@@ -1,6 +1,8 @@
 /** Receives a front end's datagrams from the networks that it admits, and sends the replies. */
-import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
+import { createSocket, type RemoteInfo, type Socket, type SocketOptions } from "node:dgram";
+import { lookup } from "node:dns";
 import { once } from "node:events";
+import { isIP } from "node:net";
 import { hostOf } from "../config/listen-guard.ts";
 import { networkFilter } from "../config/networks.ts";
 import { formatHostPort } from "../transport/address.ts";
@@ -11,6 +13,13 @@ import { ignore, type TcpListener } from "./tcp-listener.ts";
 const maxQueuedReplies = 4096;
 /** How many ports to try when the system chooses one that must be free for both TCP and UDP. */
 const maxPortTries = 8;
+
+/** Node.js looks up the target of every datagram, and defers the sending even for an IP address. That is costly. */
+const lookUpNames: NonNullable<SocketOptions["lookup"]> = (host, options, found) => {
+  const family = isIP(host);
+  if (family === 0) lookup(host, options, found);
+  else found(null, host, family);
+};
 
 /** @param reply may be called later, even after `close`. */
 export type Receive = (
@@ -35,7 +44,10 @@ export class UdpListener {
     const admits = access.by === "networks" ? networkFilter(access.networks) : null;
     for (const address of listener.addresses) {
       const host = hostOf(address);
-      const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
+      const socket = createSocket({
+        type: host.includes(":") ? "udp6" : "udp4",
+        lookup: lookUpNames,
+      });
       this.#sockets.add(socket);
       socket.on("error", ignore);
       socket.on("message", (message, from) => {
@@ -43,7 +55,7 @@ export class UdpListener {
         if (from.port === 0 || (admits !== null && !admits(from.address))) return;
         this.#receive(message, from, (answer) => {
           if (!this.#sockets.has(socket) || socket.getSendQueueCount() >= maxQueuedReplies) return;
-          socket.send(answer, from.port, from.address, ignore);
+          socket.send(answer, from.port, from.address);
         });
       });
       try {
