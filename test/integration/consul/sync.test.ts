@@ -47,7 +47,7 @@ test("the catalogue follows the agent, and what the node registered stays as it 
   const own = consulAt(await freeAddress());
   const { node, rows } = await oneNode({ settings: { "catalog.http_addr": own.address } });
   const mock = await mockAgent();
-  const { round, sent, client } = rounds(mock.address, node.api);
+  const { round, sent, client, clock } = rounds(mock.address, node.api);
   const health = () => rows("SELECT node, id, port, state, reason FROM catalog_health ORDER BY id");
   const odd = "'; --\u0000\u001b\ud800é";
   mock.addService("a", { Tags: [odd], Meta: { z: odd, constructor: "x" } });
@@ -93,6 +93,12 @@ test("the catalogue follows the agent, and what the node registered stays as it 
   expect(await round()).toBe(0);
   expect(await rows("SELECT id FROM catalog_checks")).toEqual(["a:1"]);
   expect(await rows("SELECT * FROM catalog_removals")).toEqual([]);
+
+  // As on a second node with this name.
+  const status = await client.status();
+  vi.spyOn(client, "status").mockResolvedValue({ ...status, addr: "127.0.0.1:1" });
+  clock.ms += 60_000;
+  await expect(round()).rejects.toThrow(`"n0" is in use by the member at ${status.addr}`);
 });
 
 test("Corrosion's tables are filled as by Corrosion, without the catalogue", async () => {
