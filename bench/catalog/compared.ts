@@ -73,9 +73,12 @@ export function health(fleet: Fleet, { seconds, dir }: Plan): Promise<Figure[]> 
 export async function watch(fleet: Fleet, { seconds }: Plan): Promise<Figure[]> {
   const [watcher, writer] = [fleet.server(0), fleet.server(1)];
   const times: number[] = [];
-  const before = fleet.cpu();
+  const count = 40 * seconds;
+  let before = 0;
   let { index } = await watcher.get("health/service/watched");
-  for (let port = 1; port <= 40 * seconds; port++) {
+  for (let port = 1; port <= 2 * count; port++) {
+    // The first half is a warm-up.
+    if (port === count + 1) [before, times.length] = [fleet.cpu(), 0];
     const seen = (async () => {
       for (;;) {
         const reply = await watcher.get(`health/service/watched?index=${index}&wait=10s`);
