@@ -2,7 +2,7 @@
  * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
  * front end parses a request, calls this service and writes the answer.
  */
-import { pragmaInTransaction } from "../store/sql/refused-statements.ts";
+import { defersForeignKeys, pragmaInTransaction } from "../store/sql/refused-statements.ts";
 import { rm } from "node:fs/promises";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
@@ -245,6 +245,7 @@ export class ClientService {
 
   /** @param writes receives the tables that the statement writes. */
   #permitWrite(caller: Caller, statement: Statement, writes: Set<string>): void | Promise<void> {
+    if (defersForeignKeys(statement.sql)) return;
     return afterwards(this.permissions.statement(caller, statement), ({ inspection }) => {
       if (inspection.type !== "statement") return;
       for (const table of inspection.writes) writes.add(table);
@@ -426,7 +427,7 @@ export class ClientService {
   }
 }
 
-/** A transaction runs no pragmas, not even read-only ones. */
+/** A transaction runs no other pragmas, not even read-only ones. */
 function refusePragma({ sql }: Statement): void {
   if (!/^\s*pragma\b/i.test(sql)) return;
   throw new ServiceError("refused", pragmaInTransaction.why, { hint: pragmaInTransaction.hint });

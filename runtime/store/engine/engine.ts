@@ -108,6 +108,8 @@ export class Engine {
   constrained = false;
   /** Whether any foreign key is deferred until commit. */
   deferred = false;
+  /** Whether the current transaction has run `PRAGMA defer_foreign_keys = ON`. */
+  deferring = false;
   /** Rows whose committed changes may let rows that stand aside return to their table. */
   freed: Freed[] = [];
   /** An internal error in work that followed a commit. The commit remains valid, so the writer's upkeep reports it. */

@@ -14,6 +14,7 @@ import type { Engine } from "../engine/engine.ts";
 import type { KeyRuns } from "../tables/key-runs.ts";
 import type { StatementKind } from "./local-statement.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../file/sql-value.ts";
+import { defersForeignKeys } from "../sql/refused-statements.ts";
 import { firstWord } from "../sql/sql-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
@@ -82,6 +83,11 @@ export class SqlSession {
     this.#capture.keysAside.begin(anyTable);
   }
 
+  deferForeignKeys(): void {
+    this.#engine.deferring = true;
+    this.#engine.db.exec("PRAGMA defer_foreign_keys = ON");
+  }
+
   prepare(sql: string): Prepared {
     return this.#statements.prepare(sql);
   }
@@ -117,6 +123,11 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   run(sql: string, parameters: Parameters = [], take?: TakeRows): number {
+    if (defersForeignKeys(sql)) {
+      this.#flushBatch();
+      this.#session.deferForeignKeys();
+      return 0;
+    }
     const prepared = this.#session.prepare(sql);
     const { missing } = prepared;
     const isSame = prepared === this.#last;

@@ -58,7 +58,16 @@ export class LocalWriter {
       if (inMemory) engine.rollback();
       else engine.rollbackRows();
       return this.#failed(error);
+    } finally {
+      this.#stopDeferring();
     }
+  }
+
+  /** SQLite resets the pragma itself, but only setting it recompiles the statements that were prepared without RESTRICT. */
+  #stopDeferring(): void {
+    if (!this.#engine.deferring) return;
+    this.#engine.deferring = false;
+    this.#engine.db.exec("PRAGMA defer_foreign_keys = OFF");
   }
 
   /**
@@ -89,6 +98,7 @@ export class LocalWriter {
       begun = true;
       for (const body of bodies) {
         outcomes.push(this.#runMember(wallMs, body));
+        if (engine.deferring) throw new OpError("SQLITE_ABORT", "this member must commit alone");
         if (engine.freed.length > freed) break;
       }
       engine.commitGroup();
@@ -97,6 +107,7 @@ export class LocalWriter {
       engine.freed.length = freed;
       this.#forget();
       if (begun) engine.rollback();
+      this.#stopDeferring();
       const failed = this.#outcomeOf(error);
       if (!begun) return bodies.map(() => failed);
       // SQLite aborts the whole group if one of its transactions runs out of disk space or memory.

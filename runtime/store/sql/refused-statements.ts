@@ -44,7 +44,12 @@ export function isWriteVerb(verb: string): boolean {
   return writeVerbs.has(verb) || refused[verb]?.writes === true;
 }
 
-/** The error for any PRAGMA in a transaction. This includes read-only pragmas, which are allowed as queries. */
+/** The one pragma that a transaction may run. It lasts until the commit, where the foreign keys are checked. */
+export function defersForeignKeys(sql: string): boolean {
+  return /^\s*PRAGMA\s+defer_foreign_keys\s*=\s*(?:ON|1|TRUE|YES)[\s;]*$/i.test(sql);
+}
+
+/** The error for any other PRAGMA in a transaction. This includes read-only pragmas, which are allowed as queries. */
 export const pragmaInTransaction: StatementRefusal = {
   why: "PRAGMA is not allowed in a transaction",
   hint: "send a read-only pragma as a query; settings belong in the node's configuration",

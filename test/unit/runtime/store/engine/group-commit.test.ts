@@ -34,6 +34,30 @@ describe("transactions committed together", () => {
     expect(store.check()).toEqual([]);
   });
 
+  test("CR20: one that defers its foreign keys is checked alone, and defers no other's", () => {
+    const store = open("a", ["CREATE TABLE t (id INTEGER PRIMARY KEY, mate INT REFERENCES t)"]);
+    const insert =
+      (defers: boolean, ...pairs: number[][]): Body =>
+      (transaction) => {
+        if (defers) transaction.run("PRAGMA defer_foreign_keys = ON");
+        for (const pair of pairs) transaction.run("INSERT INTO t VALUES (?, ?)", pair);
+      };
+    const outcomes = store.commitGroup(t0, [
+      insert(true, [1, 2], [2, 1]),
+      insert(true, [3, 4]),
+      insert(false, [4, 1]),
+      insert(false, [5, 6], [6, 5]),
+    ]);
+    expect(outcomes.map(({ type }) => type)).toEqual([
+      "committed",
+      "failed",
+      "committed",
+      "failed",
+    ]);
+    expect(store.engine.db.prepare("SELECT id FROM t").pluck().all()).toEqual([1, 2, 4]);
+    expect(store.check()).toEqual([]);
+  });
+
   test("CR20: one that fails touches no other, and uses no version number", () => {
     const store = open("a", [kv]);
     const outcomes = store.commitGroup(t0, [
