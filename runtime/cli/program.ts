@@ -11,6 +11,7 @@ import { add as config } from "./commands/config.ts";
 import { add as consul } from "./commands/consul.ts";
 import { add as demo } from "./commands/demo.ts";
 import { add as exec } from "./commands/exec.ts";
+import { add as exportRows } from "./commands/export.ts";
 import { add as doctor } from "./commands/doctor.ts";
 import { add as experiment } from "./commands/experiment.ts";
 import { add as importFile } from "./commands/import.ts";
@@ -62,6 +63,7 @@ const commands: readonly AddCommand[] = [
   subscribe,
   exec,
   importFile,
+  exportRows,
   template,
   services,
   consul,

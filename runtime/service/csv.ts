@@ -14,3 +14,13 @@ const formula = /^[\s\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/;
 export function sheetText(text: string): string {
   return csvText(formula.test(text) ? `'${text}` : text);
 }
+
+/** Like `sheetText`, but unquoted and reversible: text that already looks escaped gets another apostrophe. */
+export function toSheetText(text: string): string {
+  return formula.test(text.replace(/^'+/, "")) ? `'${text}` : text;
+}
+
+/** Reverses `toSheetText`. */
+export function fromSheetText(text: string): string {
+  return text.startsWith("'") && formula.test(text.replace(/^'+/, "")) ? text.slice(1) : text;
+}

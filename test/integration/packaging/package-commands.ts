@@ -21,6 +21,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     exec: { args: [...node, "INSERT INTO kv VALUES ('a', 'one')"], says: "1" },
     query: { args: [...node, "SELECT v FROM kv"], says: "one" },
     import: { args: [at("copy.csv"), ...node], says: "no such file" },
+    export: { args: ["-", ...node], says: "INSERT INTO" },
     // It runs until it is stopped, or refused.
     subscribe: { args: [...node, "SELECT w FROM kv"], says: "no such column: w" },
     template: {

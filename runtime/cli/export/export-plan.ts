@@ -1,0 +1,126 @@
+/** Decides what an export contains: its tables, and the statements that come before and after their rows. */
+import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { SchemaError, tokenize } from "../../../core/crdt/sql-tokens.ts";
+import type { PatinaClient } from "../../client/client.ts";
+import { isPunctuation, quoteName } from "../../store/sql/quoting.ts";
+import type { SchemaObject } from "../../store/sql/schema-source.ts";
+import { readTrigger } from "../../store/sql/trigger-text.ts";
+import { readVirtual } from "../../store/sql/virtual-table.ts";
+import { VirtualTriggers } from "../../store/sql/virtual-triggers.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { columnsOf, modelOf, objectsOf, sameName, withoutCatalog } from "../node/schema-model.ts";
+
+export interface ExportedTable {
+  readonly name: string;
+  readonly columns: readonly string[];
+  /** A table's name or a subquery, as SQL. */
+  readonly from: string;
+}
+
+export interface ExportPlan {
+  readonly before: readonly string[];
+  readonly tables: readonly ExportedTable[];
+  readonly after: readonly string[];
+}
+
+/** The result becomes a table whose columns have no type, so that every value keeps its own. */
+export async function planOfQuery(
+  client: PatinaClient,
+  sql: string,
+  name: string,
+): Promise<ExportPlan> {
+  const from = `(${withoutSemicolon(sql)}\n)`;
+  const answer = await client.query(`SELECT * FROM ${from} LIMIT 0`);
+  await answer.all();
+  const table = { name, columns: answer.columns, from };
+  return { before: [untypedTable(table)], tables: [table], after: [] };
+}
+
+function withoutSemicolon(sql: string): string {
+  try {
+    return sql.slice(0, tokenize(sql).findLast((token) => !isPunctuation(token, ";"))?.end);
+  } catch (error) {
+    if (error instanceof SchemaError) throw usageError(`--query: ${error.message}`);
+    throw error;
+  }
+}
+
+function untypedTable({ name, columns }: ExportedTable): string {
+  return `CREATE TABLE ${quoteName(name)} (${columns.map(quoteName).join(", ")})`;
+}
+
+/** @param names the tables and views to export; none for the whole schema. @throws CliError */
+export function planOfSchema(statements: readonly string[], names: readonly string[]): ExportPlan {
+  const all = objectsOf(statements);
+  const model = modelOf(all);
+  try {
+    const isWhole = names.length === 0;
+    const objects = isWhole ? withoutCatalog(all) : pick(all, names);
+    const [before, after]: [string[], string[]] = [[], []];
+    const tables: ExportedTable[] = [];
+    for (const object of objects) {
+      const { kind, name, sql, local } = object;
+      const isResult = !isWhole && (kind === "view" || kind === "virtual");
+      const hasRows = kind === "table" || (kind === "virtual" && local && storesRows(object));
+      if (isResult || hasRows) {
+        const columns = columnsOf(model, name).map((column) => column.name);
+        if (!isResult && kind === "virtual" && readVirtual(object).module.startsWith("fts")) {
+          columns.unshift("rowid");
+        }
+        const table = { name, columns, from: quoteName(name) };
+        tables.push(table);
+        before.push(isResult ? untypedTable(table) : sql);
+      } else (kind === "virtual" || kind === "view" ? before : after).push(sql);
+    }
+    if (!isWhole) return { before, tables, after };
+    const fill = fillVirtualTables(objects);
+    return { before: [...before, ...fill.before], tables, after: [...fill.after, ...after] };
+  } finally {
+    model.close();
+  }
+}
+
+function storesRows(object: SchemaObject): boolean {
+  const { shows, content } = readVirtual(object);
+  return !shows && content === null;
+}
+
+/** The named tables and views, with their indexes, and the triggers that name no other table. */
+function pick(all: readonly SchemaObject[], names: readonly string[]): SchemaObject[] {
+  const tables = all.filter(({ kind }) => kind !== "index" && kind !== "trigger");
+  const missing = names.find((name) => !tables.some((table) => sameName(table.name, name)));
+  if (missing !== undefined) throw new CliError(exitCodes.notFound, `no such table: ${missing}`);
+  const isNamed = (table: string): boolean => names.some((name) => sameName(name, table));
+  const absent = new Set(
+    tables.flatMap(({ name, kind }) => (isNamed(name) && kind === "table" ? [] : foldCase(name))),
+  );
+  return all.filter((object) =>
+    object.kind === "trigger"
+      ? isNamed(readTrigger(object)?.table ?? "") &&
+        !object.tokens.some((token) => token.kind === "name" && absent.has(foldCase(token.name)))
+      : isNamed(object.table),
+  );
+}
+
+/**
+ * Triggers are created after the rows, so they do not fill the virtual tables. Temporary copies do, which contain only
+ * the writes to those tables.
+ */
+function fillVirtualTables(objects: readonly SchemaObject[]): Omit<ExportPlan, "tables"> {
+  const triggers = new VirtualTriggers(objects);
+  const [before, after]: [string[], string[]] = [[], []];
+  for (const [folded, object] of triggers.virtual) {
+    if (object.local) continue;
+    const name = quoteName(object.name);
+    if (readVirtual(object).content !== null && triggers.feeds(folded).length === 0) {
+      after.push(`INSERT INTO ${name} (${name}) VALUES ('rebuild')`);
+    }
+    for (const [, { head, statements }] of triggers.feeds(folded)) {
+      const copy = `patina_fill_${before.length}`;
+      const body = statements.flatMap(({ sql, writes }) => (writes === folded ? `${sql};` : []));
+      before.push(`CREATE TEMP TRIGGER ${copy} ${head} ${body.join(" ")} END`);
+      after.push(`DROP TRIGGER ${copy}`);
+    }
+  }
+  return { before, after };
+}

@@ -1,0 +1,50 @@
+/** Reads the rows of several tables by one query, which sees one state of the database. */
+import { randomUUID } from "node:crypto";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { PatinaClient } from "../../client/client.ts";
+import { quoteName } from "../../store/sql/quoting.ts";
+import type { ExportedTable } from "./export-plan.ts";
+
+export type TableRow = readonly [table: ExportedTable, values: readonly Value[]];
+
+/** SQLite allows 500 terms in a compound SELECT. A node allows 6,000 column references, and each column takes two. */
+const [maxTables, maxColumns] = [400, 2500];
+
+/** The tables of each query. There is only one query unless the schema is very large. */
+export function tablesByQuery(tables: readonly ExportedTable[]): ExportedTable[][] {
+  const groups: ExportedTable[][] = [];
+  let columns = Infinity;
+  for (const table of tables) {
+    if (columns + table.columns.length > maxColumns || groups.at(-1)?.length === maxTables) {
+      groups.push([]);
+      columns = 0;
+    }
+    groups.at(-1)?.push(table);
+    columns += table.columns.length;
+  }
+  return groups;
+}
+
+export async function* readTables(
+  client: PatinaClient,
+  tables: readonly ExportedTable[],
+): AsyncGenerator<TableRow> {
+  // The API writes an infinity as null, so the query replaces it with text that no row contains.
+  const [plus, minus] = [randomUUID(), randomUUID()];
+  const encoded = (name: string): string =>
+    `CASE +t.${name} WHEN 9e999 THEN '${plus}' WHEN -9e999 THEN '${minus}' ELSE t.${name} END`;
+  const decoded = (value: Value): Value =>
+    value === plus ? { real: Infinity } : value === minus ? { real: -Infinity } : value;
+  for (const group of tablesByQuery(tables)) {
+    const width = Math.max(...group.map(({ columns }) => columns.length));
+    const selects = group.map(({ columns, from }, i) => {
+      const list = columns.map((name) => encoded(quoteName(name))).join(", ");
+      return `SELECT ${i}, ${list}${", NULL".repeat(width - columns.length)} FROM ${from} AS t`;
+    });
+    const options = { exact: true, timeout: 0 };
+    for await (const row of await client.query(selects.join(" UNION ALL "), [], options)) {
+      const table = group[row[0] as number] as ExportedTable;
+      yield [table, row.slice(1, table.columns.length + 1).map(decoded)];
+    }
+  }
+}
