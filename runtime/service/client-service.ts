@@ -2,7 +2,7 @@
  * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
  * front end parses a request, calls this service and writes the answer.
  */
-import { defersForeignKeys, pragmaInTransaction } from "../store/sql/refused-statements.ts";
+import { pragmaInTransaction, transactionPragma } from "../store/sql/refused-statements.ts";
 import { rm } from "node:fs/promises";
 import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
@@ -245,7 +245,10 @@ export class ClientService {
 
   /** @param writes receives the tables that the statement writes. */
   #permitWrite(caller: Caller, statement: Statement, writes: Set<string>): void | Promise<void> {
-    if (defersForeignKeys(statement.sql)) return;
+    const pragma = transactionPragma(statement.sql);
+    // Triggers may enforce rules, or keep an audit log.
+    if (pragma === "fire_triggers") this.permissions.access(caller, "admin");
+    if (pragma !== null) return;
     return afterwards(this.permissions.statement(caller, statement), ({ inspection }) => {
       if (inspection.type !== "statement") return;
       for (const table of inspection.writes) writes.add(table);

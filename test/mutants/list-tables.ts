@@ -36,7 +36,7 @@ export const tableMutants: readonly Mutant[] = [
   {
     name: "tables-triggers-fire-again",
     file: "runtime/store/capture/capture.ts",
-    find: 'db.function("patina_is_local", () => (this.on ? 1 : 0));',
+    find: 'db.function("patina_is_local", () => (this.on && this.firesTriggers ? 1 : 0));',
     replace: 'db.function("patina_is_local", () => 1);',
     fault: "a trigger fires where a change is made, and again where it is merged",
     sim,

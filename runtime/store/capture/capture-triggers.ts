@@ -96,7 +96,7 @@ export function asideTriggersOf(plan: TablePlan): string[] {
     .join(" OR ");
   const make = (suffix: string, event: string, when: string, what: string) =>
     `CREATE TEMP TRIGGER IF NOT EXISTS patina_capture_${plan.n}_aside_${suffix} ${event} ON main.${table} ` +
-    `WHEN patina_is_local()${when} BEGIN ${what}; END`;
+    `WHEN patina_captures()${when} BEGIN ${what}; END`;
   const was = `SELECT ${functionName(plan, "aside")}(${row.join(", ")})`;
   const forget = `DELETE FROM patina_reason WHERE "table" = ${quoteText(schema.name)} AND "key" = ${rowNameSql(keyOf("OLD"))}`;
   const keys = [...keyOf("NEW"), ...keyOf("OLD")].join(", ");

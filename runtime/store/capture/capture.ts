@@ -64,6 +64,8 @@ export class Capture {
   readonly #db: Db;
   /** Whether changes are recorded. Off while the store itself writes rows, as in merges. */
   on = false;
+  /** Whether the user's triggers fire in the current local transaction. */
+  firesTriggers = true;
   #streams: CapturedStream[] = none;
   #args: unknown[][] = none;
   /** Whether there were more than `maxChanges` changes. */
@@ -87,8 +89,9 @@ export class Capture {
   constructor(db: Db) {
     this.#db = db;
     db.function("patina_writes_only_through_a_node", () => null);
-    db.function("patina_is_local", () => (this.on ? 1 : 0));
-    this.frames = new TriggerFrames(db, () => this.on);
+    db.function("patina_captures", () => (this.on ? 1 : 0));
+    db.function("patina_is_local", () => (this.on && this.firesTriggers ? 1 : 0));
+    this.frames = new TriggerFrames(db, () => this.on && this.firesTriggers);
     this.keysAside = new KeysAside(db, this.frames);
   }
 

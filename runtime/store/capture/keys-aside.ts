@@ -168,7 +168,7 @@ function triggersOf(plan: TablePlan): string[] {
   const hasKey = has(keyNames.map((name) => `o.${name} = NEW.${name}`));
   const make = (kind: (typeof kinds)[number], table: string, when: string, what: string) =>
     `CREATE TEMP TRIGGER ${triggerName(plan, kind)} BEFORE INSERT ON ${table} ` +
-    `WHEN patina_is_local()${when} BEGIN SELECT CASE ${what} THEN RAISE(IGNORE) END; END`;
+    `WHEN patina_captures()${when} BEGIN SELECT CASE ${what} THEN RAISE(IGNORE) END; END`;
   const made = [
     make(
       "key",

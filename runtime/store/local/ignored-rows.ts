@@ -63,7 +63,7 @@ export class IgnoredRows {
   }
 
   #createTrigger(plan: TablePlan, what: string, on: string, when: string, event = "UPDATE"): void {
-    const sql = `BEFORE ${event} ON ${on} WHEN patina_is_local() AND (${when}) BEGIN SELECT RAISE(IGNORE); END`;
+    const sql = `BEFORE ${event} ON ${on} WHEN patina_captures() AND (${when}) BEGIN SELECT RAISE(IGNORE); END`;
     this.#db.exec(`CREATE TEMP TRIGGER ${nameOf(plan, what)} ${sql}`);
   }
 

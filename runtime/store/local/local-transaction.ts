@@ -14,7 +14,7 @@ import type { Engine } from "../engine/engine.ts";
 import type { KeyRuns } from "../tables/key-runs.ts";
 import type { StatementKind } from "./local-statement.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../file/sql-value.ts";
-import { defersForeignKeys } from "../sql/refused-statements.ts";
+import { transactionPragma } from "../sql/refused-statements.ts";
 import { firstWord } from "../sql/sql-text.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type Prepared, UserStatements } from "./user-statements.ts";
@@ -123,9 +123,11 @@ export class OpenTransaction implements LocalTransaction {
   }
 
   run(sql: string, parameters: Parameters = [], take?: TakeRows): number {
-    if (defersForeignKeys(sql)) {
+    const pragma = transactionPragma(sql);
+    if (pragma !== null) {
       this.#flushBatch();
-      this.#session.deferForeignKeys();
+      if (pragma === "fire_triggers") this.#capture.firesTriggers = false;
+      else this.#session.deferForeignKeys();
       return 0;
     }
     const prepared = this.#session.prepare(sql);

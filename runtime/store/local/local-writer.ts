@@ -172,6 +172,7 @@ export class LocalWriter {
 
   #run(body: () => void): void {
     this.#capture.on = true;
+    this.#capture.firesTriggers = true;
     try {
       body();
     } catch (error) {

@@ -44,9 +44,14 @@ export function isWriteVerb(verb: string): boolean {
   return writeVerbs.has(verb) || refused[verb]?.writes === true;
 }
 
-/** The one pragma that a transaction may run. It lasts until the commit, where the foreign keys are checked. */
-export function defersForeignKeys(sql: string): boolean {
-  return /^\s*PRAGMA\s+defer_foreign_keys\s*=\s*(?:ON|1|TRUE|YES)[\s;]*$/i.test(sql);
+const pragmas =
+  /^\s*PRAGMA\s+(?:(defer_foreign_keys)\s*=\s*(?:ON|1|TRUE|YES)|fire_triggers\s*=\s*(?:OFF|0|FALSE|NO))[\s;]*$/i;
+
+/** The two pragmas that a transaction may run. Each lasts until its end. Null for any other statement. */
+export function transactionPragma(sql: string): "defer_foreign_keys" | "fire_triggers" | null {
+  const match = pragmas.exec(sql);
+  if (match === null) return null;
+  return match[1] === undefined ? "fire_triggers" : "defer_foreign_keys";
 }
 
 /** The error for any other PRAGMA in a transaction. This includes read-only pragmas, which are allowed as queries. */

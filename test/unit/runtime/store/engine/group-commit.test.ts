@@ -58,6 +58,19 @@ describe("transactions committed together", () => {
     expect(store.check()).toEqual([]);
   });
 
+  test("CR20: one that turns triggers off is still replicated, and the next fires them", () => {
+    const mark =
+      "CREATE TRIGGER mark AFTER INSERT ON kv BEGIN UPDATE kv SET n = 7 WHERE k = new.k; END";
+    const [store, other] = [open("a", [kv, mark]), open("b", [kv, mark])];
+    const quiet: Body = (transaction) => {
+      transaction.run("PRAGMA fire_triggers = OFF");
+      put("a")(transaction);
+    };
+    store.commitGroup(t0, [quiet, put("b")]);
+    sync(store, other);
+    expect(other.engine.db.prepare("SELECT n FROM kv ORDER BY k").pluck().all()).toEqual([0, 7]);
+  });
+
   test("CR20: one that fails touches no other, and uses no version number", () => {
     const store = open("a", [kv]);
     const outcomes = store.commitGroup(t0, [
