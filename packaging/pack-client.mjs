@@ -1,5 +1,5 @@
 /**
- * Packs the client alone, for programs that run no node: the same `patina/client` and `patina/react`, and nothing of
+ * Packs the client alone, for programs that run no node: the same `patina/client` and its adapters, and nothing of
  * what nodes need. `npm run pack:client` leaves patina-client-VERSION.tgz in the folder where it is run, or in the one
  * that it is given.
  */
@@ -18,7 +18,9 @@ import { dirname, join, resolve } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 const out = resolve(process.env.INIT_CWD ?? ".", process.argv[2] ?? ".");
-const entries = ["./client", "./react"];
+const entries = ["./client", "./react", "./drizzle", "./kysely"];
+const peers = ["react", "drizzle-orm", "kysely"];
+const pick = (object, keys) => Object.fromEntries(keys.map((key) => [key, object[key]]));
 const run = (command, args, options) =>
   execFileSync(command, args, {
     encoding: "utf8",
@@ -35,7 +37,7 @@ const { version, license, exports, peerDependencies, peerDependenciesMeta } = JS
 );
 const folder = mkdtempSync(join(tmpdir(), "patina-client-"));
 try {
-  const chosen = Object.fromEntries(entries.map((name) => [name, exports[name]]));
+  const chosen = pick(exports, entries);
   const starts = Object.values(chosen).flatMap((entry) => Object.values(entry));
   for (const file of reachedFrom(starts)) {
     mkdirSync(dirname(join(folder, file)), { recursive: true });
@@ -49,8 +51,8 @@ try {
     license,
     type: "module",
     exports: chosen,
-    peerDependencies: { react: peerDependencies.react },
-    peerDependenciesMeta: { react: peerDependenciesMeta.react },
+    peerDependencies: pick(peerDependencies, peers),
+    peerDependenciesMeta: pick(peerDependenciesMeta, peers),
   };
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   const packed = run("npm", ["pack", "--silent", "--pack-destination", folder], { cwd: folder });

@@ -15,6 +15,7 @@ import { add as exportRows } from "./commands/export.ts";
 import { add as doctor } from "./commands/doctor.ts";
 import { add as experiment } from "./commands/experiment.ts";
 import { add as importFile } from "./commands/import.ts";
+import { add as jsonSchema } from "./commands/json-schema.ts";
 import { add as leftOut } from "./commands/left-out.ts";
 import { add as members } from "./commands/members.ts";
 import { add as query } from "./commands/query.ts";
@@ -73,6 +74,7 @@ const commands: readonly AddCommand[] = [
   subs,
   types,
   token,
+  jsonSchema,
   completion,
 ];
 

@@ -22,11 +22,12 @@ export interface Setting {
   readonly about: string;
 }
 
+// Patterns are copied into the JSON Schema, so they have no flags, and no "[" within a class, which Taplo misreads.
 const hostPortForm = 'must be "host:port", such as "127.0.0.1:8787"';
 const hostPort = v.config(
   v.pipe(
     v.string(hostPortForm),
-    v.regex(/^(\[[0-9a-fA-F:.]+(%[\w.-]+)?\]|[^\s:[\]]+):\d{1,5}$/, hostPortForm),
+    v.regex(/^(\[[0-9a-fA-F:.]+(%[\w.-]+)?\]|[^\s:\x5b\]]+):\d{1,5}$/, hostPortForm),
     v.check(
       (text) => Number(/\d+$/.exec(text)?.[0]) <= 65_535,
       "must have a port of at most 65535",
@@ -98,7 +99,7 @@ const memorySize = v.union(
     v.pipe(v.number(), v.safeInteger(sizeForm), v.minValue(minMemoryBytes, sizeForm)),
     v.pipe(
       v.string(),
-      v.regex(/^\s*\d+(\.\d+)?\s*[kmgt](i?b)?\s*$/i, sizeForm),
+      v.regex(/^\s*\d+(\.\d+)?\s*[kmgtKMGT]([iI]?[bB])?\s*$/, sizeForm),
       v.check((text) => bytesOf(text) >= minMemoryBytes, sizeForm),
       v.transform(bytesOf),
     ),
@@ -107,10 +108,10 @@ const memorySize = v.union(
 );
 
 const dnsForm = "must be a DNS name of letters, digits and hyphens";
-const dnsLabel = v.pipe(v.string(dnsForm), v.regex(/^[a-z\d_-]{1,63}$/i, dnsForm), v.toLowerCase());
+const dnsLabel = v.pipe(v.string(dnsForm), v.regex(/^[\w-]{1,63}$/, dnsForm), v.toLowerCase());
 const dnsName = v.pipe(
   v.string(dnsForm),
-  v.regex(/^[a-z\d_-]{1,63}(\.[a-z\d_-]{1,63})*\.?$/i, dnsForm),
+  v.regex(/^[\w-]{1,63}(\.[\w-]{1,63})*\.?$/, dnsForm),
   v.transform((name) => name.toLowerCase().replace(/\.$/, "")),
 );
 const hostForm = "must be an IP address or a host name, without a port";

@@ -27,7 +27,7 @@ export interface FaultContext {
 }
 
 /** The keys that each kind allows besides `kind`. */
-const keysOf: Readonly<Record<Fault["kind"], readonly string[]>> = {
+export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
   partition: ["atMs", "groups", "oneway", "untilMs", "stays"],
   link: ["atMs", "from", "to", "loss", "latencyMs", "cut", "untilMs", "stays"],
   heal: ["atMs"],
@@ -50,8 +50,8 @@ const keysOf: Readonly<Record<Fault["kind"], readonly string[]>> = {
   random: ["fromMs", "toMs", "everyMs", "kinds", "disks"],
 };
 
-const diskFates = ["kept", "torn", "lost"] as const;
-const faultKinds = Object.keys(keysOf) as Fault["kind"][];
+export const diskFates = ["kept", "torn", "lost"] as const;
+const faultKinds = Object.keys(faultKeys) as Fault["kind"][];
 
 /** Counts the joins before validation, because they determine which node numbers are valid. */
 export function countJoins(json: unknown): number {
@@ -83,7 +83,7 @@ export function readFaultNow(
   nodeCount: number,
 ): Fault {
   const kinds = faultKinds.filter((kind) => kind !== "random");
-  const every = Object.values(keysOf).flat();
+  const every = Object.values(faultKeys).flat();
   const o = readObject(json, "fault", ["kind", ...every.filter((key) => key !== "atMs")]);
   readOneOf(required(o["kind"], "fault.kind"), "fault.kind", kinds);
   const timed: Record<string, unknown> = { ...o, atMs };
@@ -128,14 +128,14 @@ function readOfKind(
   next: number,
   nodesAt: (atMs: number) => number,
 ): Fault {
-  const every = [...new Set(Object.values(keysOf).flat())];
+  const every = [...new Set(Object.values(faultKeys).flat())];
   const kindOnly = readObject(json, path, ["kind", ...every]);
   const kind = readOneOf(
     required(kindOnly["kind"], at(path, "kind")),
     at(path, "kind"),
     faultKinds,
   );
-  const o = readObject(json, path, ["kind", ...keysOf[kind]]);
+  const o = readObject(json, path, ["kind", ...faultKeys[kind]]);
   if (kind === "random") return readNemesis(o, path, context);
   const atMs = readTime(
     required(o["atMs"], at(path, "atMs")),

@@ -20,7 +20,7 @@ import type { NetworkSpec, NodeSpec } from "./scenario.ts";
 import { maxNodes } from "./scenario.ts";
 
 /** The largest latency, one hour: a longer one is probably in the wrong unit. */
-const maxLatencyMs = 3_600_000;
+export const maxLatencyMs = 3_600_000;
 
 export function readNetwork(json: unknown): NetworkSpec {
   const path = "network";
@@ -153,7 +153,7 @@ function readNode(json: unknown, path: string, n: number, network: NetworkSpec):
 }
 
 /** The longest node name in characters, since member names are at most 255 bytes on the wire. */
-const maxNameLength = 60;
+export const maxNameLength = 60;
 
 export function readName(json: unknown, path: string, n: number): string {
   const name = readString(json ?? `n${n}`, path);

@@ -41,23 +41,43 @@ const ranges: Readonly<Record<string, readonly [least: number, most: number]>> =
   downDigestsPerSec: [0.001, 1000],
 };
 
+interface SettingRule {
+  readonly type: "boolean" | "number" | "integer";
+  readonly least: number;
+  readonly most: number;
+  /** The value in the profile `lan`. */
+  readonly initial: number | boolean;
+}
+
+/** The settings of one part of the protocol that a scenario may change. */
+export function settingRules(part: (typeof parts)[number]): Map<string, SettingRule> {
+  const rules = new Map<string, SettingRule>();
+  for (const [key, initial] of Object.entries(profileConfig("lan")[part])) {
+    if (derived.has(key)) continue;
+    // Work grows with small counts, such as a fanout, even where there are few members.
+    const isCount = !/(Ms|PerSec|Bytes|Versions|VersionsMax|Members|Messages)$/.test(key);
+    const [least, most] = ranges[key] ?? [mayBeZero.has(key) ? 0 : 1, isCount ? 1000 : 2 ** 31 - 1];
+    const numeric = /(Ms|PerSec|Factor)$/.test(key) ? "number" : "integer";
+    rules.set(key, {
+      type: typeof initial === "boolean" ? "boolean" : numeric,
+      least,
+      most,
+      initial,
+    });
+  }
+  return rules;
+}
+
 /** @throws ScenarioError */
 export function readSettings(json: unknown): Settings {
   const o = readObject(json, "settings", parts);
-  const defaults = profileConfig("lan");
   for (const part of parts) {
     const path = at("settings", part);
-    const known = new Map<string, unknown>(Object.entries(defaults[part]));
-    const keys = [...known.keys()].filter((key) => !derived.has(key));
-    for (const [key, value] of Object.entries(readObject(o[part] ?? {}, path, keys))) {
-      // Work grows with small counts, such as a fanout, even where there are few members.
-      const isCount = !/(Ms|PerSec|Bytes|Versions|VersionsMax|Members|Messages)$/.test(key);
-      const [least, most] = ranges[key] ?? [
-        mayBeZero.has(key) ? 0 : 1,
-        isCount ? 1000 : 2 ** 31 - 1,
-      ];
-      if (typeof known.get(key) === "boolean") readBoolean(value, at(path, key));
-      else if (/(Ms|PerSec|Factor)$/.test(key)) readNumber(value, at(path, key), least, most);
+    const rules = settingRules(part);
+    for (const [key, value] of Object.entries(readObject(o[part] ?? {}, path, [...rules.keys()]))) {
+      const { type, least, most } = rules.get(key) as SettingRule;
+      if (type === "boolean") readBoolean(value, at(path, key));
+      else if (type === "number") readNumber(value, at(path, key), least, most);
       else readInteger(value, at(path, key), least, most);
     }
   }

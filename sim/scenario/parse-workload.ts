@@ -26,7 +26,7 @@ export interface WorkloadContext {
 /** The most rows in a fill. This many already take a transaction of hundreds of megabytes. */
 const maxFillRows = 1_000_000;
 
-const randomKeys = [
+export const randomKeys = [
   "kind",
   "fromMs",
   "toMs",

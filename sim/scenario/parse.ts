@@ -29,7 +29,7 @@ export type ParsedScenario =
   | { readonly ok: false; readonly error: string };
 
 /** The longest run: a day of virtual time. */
-const maxDurationMs = 86_400_000;
+export const maxDurationMs = 86_400_000;
 
 const keys = [
   "name",
@@ -55,6 +55,8 @@ const keys = [
   "clients",
   "off",
   "seed",
+  // For editors; it is not part of the parsed scenario.
+  "$schema",
 ];
 
 export function isScenarioKey(key: string): boolean {
@@ -96,6 +98,7 @@ export function readSeed(json: unknown): string {
 
 function readScenario(json: unknown, file: string): Scenario {
   const o = readObject(json, "", keys);
+  readString(o["$schema"] ?? "", "$schema");
   const network = readNetwork(o["network"]);
   const nodes = readNodes(o["nodes"], network);
   const durationMs = readNumber(

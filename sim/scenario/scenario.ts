@@ -77,6 +77,7 @@ export type ScenarioFile = Omit<
   readonly faults?: readonly OfFile<Fault>[];
   readonly workload?: readonly OfFile<Workload>[];
   readonly seed?: string | number | null;
+  readonly $schema?: string;
 };
 
 type Loose<T> = T extends readonly unknown[]

@@ -31,6 +31,8 @@ const inLanguage = (language: string): [string, Example][] =>
 test("every example says in which language it is, and every exception is of one that is there", () => {
   // Components run in a browser: test/e2e/client.test.ts.
   const languages = new Set(["sh", "sql", "toml", "json", "ts", "tsx", "text", "liquid", "hcl"]);
+  // These run in recipes.test.ts.
+  languages.add("python").add("go");
   const isDrawing = ({ language, text }: Example): boolean =>
     language === "" && !/^\s*(npx|npm|patina|curl|SELECT|CREATE|import)\b/m.test(text);
   const unknown = all.filter((one) => !languages.has(one.language) && !isDrawing(one));
@@ -42,8 +44,11 @@ test("every example says in which language it is, and every exception is of one 
 describe("commands and programs", () => {
   const isScenario = ({ language, text }: Example): boolean =>
     language === "json" && text.startsWith('{\n  "name"');
+  // The recipes need their own tables: recipes.test.ts runs them.
+  const isProgram = ({ language, page }: Example): boolean =>
+    language === "ts" && page !== "docs/recipes.md";
   const commands = running.filter(
-    (one) => one.language === "sh" || one.language === "ts" || isScenario(one),
+    (one) => one.language === "sh" || isProgram(one) || isScenario(one),
   );
   // These start their own nodes, so that the rest of their page runs without dig.
   const withDig = commands.filter(({ text }) => /\bdig @.*\n/.test(text) && / agent /.test(text));

@@ -78,6 +78,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "experiment run": { args: ["06", "--quick", ...results], says: "README.md" },
     "experiment render": { args: ["06", ...results, "--json"], says: '"rendered":1' },
     "experiment merge": { args: [at("shards/06-anti-entropy.shard-1-of-1.json")], says: "runs" },
+    "json-schema": { args: ["config"], says: "schema_paths" },
     completion: { args: ["bash"], says: "patina" },
   };
 }

@@ -1,0 +1,2 @@
+/** `patina/drizzle`: Drizzle ORM on the client. */
+export * from "../../runtime/client/drizzle.ts";

@@ -1,0 +1,2 @@
+/** `patina/kysely`: Kysely on the client. */
+export * from "../../runtime/client/kysely.ts";
