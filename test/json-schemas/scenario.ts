@@ -243,7 +243,7 @@ const fields: Fields = {
     type: "object",
     additionalProperties: integer(0, maxCopies),
   }),
-  off: about("checks that are turned off, for a module", list(text)),
+  off: about('what to leave out of the module: "faults.NAME", "filters.NAME"', list(text)),
   seed: about("used if the run is given no seed", orNull(either(text, { type: "number" }))),
   $schema: about("where editors find this schema; a run ignores it", text),
 };
