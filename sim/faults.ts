@@ -368,6 +368,7 @@ export class Faults {
     const { name, region, bootstrap, address, copyOf = null, unnoticed } = fault;
     const world = this.#world;
     const node = world.addNode({ name, region }, address, copyOf);
+    if (copyOf !== null) node.beganMs = world.nodes[copyOf]?.beganMs ?? 0;
     if (copyOf !== null && unnoticed !== true) node.doubt = "moved";
     world.boot(node);
     this.#count("join");

@@ -57,7 +57,18 @@ export class Nemesis {
     shuffle(kinds, rng);
     for (const kind of kinds) {
       const fault = this.#invent(kind);
-      if (fault !== null && this.#start(fault)) return;
+      if (fault === null || !this.#start(fault)) continue;
+      if (kind === "replace" && fault.kind === "partition") this.#replace(fault.groups[1] ?? []);
+      return;
+    }
+  }
+
+  /** Restarts these nodes with empty disks. */
+  #replace(numbers: readonly number[]): void {
+    const atMs = this.#world.kernel.nowUs / 1000;
+    for (const node of numbers) {
+      if (this.#faults.carryOut({ kind: "crash", atMs, node, disk: "lost" }))
+        this.#faults.carryOut({ kind: "restart", atMs, node });
     }
   }
 
@@ -101,6 +112,21 @@ export class Nemesis {
         shuffle(numbers, rng);
         this.#branch = numbers.slice(0, Math.max(1, Math.floor((numbers.length - 1) / 2)));
         return numbers.length < 2 ? null : this.#cutBranch();
+      }
+      case "replace": {
+        // At least two, since a node that has met nobody begins no round.
+        if (up.length < 3) return null;
+        const numbers = up.map((node) => node.n);
+        shuffle(numbers, rng);
+        const replaced = numbers.slice(0, 2 + rng.below(up.length - 2));
+        const others = this.#world.nodes.map(({ n }) => n).filter((n) => !replaced.includes(n));
+        return {
+          kind: "partition",
+          atMs,
+          groups: [others, replaced],
+          oneway: false,
+          untilMs: null,
+        };
       }
       case "link":
         return this.#inventLink(atMs, up);

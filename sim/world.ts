@@ -542,6 +542,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     for (const check of this.checks) check.dying?.(node, "lost", true);
     this.#boots[node.n] = -1;
     node.adopt(snapshot);
+    node.beganMs = peer.beganMs;
     node.statePending = false;
     this.agreement.gone(node);
     const t = this.kernel.nowUs;

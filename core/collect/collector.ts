@@ -19,10 +19,17 @@ import {
 import { decodeMessage } from "../wire/envelope.ts";
 import { maxSyncBytes } from "../wire/sync-messages.ts";
 import { Admission } from "./admission.ts";
-import { type CollectorOptions, KeptCollection, leaderOf, sendCollect } from "./context.ts";
+import {
+  type CollectorOptions,
+  historyBeganMs,
+  KeptCollection,
+  leaderOf,
+  sendCollect,
+} from "./context.ts";
 import { Follower } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { LeftBehind, leftOutMs } from "./left-behind.ts";
+import { latestOf, Seniority } from "./seniority.ts";
 import { SnapshotRequest } from "./snapshot-request.ts";
 
 /** How long members of this node's region have to offer a snapshot before those of other regions are asked. */
@@ -50,6 +57,7 @@ export class Collector {
   /** When a member first claimed, unconfirmed, that this node was left behind. */
   #doubtSinceMs = Infinity;
   readonly #leftBehind: LeftBehind;
+  readonly #seniority: Seniority;
   /** Members that have forgotten tombstones of regional tables without this node. */
   #aheadInRegion: ReadonlySet<Address> | null = null;
   #fresh: boolean;
@@ -67,9 +75,9 @@ export class Collector {
       whyWait: (now, present) => this.#leader.whyWait(now, present),
       joined: (members, round) => this.#joined(members, round),
       changed: () => this.#gate(),
-      elsewhere: (now, from, era, out) => {
-        if (era > this.#kept.value.era) this.#isBehind(now, from, era, out);
-        else this.#tellStanding(from, false, out);
+      elsewhere: (_now, from, era, out) => {
+        if (era > this.era && era === this.#kept.agreed) this.#follower.begin(null, out);
+        else this.#tellStanding(from, era > this.era, out);
       },
       late: (from, out) => this.#tellStanding(from, false, out),
     });
@@ -81,6 +89,7 @@ export class Collector {
       },
     });
     this.#leftBehind = new LeftBehind(options);
+    this.#seniority = new Seniority(options.ledger);
     this.#fresh = options.beganEmpty;
     this.#gate();
   }
@@ -148,6 +157,8 @@ export class Collector {
     absent: readonly AbsentMember[],
   ): void {
     this.#startedMs = now.monoMs;
+    if (known.length > 0 || this.collection.members.length > 1) this.#seniority.met(0);
+    if (this.#options.members.aliveCount > 0) this.#seniority.met(now.wallMs);
     this.#leader.start(now, seeds, known, absent);
   }
 
@@ -163,6 +174,7 @@ export class Collector {
     // Ask now, so that the member's first data is not refused. Not in a large cluster, where few members ever send data
     // to this one.
     const { members, self } = this.#options;
+    if (about !== self) this.#seniority.met(now.wallMs);
     if (state !== "alive" || about === self || members.aliveCount > maxAskedEarly) return;
     this.admits(now, about, out);
   }
@@ -170,12 +182,14 @@ export class Collector {
   forgotten(about: Address): void {
     this.#admission.forget(about);
     this.#leftBehind.forget(about);
+    this.#seniority.forget(about);
   }
 
   /** Whether this member's data is accepted. If not, it is asked which round it has agreed to. */
   admits(now: Now, from: Address, out: Effect[]): boolean {
     if (this.outdated) return false;
-    if (this.#admission.admits(from) && !this.#leftBehind.isSaidBy(from)) return true;
+    const isInDoubt = this.#leftBehind.isSaidBy(from) || this.#seniority.disputes(from);
+    if (this.#admission.admits(from) && !isInDoubt) return true;
     const asked = this.#admission.ask(now, from, this.#epochOf(from));
     if (asked > 0) this.#tellStanding(from, true, out);
     if (asked > 0) this.#askWhetherOver(now, out);
@@ -295,11 +309,17 @@ export class Collector {
   #heardStanding(now: Now, from: Address, told: Standing, out: Effect[]): void {
     const kept = this.#kept;
     this.#leader.heardOf(Math.max(told.era, told.agreed, told.closing));
-    if (told.era > kept.value.era) this.#isBehind(now, from, told.era, out);
+    this.#seniority.heard(from, told);
+    if (told.era > kept.value.era) this.#isBehind(now, from, told, out);
     const { era } = kept.value;
+    if (told.overrules === Math.max(era, kept.agreed)) {
+      if (told.asks) this.#tellStanding(from, false, out, told);
+      this.#isLeftBehind(now, from, told.era, out);
+      return;
+    }
     const wasLeftBehind = told.era < era && told.agreed !== era;
     if (told.asks || (wasLeftBehind && !this.outdated)) {
-      this.#tellStanding(from, false, out, told.agreed);
+      this.#tellStanding(from, false, out, told);
     }
     if (this.outdated) {
       this.#admission.told(from, this.#epochOf(from), Math.max(told.era, told.agreed));
@@ -340,7 +360,7 @@ export class Collector {
     } else if (this.#leftOut?.round !== told.agreed) {
       this.#leftOut = { round: told.agreed, sinceMs: now.monoMs };
     } else if (now.monoMs - this.#leftOut.sinceMs >= leftOutMs) {
-      this.#isLeftBehind(now, from, told.era, out);
+      this.#missedRound(now, from, told, out);
     }
   }
 
@@ -348,12 +368,26 @@ export class Collector {
    * Handles a member that is in a later era. If this node has agreed to that round, it only missed the message that
    * began the era.
    */
-  #isBehind(now: Now, from: Address, era: number, out: Effect[]): void {
-    if (this.#kept.agreed === era) this.#follower.begin(null, out);
-    else this.#isLeftBehind(now, from, era, out);
+  #isBehind(now: Now, from: Address, told: Standing, out: Effect[]): void {
+    if (this.#kept.agreed === told.era) this.#follower.begin(null, out);
+    else this.#missedRound(now, from, told, out);
   }
 
-  /** A member reports that the others have forgotten tombstones without this node. */
+  /** `from` reports a round without this node. One of the two has to be rebuilt. */
+  #missedRound(now: Now, from: Address, told: Standing, out: Effect[]): void {
+    const wasOverruled = this.#seniority.overruled(from) !== 0;
+    const verdict = this.#seniority.judge(from, told, historyBeganMs(this.#options, this.#kept));
+    if (verdict === "believed") this.#isLeftBehind(now, from, told.era, out);
+    else if (verdict === "unexplained") this.#ask(now, from, out);
+    else if (!wasOverruled) {
+      const why =
+        "it began with an empty database and has collected tombstones apart from this cluster; it has to be rebuilt";
+      notify({ type: "rejected", from, plane: "sync", why }, out);
+      this.#tellStanding(from, false, out);
+    }
+  }
+
+  /** A member reports that the others have forgotten tombstones without this node, or overrules this node's round. */
   #isLeftBehind(now: Now, from: Address, era: number, out: Effect[]): void {
     const wasSure = this.outdated;
     this.#leftBehind.says(from, era);
@@ -414,13 +448,19 @@ export class Collector {
     }
   }
 
-  /** Reports which rounds this node has agreed to. @param about if the receiver asked, the round that it has agreed to */
-  #tellStanding(to: Address, asks: boolean, out: Effect[], about = 0): void {
+  /** Reports which rounds this node has agreed to. @param told the receiver's standing, if this answers it */
+  #tellStanding(to: Address, asks: boolean, out: Effect[], told?: Standing): void {
     const { era } = this.#kept.value;
     const { agreed } = this.#kept;
     const closing = this.#follower.round;
-    const standing = { asks, fresh: this.#fresh, era, agreed, closing, about };
-    sendCollect(to, { type: "standing", ...standing }, out);
+    const about = told?.agreed ?? 0;
+    const own = { asks, fresh: this.#fresh, era, agreed, closing, about, explains: true } as const;
+    const isBehind = told !== undefined && (told.era < era || latestOf(told) < agreed);
+    const { stable } = this.collection.agreed ?? this.collection;
+    const history = { beganMs: historyBeganMs(this.#options, this.#kept), stable };
+    const overrules = this.#seniority.overruled(to);
+    const more = { ...(isBehind && { history }), ...(overrules !== 0 && { overrules }) };
+    sendCollect(to, { type: "standing", ...own, ...more }, out);
   }
 
   #epochOf(address: Address): number {

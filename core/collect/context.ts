@@ -41,6 +41,8 @@ export interface CollectorOptions extends CollectConfig {
   readonly collection: Collection;
   /** Whether the database was empty when this node started. */
   readonly beganEmpty: boolean;
+  /** See `ReplicaOptions`. */
+  readonly beganMs: number;
   /** Called when a member's data is accepted from now on, so it is time to sync with it. */
   readonly admitted: (now: Now, peer: Address, out: Effect[]) => void;
 }
@@ -99,6 +101,11 @@ export class KeptCollection {
     then(now, response.type === "keepCollection", out);
     return true;
   }
+}
+
+/** When a node's history began. Members of a round share the earliest time, so that all of them judge alike. */
+export function historyBeganMs({ beganMs }: CollectorOptions, { value }: KeptCollection): number {
+  return value.agreed?.beganMs ?? value.beganMs ?? beganMs;
 }
 
 /** The leader of collection rounds: the live member whose address sorts first. */

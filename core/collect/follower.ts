@@ -12,7 +12,12 @@ import { TimerSlot } from "../node/timer-slot.ts";
 import type { Ledger } from "../sync/ledger.ts";
 import type { CollectAnswer, CollectOrder, HeldOfActor } from "../wire/collect-messages.ts";
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
-import type { CollectorOptions, KeptCollection, OwnRegion } from "./context.ts";
+import {
+  type CollectorOptions,
+  historyBeganMs,
+  type KeptCollection,
+  type OwnRegion,
+} from "./context.ts";
 
 /** A member leaves a round that has not ended after this long. */
 const partMs = 30_000;
@@ -151,14 +156,14 @@ export class Follower {
     const own = this.closingRegion === 0 ? null : part.region;
     if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;
     part.agree = null;
-    const { round, stable, regions } = agree;
+    const { round, stable, regions, beganMs = 0 } = agree;
     const refuse = (later: Now, why: string, effects: Effect[]): void =>
       this.#told.answer(later, part.leader, { type: "refused", round, why }, effects);
     if (this.#options.state.quarantined || own?.waiting === true) {
       refuse(now, "versions are waiting to be applied", out);
       return;
     }
-    let agreed: AgreedRound = { round, stable, members: part.members };
+    let agreed: AgreedRound = { round, stable, members: part.members, beganMs };
     if (regions.length > 0) agreed = { ...agreed, regions };
     if (own !== null && agree.region !== null) {
       agreed = { ...agreed, region: { mark: own.mark, era: round, stable: agree.region.stable } };
@@ -231,7 +236,8 @@ export class Follower {
         ? null
         : { mark: own.mark, era: ownEra(this.#kept.value, own.mark), actors: heldIn(own.ledger) };
     const actors = heldIn(this.#options.ledger);
-    this.#told.answer(now, from, { type: "held", round, actors, region }, out);
+    const beganMs = historyBeganMs(this.#options, this.#kept);
+    this.#told.answer(now, from, { type: "held", round, actors, region, beganMs }, out);
   }
 
   /**

@@ -208,7 +208,8 @@ export class Leader {
     for (const [region, to] of groups) {
       // This node's own answer may have ended the round.
       if (this.#round !== round) return;
-      this.#give(now, { type: "agree", round: round.id, stable, all, regions, region }, to, out);
+      const order = { round: round.id, stable, all, regions, region, beganMs: round.beganMs };
+      this.#give(now, { type: "agree", ...order }, to, out);
     }
   }
 

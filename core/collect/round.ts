@@ -33,6 +33,8 @@ export class Round {
   /** Members that have not answered the current step. */
   readonly waiting = new Map<Address, Participant>();
   readonly tally = new Tally();
+  /** When the oldest of the members' histories began. */
+  beganMs = Infinity;
   readonly regions = new Map<RegionMark, RegionTally>();
 
   constructor(id: number, members: readonly Participant[]) {
@@ -47,10 +49,14 @@ export class Round {
   }
 
   /** Records which versions a member holds. */
-  held(from: Address, { actors, region }: Extract<CollectAnswer, { type: "held" }>): void {
+  held(
+    from: Address,
+    { actors, region, beganMs = 0 }: Extract<CollectAnswer, { type: "held" }>,
+  ): void {
     const member = this.waiting.get(from);
     this.waiting.delete(from);
     this.tally.add(actors);
+    this.beganMs = Math.min(this.beganMs, beganMs);
     if (region === null || member === undefined) return;
     let told = this.regions.get(region.mark);
     if (told === undefined) {

@@ -31,6 +31,7 @@ export interface AgreedRound {
   /** Versions that every member held when the round began. */
   readonly stable: readonly VersionRange[];
   readonly members: readonly Participant[];
+  readonly beganMs?: number | undefined;
   readonly regions?: readonly RegionRound[] | undefined;
   /** Set if the round covers this node's regional rows too. */
   readonly region?: RegionEra | undefined;
@@ -49,6 +50,8 @@ export interface Collection {
   readonly free: boolean;
   /** A round that has not begun an era yet, as far as this node knows. */
   readonly agreed: AgreedRound | null;
+  /** When the oldest of the members' databases was last empty, by the wall clock; 0 if that was not recorded. */
+  readonly beganMs?: number | undefined;
   /** The last round of each region. Absent until a round has covered a region. */
   readonly regions?: readonly RegionRound[] | undefined;
   /** The era of this node's regional rows. Absent until a round has covered them. */

@@ -53,6 +53,8 @@ export interface ReplicaOptions {
   readonly doubt?: AuthorDoubt;
   /** The stored collection state. If omitted, no tombstone was ever collected. */
   readonly collection?: Collection;
+  /** When the database, or the one that it is a copy of, was last empty, by the wall clock. Default: 0, long ago. */
+  readonly beganMs?: number;
   /** Whether the node is moving away from the region in its identity; see `handedOver`. */
   readonly moves?: boolean;
 }
@@ -123,6 +125,7 @@ export class Replica {
       collection: options.collection ?? nothingCollected,
       ...config.collect,
       beganEmpty: holdings.length === 0,
+      beganMs: options.beganMs ?? 0,
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);

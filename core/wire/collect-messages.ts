@@ -37,6 +37,13 @@ export interface RegionOrder {
   readonly all: readonly VersionRange[];
 }
 
+/** What a round was about, for a node that missed it (`core/collect/seniority.ts`). */
+export interface RoundHistory {
+  /** See `Collection`. */
+  readonly beganMs: number;
+  readonly stable: readonly VersionRange[];
+}
+
 /** Which rounds a node has agreed to or takes part in; 0 means none. */
 export interface Standing {
   readonly type: "standing";
@@ -53,6 +60,12 @@ export interface Standing {
   readonly closing: number;
   /** In an answer: the round that the asking node had agreed to. 0 if there was none, or nobody asked. */
   readonly about: number;
+  /** Whether the sender adds `history` for a node that is behind it. Release 0.2.0 does not. */
+  readonly explains?: true;
+  /** That of the latest round that the sender has agreed to. */
+  readonly history?: RoundHistory;
+  /** A round of the receiver's that does not count, since the sender has an older history. */
+  readonly overrules?: number;
 }
 
 /** A request from a round's leader to all members, itself included. */
@@ -73,6 +86,8 @@ export type CollectOrder =
       readonly regions: readonly RegionRound[];
       /** The order for the receiver's region; null if the round does not cover its regional rows. */
       readonly region: RegionOrder | null;
+      /** The earliest that any member reported. */
+      readonly beganMs?: number;
     }
   | { readonly type: "begin" | "free" | "cancel"; readonly round: number };
 
@@ -83,6 +98,8 @@ export type CollectAnswer =
       readonly actors: readonly HeldOfActor[];
       /** The sender's regional versions; null if it has no regional rows that a round could cover. */
       readonly region: HeldOfRegion | null;
+      /** See `Collection`. */
+      readonly beganMs?: number;
     }
   | { readonly type: "agreed" | "begun"; readonly round: number }
   | { readonly type: "refused"; readonly round: number; readonly why: string };
@@ -115,7 +132,7 @@ const types = [
   "wish",
 ] as const;
 
-const [asksBit, freshBit] = [1, 2];
+const [asksBit, freshBit, explainsBit, historyBit, overrulesBit] = [1, 2, 4, 8, 16];
 
 const writer = new Writer(4096);
 const body = new Writer(4096);
@@ -128,20 +145,37 @@ export function kindOfCollect({ type }: CollectMessage): MessageKind {
 export function encodeCollect(message: CollectMessage): Uint8Array {
   body.reset();
   if (message.type === "standing") {
-    body.u8((message.asks ? asksBit : 0) | (message.fresh ? freshBit : 0));
-    body.varint(message.era);
-    body.varint(message.agreed);
-    body.varint(message.closing);
-    body.varint(message.about);
+    writeStanding(message);
   } else {
     body.u8(types.indexOf(message.type));
     body.varint(message.round);
     writeFields(message);
+    if ("beganMs" in message && message.beganMs !== undefined) body.varint(message.beganMs);
   }
   beginMessage(writer, kindOfCollect(message));
   writer.u32(checksum(body.view()));
   writer.append(body);
   return writer.finish();
+}
+
+function writeStanding(standing: Standing): void {
+  const { asks, fresh, explains, history, overrules } = standing;
+  body.u8(
+    (asks ? asksBit : 0) |
+      (fresh ? freshBit : 0) |
+      (explains ? explainsBit : 0) |
+      (history === undefined ? 0 : historyBit) |
+      (overrules === undefined ? 0 : overrulesBit),
+  );
+  body.varint(standing.era);
+  body.varint(standing.agreed);
+  body.varint(standing.closing);
+  body.varint(standing.about);
+  if (history !== undefined) {
+    body.varint(history.beganMs);
+    writeVersions(history.stable);
+  }
+  if (overrules !== undefined) body.varint(overrules);
 }
 
 function writeFields(message: Exclude<CollectMessage, Standing>): void {
@@ -248,6 +282,11 @@ function readHeldOfRegion(r: Reader): HeldOfRegion | null {
   return { mark: r.string(maxMarkBytes), era: r.varint(), actors: readHeld(r) };
 }
 
+/** Release 0.2.0 ends its messages before this field. */
+function readBegan(r: Reader): { readonly beganMs?: number } {
+  return r.remaining > 0 ? { beganMs: r.varint() } : {};
+}
+
 function readStep(r: Reader): CollectMessage {
   const type = types[r.u8()];
   const round = r.varint();
@@ -262,9 +301,10 @@ function readStep(r: Reader): CollectMessage {
         all: readVersions(r),
         regions: readRegions(r),
         region: readRegionOrder(r),
+        ...readBegan(r),
       };
     case "held":
-      return { type, round, actors: readHeld(r), region: readHeldOfRegion(r) };
+      return { type, round, actors: readHeld(r), region: readHeldOfRegion(r), ...readBegan(r) };
     case "refused":
       return { type, round, why: r.string(maxWhyBytes) };
     case undefined:
@@ -293,6 +333,11 @@ export const collectDecoders: DecoderTable<CollectMessage> = decoderTable<Collec
       agreed: r.varint(),
       closing: r.varint(),
       about: r.varint(),
+      ...((bits & explainsBit) !== 0 && { explains: true }),
+      ...((bits & historyBit) !== 0 && {
+        history: { beganMs: r.varint(), stable: readVersions(r) },
+      }),
+      ...((bits & overrulesBit) !== 0 && { overrules: r.varint() }),
     };
   }),
   collectOrder: behindChecksum(readStep),

@@ -185,6 +185,8 @@ export type StoreAnswer =
       readonly holdings: readonly ActorHoldings[];
       readonly summary: StoreSummary;
       readonly collection: Collection;
+      /** When the database was last empty; 0 if that was not recorded. */
+      readonly beganMs: number;
       readonly schema: StoredSchema;
       /** Set if the file was upgraded from an older release. */
       readonly upgraded: UpgradeCopy | null;

@@ -45,6 +45,7 @@ export interface WrittenRow {
 export class History {
   /** The last tombstone collection round that started an era. */
   era = 0;
+  readonly #eras = new Set([0]);
   /** The last round that started an era in each region, by region mark. */
   readonly regionEras = new Map<string, number>();
   /** All versions, in commit order. */
@@ -82,18 +83,18 @@ export class History {
    * @param held the versions of the node that keeps this collection
    */
   collected({ era, stable, region }: Collection, held: () => VersionSet): void {
-    if (era > this.era) {
-      this.era = era;
-      this.#forget(stable, () => true);
+    if (!this.#eras.has(era)) {
+      this.#eras.add(era);
+      this.era = Math.max(this.era, era);
+      this.#forget(stable, held());
     }
     if (region === undefined || region.era <= (this.regionEras.get(region.mark) ?? 0)) return;
     this.regionEras.set(region.mark, region.era);
-    // Other regions have rows with the same keys, and so may a node whose versions never reached this region.
-    const known = held();
-    this.#forget(region.stable, ({ actor, version }) => known.has(actor, version));
+    this.#forget(region.stable, held());
   }
 
-  #forget(stable: readonly VersionRange[], isMeant: (version: VersionRecord) => boolean): void {
+  /** Only writes in `known` go: other regions have rows with the same keys, and so may nodes that began empty. */
+  #forget(stable: readonly VersionRange[], known: VersionSet): void {
     const versions = VersionSet.of(stable);
     for (const row of this.#rows.values()) {
       let life = 0;
@@ -103,7 +104,8 @@ export class History {
       }
       if (life === 0 || life % 2 === 1) continue;
       const later = row.writes.filter(
-        ({ version, row: change }) => change.causalLength > life || !isMeant(version),
+        ({ version, row: change }) =>
+          change.causalLength > life || !known.has(version.actor, version.version),
       );
       row.writes.length = 0;
       row.latest = null;

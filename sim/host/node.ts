@@ -56,6 +56,8 @@ export class SimNode extends Host {
   actor: ActorId;
   nodeId: NodeId;
   epoch = 0;
+  /** When the database was last empty; stands for the time saved in it. */
+  beganMs = 0;
   summary: StoreSummary = emptySummary;
   /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];
@@ -141,6 +143,7 @@ export class SimNode extends Host {
     }
     this.epoch = Math.max(opened.lastEpoch + 1, Math.floor(wallMs));
     this.disk.saveEpoch(this.epoch);
+    if (store.holdings().length === 0) this.beganMs = Math.max(0, Math.floor(wallMs));
     this.summary = store.summary();
     this.rareEvents = new RareEvents(store.collection);
     this.leaving = false;

@@ -25,6 +25,7 @@ export function replicaOf(
     rng,
     doubt: node.doubt,
     collection: store.collection,
+    beganMs: node.beganMs,
     moves: store.region !== node.region,
     ...shared,
   });

@@ -205,11 +205,12 @@ export const nemesisKinds = [
   "move",
   "canary",
   "branch",
+  "replace",
 ] as const;
 
 /** The kinds that the nemesis uses by default. */
 export const usualKinds = nemesisKinds.filter(
-  (kind) => kind !== "alter" && kind !== "move" && kind !== "canary" && kind !== "branch",
+  (kind) => !["alter", "move", "canary", "branch", "replace"].includes(kind),
 );
 
 export type NemesisKind = (typeof nemesisKinds)[number];

@@ -10,8 +10,8 @@ const troubled = {
   expect: { convergeWithinMs: 60_000 },
 };
 
-/** Excludes `branch`, whose nodes must stay cut off for longer than these scenarios last. */
-const shortFaults = nemesisKinds.filter((kind) => kind !== "branch");
+/** Excludes `branch` and `replace`, whose nodes must stay cut off for longer than these scenarios last. */
+const shortFaults = nemesisKinds.filter((kind) => kind !== "branch" && kind !== "replace");
 
 const randomNemesis = {
   durationMs: 30_000,
@@ -82,6 +82,30 @@ export const nemesisScenarios: readonly BuiltIn[] = [
       ],
       // After seven times `forgetAfterMs`, the cut-off nodes would collect tombstones too.
       collect: { everyMs: 1000, forgetAfterMs: 5000 },
+    }),
+  },
+  {
+    name: "replaced-nodes",
+    summary: "Nodes start with empty disks in a partition, and purge deleted rows by themselves.",
+    nodes: 5,
+    minNodes: 3,
+    build: () => ({
+      durationMs: 24_000,
+      ...troubled,
+      profile: "fast",
+      workload: [writes(24_000, 10, { keys: 30, mix: { insert: 4, update: 3, delete: 3 } })],
+      faults: [
+        { kind: "random", fromMs: 3000, toMs: 23_000, everyMs: 5000, kinds: ["replace"] },
+        {
+          kind: "random",
+          fromMs: 2000,
+          toMs: 23_000,
+          everyMs: 3000,
+          kinds: ["crash", "link"],
+          disks: ["kept", "torn"],
+        },
+      ],
+      collect: { everyMs: 1000, forgetAfterMs: 3000 },
     }),
   },
   {

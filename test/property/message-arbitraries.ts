@@ -487,15 +487,21 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
   rangeDigest: sync(anyRepair),
   rowStates: sync(anyRowStates),
   standing: collect(
-    fc.record({
-      type: typed("standing"),
-      asks: fc.boolean(),
-      fresh: fc.boolean(),
-      era: anyRound,
-      agreed: anyRound,
-      closing: anyRound,
-      about: anyRound,
-    }),
+    fc.record(
+      {
+        type: typed("standing"),
+        asks: fc.boolean(),
+        fresh: fc.boolean(),
+        era: anyRound,
+        agreed: anyRound,
+        closing: anyRound,
+        about: anyRound,
+        explains: fc.constant(true as const),
+        history: fc.record({ beganMs: anyRound, stable: someVersions }),
+        overrules: anyRound,
+      },
+      { requiredKeys: ["type", "asks", "fresh", "era", "agreed", "closing", "about"] },
+    ),
   ),
   collectOrder: collect(
     fc.oneof(
@@ -514,6 +520,7 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
           maxLength: 3,
         }),
         region: fc.option(fc.record({ stable: someVersions, all: someVersions })),
+        beganMs: anyRound,
       }),
       fc.record({ type: fc.constantFrom("begin", "free", "cancel"), round: anyRound }),
     ),
@@ -525,6 +532,7 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
         round: anyRound,
         actors: someHeld,
         region: fc.option(fc.record({ mark: anyMark, era: anyRound, actors: someHeld })),
+        beganMs: anyRound,
       }),
       fc.record({ type: fc.constantFrom("agreed", "begun", "wish"), round: anyRound }),
       fc.record({ type: typed("refused"), round: anyRound, why: name }),

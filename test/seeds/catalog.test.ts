@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runScenario } from "../../sim/run.ts";
+import { createRun, runScenario } from "../../sim/run.ts";
 import { type BuiltIn, buildScenario, findBuiltIn } from "../../sim/scenarios/built-in.ts";
 
 const scenario = buildScenario(findBuiltIn("catalog") as BuiltIn);
@@ -15,3 +15,14 @@ test.each([2462, 4821, 6172, 8274, 9614])(
   "CA09: seed sweep/%i: a node that waits for a dead peer's versions enters itself once it is ready",
   (n) => expect(runScenario(scenario, { seed: `sweep/${n}` }).violations).toEqual([]),
 );
+
+test("CT14: seed sweep/9888: two nodes that lost their disks and collected in a partition are rebuilt, not the others", () => {
+  const run = createRun(scenario, { seed: "sweep/9888" });
+  const rebuilt = new Set<number>();
+  run.step(10_000_000);
+  run.world.checks = [...run.world.checks, { dying: ({ n }) => rebuilt.add(n) }];
+  run.step(11_500_000);
+  expect(rebuilt).toEqual(new Set([1, 3]));
+  run.step(Infinity);
+  expect(run.result()).toMatchObject({ ok: true, violations: [] });
+});

@@ -146,6 +146,7 @@ export class ReplicaHost {
       schema: opened.schema.hash,
       doubt,
       collection: opened.collection,
+      beganMs: opened.beganMs,
       moves: opened.movesTo !== null,
     });
     this.#rareEvents = new RareEvents(opened.collection);

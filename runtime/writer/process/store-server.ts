@@ -7,6 +7,7 @@ import type { Chunk, Served } from "../../../core/node/store.ts";
 import { writeAgain } from "../../../core/node/write-again.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { machineMs } from "../../process/clock.ts";
+import { readBeganMs, writeBeganMs } from "../../store/engine/began.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { deadReferences } from "../../store/schema/dead-references.ts";
@@ -245,15 +246,18 @@ export class StoreServer {
     this.#store = node;
     this.#followMode();
     this.#signing = options.signing;
+    const holdings = store.holdings();
+    if (holdings.length === 0) writeBeganMs(store.engine.db, Date.now());
     return {
       type: "opened",
       actor: store.actor,
       node: store.nodeId,
       epoch: store.epoch,
       renewal: renewal === null ? null : { ...renewal, why: why ?? renewal.why },
-      holdings: store.holdings(),
+      holdings,
       summary: store.summary(),
       collection: store.collection,
+      beganMs: readBeganMs(store.engine.db),
       schema: node.schema(),
       upgraded,
       lacking,

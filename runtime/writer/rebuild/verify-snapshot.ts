@@ -9,6 +9,7 @@ import type { Chunk, Want } from "../../../core/node/store.ts";
 import { Authors } from "../../security/authors.ts";
 import { readCertificate } from "../../security/certificate-info.ts";
 import { SealCheck } from "../../security/seal-check.ts";
+import { readBeganMs, writeBeganMs } from "../../store/engine/began.ts";
 import { createLike } from "../../store/engine/backup-access.ts";
 import { reseedIdOf, writeReseedId } from "../../store/engine/reseed-id.ts";
 import { syncFile } from "../../store/file/sync.ts";
@@ -60,6 +61,7 @@ export async function verifySnapshot(
     createLike(snapshot, proven);
     const into = open(proven, schema);
     try {
+      writeBeganMs(into.engine.db, readBeganMs(from.engine.db));
       proof = await rebuild(from, into, checkOf(from, into, trust));
     } finally {
       into.close();

@@ -1,4 +1,6 @@
 /** Deleted rows that real nodes let go of, and a node that comes after. */
+import { rmSync } from "node:fs";
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { actorId } from "../../../core/base/ids.ts";
@@ -45,6 +47,36 @@ test.each([false, true])(
     await cluster.agree();
     expect(await first.rows("SELECT count(*) FROM kv")).toEqual([[3]]);
     expect(cluster.log(2)).toMatch(/was rebuilt from/);
+  },
+  300_000,
+);
+
+test.each([false, true])(
+  "CT14: the seed node loses its disk and forgets rows alone; it is rebuilt, and no write is lost (plaintext: %s)",
+  async (plaintext) => {
+    const cluster = await plannedCluster({ plaintext });
+    const seed = ["--set", `gossip.bootstrap=${cluster.plans[0]?.gossip}`];
+    const [first, second] = [await cluster.start(0, seed), await cluster.start(1, seed)];
+    await second.transact([["INSERT INTO kv VALUES ('old', 'row')", []]]);
+    await cluster.agree();
+    // Histories that begin within a second count as equally old.
+    await setTimeout(1100);
+    await second.end("SIGTERM");
+    await first.end("SIGTERM");
+    const path = cluster.plans[0]?.dbPath as string;
+    for (const suffix of ["", "-wal", "-shm", "-peers"]) rmSync(path + suffix, { force: true });
+    const empty = await cluster.start(0, seed);
+    await empty.transact([[fill, []]]);
+    await empty.transact([["DELETE FROM kv WHERE k <> 'k7'", []]]);
+    const rounds = (): Promise<number> => metric(empty, "patina_collections_total");
+    await expect.poll(rounds, { timeout: 120_000, interval: 100 }).toBeGreaterThan(0);
+    const intact = await cluster.start(1, seed);
+    for (const node of [intact, empty]) {
+      const rows = (): Promise<unknown> => node.rows("SELECT k FROM kv ORDER BY k").catch(String);
+      await expect.poll(rows, { timeout: 120_000, interval: 100 }).toEqual([["k7"], ["old"]]);
+    }
+    expect(cluster.log(0)).toMatch(/was rebuilt from/);
+    expect(cluster.log(1)).not.toMatch(/was rebuilt from/);
   },
   300_000,
 );

@@ -51,6 +51,28 @@ test("SI35, CT06, CT12: the nodes of a branch return one by one, and no row retu
   expect(written).toBeGreaterThan(0);
 });
 
+test("CT14: nodes that are replaced in a partition never make the others rebuild", () => {
+  const faults = [
+    { kind: "random", fromMs: 3000, toMs: 12_000, everyMs: 8000, kinds: ["replace"] },
+  ];
+  const parsed = parseScenario({ ...json, nodes: 5, faults }, "replaced");
+  if (!parsed.ok) throw new Error(parsed.error);
+  let rebuilds = 0;
+  for (let seed = 1; seed <= deep(4); seed++) {
+    const [replaced, rebuilt] = [new Set<number>(), new Set<number>()];
+    const check: Check = {
+      dying: ({ n }, _, isRebuild) => (isRebuild ? rebuilt : replaced).add(n),
+    };
+    const run = createRun(parsed.scenario, { seed: String(seed) });
+    run.world.checks = [...run.world.checks, check];
+    run.step(Infinity);
+    expect(run.result()).toMatchObject({ ok: true, violations: [] });
+    expect([...rebuilt].filter((n) => !replaced.has(n))).toEqual([]);
+    rebuilds += rebuilt.size;
+  }
+  expect(rebuilds).toBeGreaterThan(0);
+});
+
 test("CT10, SY25: a node whose snapshot lacks rows diverges, and fetches another snapshot", () => {
   const hostile = { kind: "hostile", atMs: 3000, toMs: 14_000, node: 1, ratePerSec: 1 };
   const faults = [...json.faults, hostile];

@@ -21,7 +21,11 @@ test.each(nemesisKinds)(
   (kind) => {
     const one = run([kind], 5, "n");
     one.step(7_000_000);
-    expect(Object.keys(one.faults.begun)).toEqual([kind === "branch" ? "partition" : kind]);
+    const madeOf: Record<string, string[]> = {
+      branch: ["partition"],
+      replace: ["partition", "crash"],
+    };
+    expect(Object.keys(one.faults.begun)).toEqual(madeOf[kind] ?? [kind]);
     expect(one.faults.active).toEqual([]);
     one.step(Infinity);
     expect(one.result().violations).toEqual([]);

@@ -41,6 +41,8 @@ export interface ClusterOptions {
   readonly fill?: (store: MemoryStore, n: number) => void;
   /** Numbers of nodes that exist but are not started or known yet. */
   readonly absent?: readonly number[];
+  /** When each node's database was last empty. */
+  readonly beganMs?: (n: number) => number;
   /** Where each node stands; all in one place when left out. */
   readonly regionOf?: (n: number) => string;
 }
@@ -70,6 +72,7 @@ export class ClusterNode {
         actor: this.identity.actor,
         holdings: this.store.holdings(),
         summary: this.store.summary(),
+        beganMs: options.beganMs?.(n) ?? 0,
         config,
         rng: createRng(seed).fork(`node/${n}`),
         directory: new Directory(),
