@@ -376,7 +376,10 @@ export class Collector {
   /** `from` reports a round without this node. One of the two has to be rebuilt. */
   #missedRound(now: Now, from: Address, told: Standing, out: Effect[]): void {
     const wasOverruled = this.#seniority.overruled(from) !== 0;
-    const verdict = this.#seniority.judge(from, told, historyBeganMs(this.#options, this.#kept));
+    // A node that has to be rebuilt gives no snapshot, so whoever it overruled would wait forever.
+    const verdict = this.outdated
+      ? "believed"
+      : this.#seniority.judge(from, told, historyBeganMs(this.#options, this.#kept));
     if (verdict === "believed") this.#isLeftBehind(now, from, told.era, out);
     else if (verdict === "unexplained") this.#ask(now, from, out);
     else if (!wasOverruled) {
@@ -458,7 +461,7 @@ export class Collector {
     const isBehind = told !== undefined && (told.era < era || latestOf(told) < agreed);
     const { stable } = this.collection.agreed ?? this.collection;
     const history = { beganMs: historyBeganMs(this.#options, this.#kept), stable };
-    const overrules = this.#seniority.overruled(to);
+    const overrules = this.outdated ? 0 : this.#seniority.overruled(to);
     const more = { ...(isBehind && { history }), ...(overrules !== 0 && { overrules }) };
     sendCollect(to, { type: "standing", ...own, ...more }, out);
   }
