@@ -78,7 +78,7 @@ test("--json prints one object with every field, and nothing else to standard ou
 test("without --seed one is drawn and printed, and repeats the run", async () => {
   const drawn = await patina(["sim", small, "--json"]);
   const result = printedJson(drawn);
-  expect(drawn.stderr).toContain(`seed ${String(result["seed"])} (drawn`);
+  expect(drawn.stderr).toContain(`seed ${String(result["seed"])} (random`);
   const again = printedJson(
     await patina(["sim", small, "--json", "--seed", String(result["seed"])]),
   );
