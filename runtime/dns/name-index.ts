@@ -29,13 +29,15 @@ export class NameIndex {
   }
 
   node(name: string): NodeRecord | undefined {
-    this.#nodes ??= new Map(
-      this.#state.nodes
-        .values()
-        .flatMap(({ record }) =>
-          record === null ? [] : [[record.name.toLowerCase(), record] as const],
-        ),
-    );
+    if (this.#nodes === null) {
+      this.#nodes = new Map();
+      for (const { record } of this.#state.nodes.values()) {
+        if (record === null) continue;
+        const key = record.name.toLowerCase();
+        const rival = this.#nodes.get(key);
+        if (rival === undefined || precedes(record, rival)) this.#nodes.set(key, record);
+      }
+    }
     return this.#nodes.get(name);
   }
 
@@ -70,4 +72,9 @@ export class NameIndex {
     owners.set(hex, (owners.get(hex) ?? new Map<string, Named>()).set(key, named));
     this.#addressOf.set(key, hex);
   }
+}
+
+/** Of names that differ only in letter case, every node answers with the same one, and a Patina node's comes first. */
+function precedes(a: NodeRecord, b: NodeRecord): boolean {
+  return (a.member === null) === (b.member === null) ? a.name < b.name : a.member !== null;
 }

@@ -76,8 +76,3 @@ function reverseName(labels: string[]): Asked {
     zone === "ip6.arpa" && labels.length === 32 && labels.every((label) => /^[\da-f]$/.test(label));
   return isIpv6 ? { type: "reverse", hex: labels.join("") } : foreign;
 }
-
-/** Whether a name from the catalogue can be sent as a DNS name. */
-export function isDnsName(name: string): boolean {
-  return name.length <= 253 && /^[\w-]{1,63}(?:\.[\w-]{1,63})*$/.test(name);
-}

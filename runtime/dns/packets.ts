@@ -47,6 +47,8 @@ export interface Answered {
   readonly data: RecordData;
   /** For an SRV record: its target's address, which is added if there is room. */
   readonly glue?: RecordData | null;
+  /** For a CNAME record: its target, which is the name of the answers that follow it. */
+  readonly alias?: string;
 }
 
 export interface Reply {
@@ -64,6 +66,10 @@ export function encodeRecord(record: Answer): Buffer {
 export function recordData(type: string, ttl: number, data: unknown): RecordData {
   // The root's name is one byte.
   return encodeRecord({ name: ".", type, ttl, data } as Answer).subarray(1);
+}
+
+export function aliasTo(host: string, ttl: number): Answered {
+  return { data: recordData("CNAME", ttl, host), alias: host.toLowerCase() };
 }
 
 /** An A or AAAA record; null if the text is not an IP address. */
@@ -140,10 +146,12 @@ export function writeReply(query: Query, { rcode, answers = [], soa }: Reply): B
   };
   const glues = new Map<RecordData, number>();
   let [answered, authorities, additionals, isCut] = [0, 0, 0, false];
-  for (const { data, glue } of answers) {
+  let ownerAt = headerBytes;
+  for (const { data, glue, alias } of answers) {
     const targetAt = at + pointerBytes + srvTargetAt;
-    isCut = !add(headerBytes, data);
+    isCut = !add(ownerAt, data);
     if (isCut) break;
+    if (alias !== undefined) ownerAt = at - data.length + fixedBytes;
     answered++;
     if (glue && !glues.has(glue) && targetAt <= maxPointed) glues.set(glue, targetAt);
   }

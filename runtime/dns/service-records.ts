@@ -1,9 +1,17 @@
 /** The records of a service's healthy instances. They are encoded once, and kept until the service changes. */
 import type { Catalog } from "../catalog/catalog.ts";
+import { isDnsName } from "../catalog/dns-names.ts";
 import type { Listed } from "../catalog/state/catalog-state.ts";
 import type { Measured } from "../catalog/state/distances.ts";
-import { type Asked, isDnsName } from "./names.ts";
-import { addressData, type Answered, hexOf, recordData, type RecordData } from "./packets.ts";
+import type { Asked } from "./names.ts";
+import {
+  addressData,
+  aliasTo,
+  type Answered,
+  hexOf,
+  recordData,
+  type RecordData,
+} from "./packets.ts";
 
 type AskedService = Extract<Asked, { type: "service" }>;
 
@@ -77,7 +85,7 @@ export class ServiceRecords {
         let target = host;
         if (address === null) {
           if (!isDnsName(host)) continue;
-          add("CNAME", host, { data: recordData("CNAME", ttl, host) });
+          add("CNAME", host, aliasTo(host, ttl));
         } else {
           const hex = hexOf(address);
           add(hex.length === 8 ? "A" : "AAAA", hex, { data: address });

@@ -1,15 +1,16 @@
 /** Answers DNS queries from the catalogue in memory. It is authoritative for its domain, and forwards nothing. */
 import type { Catalog } from "../catalog/catalog.ts";
+import { isDnsName } from "../catalog/dns-names.ts";
 import type { NodeRecord } from "../catalog/records.ts";
 import { NameIndex } from "./name-index.ts";
-import { isDnsName, parseName } from "./names.ts";
+import { parseName } from "./names.ts";
 import {
   addressData,
+  aliasTo,
   type Answered,
   encodeRecord,
   hexOf,
   ipOf,
-  type Query,
   rcodes,
   readQuery,
   recordData,
@@ -19,6 +20,7 @@ import {
 import { ServiceRecords } from "./service-records.ts";
 
 const maxTextBytes = 255;
+const maxAliases = 8;
 
 export class Zone {
   readonly #catalog: Catalog;
@@ -46,14 +48,32 @@ export class Zone {
   reply(message: Buffer, isTcp: boolean): Buffer | null {
     const query = readQuery(message, isTcp);
     if (query === null) return null;
-    return writeReply(query, query.rcode === rcodes.ok ? this.#answer(query) : query);
+    if (query.rcode !== rcodes.ok) return writeReply(query, query);
+    const { name, type } = query;
+    const reply = this.#answer(name, type);
+    if (reply.answers === undefined || (type !== "A" && type !== "AAAA"))
+      return writeReply(query, reply);
+    return writeReply(query, { ...reply, answers: this.#followed(reply.answers, type, [name]) });
   }
 
   close(): void {
     this.#names.close();
   }
 
-  #answer({ name, type }: Query): Reply {
+  /**
+   * Follows a CNAME within the domain (RFC 1034, 4.3.2), which stub resolvers and forwarders do not do themselves.
+   * @param chain the names so far
+   */
+  *#followed(answers: Iterable<Answered>, type: string, chain: string[]): Generator<Answered> {
+    for (const answer of answers) {
+      yield answer;
+      const { alias } = answer;
+      if (alias === undefined || chain.includes(alias) || chain.length > maxAliases) continue;
+      yield* this.#followed(this.#answer(alias, type).answers ?? [], type, [...chain, alias]);
+    }
+  }
+
+  #answer(name: string, type: string): Reply {
     const { datacenter, dns } = this.#catalog.config;
     const asked = parseName(name, dns.domain, datacenter);
     switch (asked.type) {
@@ -74,7 +94,7 @@ export class Zone {
         return this.#found(
           node === undefined
             ? null
-            : [...this.#host(node.address, type), ...this.#texts(node, type)],
+            : [...this.#texts(node, type), ...this.#host(node.address, type)],
         );
       }
       case "reverse": {
@@ -108,9 +128,10 @@ export class Zone {
   }
 
   #host(host: string, type: string): Answered[] {
-    const data = addressData(host, this.#catalog.config.dns.ttlSeconds);
-    if (data === null)
-      return type !== "TXT" && isDnsName(host) ? [this.#record("CNAME", host)] : [];
+    const ttl = this.#catalog.config.dns.ttlSeconds;
+    const data = addressData(host, ttl);
+    const name = host.replace(/\.$/, "");
+    if (data === null) return type !== "TXT" && isDnsName(name) ? [aliasTo(name, ttl)] : [];
     return type === "ANY" || type === (hexOf(data).length === 8 ? "A" : "AAAA") ? [{ data }] : [];
   }
 

@@ -147,6 +147,12 @@ export class Fields {
       if (!isEmpty(this.value(name))) this.fail(`${name} is not supported: ${why}`, name);
   }
 
+  /** Like `unsupported`, for an object that Go's clients fill with empty objects. */
+  unsupportedStruct(name: string, why: string): void {
+    const value = this.value(name);
+    if (!isObject(value) || !Object.values(value).every(isEmpty)) this.unsupported([name], why);
+  }
+
   /** Refuses the fields that nobody has asked for. */
   finish(): void {
     const known = new Set([...this.#asked].map(folded));

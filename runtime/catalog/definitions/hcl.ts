@@ -60,7 +60,10 @@ class Parser {
     this.#checkDepth(depth);
     if (this.#sign("{")) return this.#body("}", depth);
     const label = this.#key() ?? this.#fail('"=" or "{"');
-    return { [label]: this.#block(depth + 1) };
+    const lines = new Map([["", this.#line]]);
+    const object = { [label]: this.#block(depth + 1) };
+    keyLines.set(object, lines);
+    return object;
   }
 
   #value(depth: number): unknown {

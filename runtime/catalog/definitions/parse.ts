@@ -10,6 +10,7 @@ export type ScriptRule = string | null;
 
 export const notFromRequests =
   "script checks can be defined only in the files of catalog.definition_paths";
+const noMesh = "Patina has no service mesh";
 const maxNameBytes = 512;
 const maxMetaPairs = 64;
 const maxChecks = 256;
@@ -89,7 +90,9 @@ export function instanceOf(fields: Fields, nameField = "service"): InstanceDefin
     tagOverride: fields.flag("enable_tag_override"),
   };
   weights?.finish();
-  fields.unsupported(["kind", "connect", "proxy"], "Patina has no service mesh");
+  // An empty `sidecar_service` in `connect` asks for a proxy; empty objects in `proxy` ask for nothing.
+  fields.unsupported(["kind", "connect"], noMesh);
+  fields.unsupportedStruct("proxy", noMesh);
   fields.unsupported(["socket_path", "ports"], "give an address and a port");
   ignoreScope(fields);
   if (JSON.stringify(instance).length > maxInstanceBytes)

@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Entry } from "../../../core/catalog/view.ts";
 import type { Logger } from "../../observe/logger.ts";
 import { type NodeService, ServiceError, type Statement } from "../../service/node-service.ts";
+import { whyNotInDns } from "../dns-names.ts";
 import type {
   CheckRecord,
   InstanceDefinition,
@@ -36,8 +37,10 @@ export type OwnInstance = Registered<InstanceDefinition>;
 
 export interface OwnCheck extends Registered<CheckDefinition> {
   status: Status;
-  /** The latest output. The catalogue has the one that came with the last change of status. */
+  /** The latest output. The catalogue has that of the first result or of the last change of status. */
   output: string;
+  /** False until the check's first result. */
+  hasResult: boolean;
 }
 
 /** A row of `catalog_registrations`. */
@@ -62,6 +65,7 @@ type Key = `${Kind}:${string}` | "node";
 export class Registry {
   readonly self: NodeRecord;
   readonly #state: CatalogState;
+  readonly #log: Logger;
   readonly #writes: WriteBehind<Key>;
   readonly #instances = new Map<string, OwnInstance>();
   readonly #checks = new Map<string, OwnCheck>();
@@ -77,6 +81,7 @@ export class Registry {
   constructor({ self, node, state, log }: RegistryOptions) {
     this.self = self;
     this.#state = state;
+    this.#log = log;
     this.#writes = new WriteBehind(
       node,
       (keys) => [...keys].flatMap((key) => this.#statements(key)),
@@ -115,7 +120,7 @@ export class Registry {
       else if (kind === "instance") this.#instances.set(id, entry);
       else {
         const { status, output = "" } = shown?.get(id) ?? entry.definition;
-        this.#putCheck({ ...entry, status, output });
+        this.#putCheck({ ...entry, status, output, hasResult: output !== "" });
       }
     }
   }
@@ -146,6 +151,9 @@ export class Registry {
       if (entry !== null) {
         this.#instances.set(definition.id, entry);
         this.#changed("instance", definition.id);
+        const why = whyNotInDns(definition);
+        if (why !== null)
+          this.#log.warn({ instance: definition.id, why }, "DNS cannot answer with an instance");
       }
       for (const id of replacesChecks ? (this.#checksOf.get(definition.id) ?? []) : []) {
         const isMaintenance = this.#checks.get(id)?.definition.probe.type === "maintenance";
@@ -157,10 +165,17 @@ export class Registry {
       const before = this.#checks.get(definition.id);
       const entry = this.#entry("check", definition, before, source);
       if (entry === null) continue;
+      if (before !== undefined && before.definition.instance !== definition.instance) {
+        this.#log.warn(
+          { check: definition.id, from: before.definition.instance, to: definition.instance },
+          "a check has replaced another instance's check of the same id; give each its own id",
+        );
+      }
       this.#putCheck({
         ...entry,
         status: before?.status ?? definition.status,
         output: before?.output ?? "",
+        hasResult: false,
       });
       this.#changed("check", definition.id);
     }
@@ -194,17 +209,21 @@ export class Registry {
       for (const check of this.#checksOf.get(id) ?? []) this.deregister("check", check);
       this.#instances.delete(id);
     } else this.#deleteCheck(id);
-    if (forGood && entry.source === "file")
+    if (forGood && entry.source === "file") {
       this.#removed.set(`${kind}:${id}`, { ...entry, source: "removed" });
+      this.#warnRemoved(kind, id);
+    }
     this.#changed(kind, id);
     return true;
   }
 
-  /** Records a check's result. Only a change of status is written. */
+  /** Records a check's result. Only a change of status is written, and a first result that says why it does not pass. */
   setStatus(id: string, status: Status, output: string): void {
     const check = this.#checks.get(id);
     if (check === undefined) return;
-    if (check.status !== status) this.#writes.mark(`check:${id}`);
+    const explains = !check.hasResult && status !== "passing" && output !== check.output;
+    if (check.status !== status || explains) this.#writes.mark(`check:${id}`);
+    check.hasResult = true;
     check.status = status;
     check.output = output;
   }
@@ -270,11 +289,20 @@ export class Registry {
   ): Registered<Definition> | null {
     const text = JSON.stringify(definition);
     const key: Key = `${kind}:${definition.id}`;
-    if (source === "file" && JSON.stringify(this.#removed.get(key)?.definition) === text)
+    if (source === "file" && JSON.stringify(this.#removed.get(key)?.definition) === text) {
+      this.#warnRemoved(kind, definition.id);
       return null;
+    }
     if (before?.source === source && JSON.stringify(before.definition) === text) return null;
     this.#removed.delete(key);
     return { definition, registration: randomBytes(8).toString("hex"), source };
+  }
+
+  #warnRemoved(kind: Kind, id: string): void {
+    this.#log.warn(
+      { [kind]: id },
+      `the ${kind} was removed although a file defines it; change its definition and reload to register it again`,
+    );
   }
 
   #putCheck(check: OwnCheck): void {

@@ -49,6 +49,13 @@ function nodeRecord({ state }: Catalog, name: string, fields: Fields): NodeRecor
   };
   const skips = fields.flag("skip_node_update");
   if (before && (skips || before.member !== null)) return null;
+  const folded = name.toLowerCase();
+  for (const { record } of before ? [] : state.nodes.values()) {
+    if (record?.name.length === name.length && record.name.toLowerCase() === folded)
+      fields.fail(
+        `Node differs only in letter case from the node ${record.name}; use that spelling`,
+      );
+  }
   return node.address === "" ? fields.fail("Address is required") : node;
 }
 

@@ -88,3 +88,10 @@ test("a check that flaps is written a bounded number of times, and its last resu
   expect(target.writes).toBeLessThan(30);
   expect(await after(5000)).toBe("passing");
 });
+
+test("a check that fails from the start is written once more, with the reason", async () => {
+  const { target, after } = running({ tcp: "h:1", interval: "1s" });
+  target.status = "critical";
+  await after(60_000);
+  expect(target.writes).toBe(2);
+});

@@ -92,6 +92,7 @@ describe("files", () => {
       ':2: syntax error at "web": expected a value; strings need double quotes',
     ],
     ['{"service": {"name": "a"}', ':1: syntax error at the end of the file: expected a key or "}"'],
+    ['\nservice "web" { port = 1 }', ":2: service: name is required"],
     ['{"Name": "a"}', ':1: file: a definition must be inside "service" or "check"'],
     ['\nservise { name = "a" }', ':2: file: unknown section "servise"; did you mean service?'],
     [
@@ -157,6 +158,7 @@ describe("request bodies", () => {
     [{ Weights: { Passing: 0 } }, "Passing must be an integer from 1"],
     [{ Meta: { "a.b": "c" } }, 'meta key "a.b"'],
     [{ Connect: { SidecarService: {} } }, "no service mesh"],
+    [{ Proxy: { Expose: { Checks: true } } }, "no service mesh"],
     [{ Check: { HTTP: "http://h" } }, "interval is required"],
     [{ Check: { HTTP: "file:///etc/hosts", Interval: "1s" } }, "must be a URL"],
     [

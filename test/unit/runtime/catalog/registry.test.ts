@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { putKey } from "../../../../runtime/catalog/statements.ts";
 import { instance, smallCatalog, smallSelf, ttlCheck } from "../../../support/small-catalog.ts";
 
@@ -85,4 +85,48 @@ test("keys keep any bytes and all 64 bits of their flags, and text is TEXT for S
   await catalog.write(keys.map(putKey));
   expect([...catalog.state.keys.values()]).toMatchObject(keys);
   expect(rows("SELECT value FROM catalog_keys WHERE key = 'k0'")).toEqual([{ value: "007" }]);
+});
+
+test("the first failure of a critical check reaches the catalogue, also after a restart or a new definition", async () => {
+  const small = await smallCatalog();
+  let { catalog } = small;
+  const shownAfter = async (output: string) => {
+    catalog.registry.setStatus("beat", "critical", output);
+    await catalog.settled();
+    return catalog.state.listed("web")[0]?.checks[0]?.output;
+  };
+  catalog.registry.register(web, "api");
+  await catalog.settled();
+  catalog = await small.reopen();
+  expect([await shownAfter("refused"), await shownAfter("slow")]).toEqual(["refused", "refused"]);
+  catalog = await small.reopen();
+  expect(await shownAfter("slow")).toBe("refused");
+  catalog.registry.register({ ...web, checks: [ttlCheck("beat", "web-1", { name: "b" })] }, "api");
+  await catalog.settled();
+  expect(await shownAfter("404")).toBe("404");
+});
+
+test("the node warns of what DNS cannot carry, of a check that changes its instance, and of a file without effect", async () => {
+  const { catalog, log } = await smallCatalog();
+  const { registry } = catalog;
+  const warn = vi.spyOn(log, "warn");
+  const usable = ["", "::1", "10.0.0.1", "db.example.org."];
+  const unusable = ["[::1]", "10.0.0.1:80", "fe80::1%eth0", "http://h"];
+  const instances = [...usable, ...unusable].map((address) => instance(`@${address}`, { address }));
+  registry.register(
+    { instances: [...instances, instance("d", { service: "a.b" })], checks: [] },
+    "api",
+  );
+  registry.registerFiles(web);
+  registry.register({ instances: [], checks: [ttlCheck("beat", "d")] }, "api");
+  registry.deregister("instance", "web-1", true);
+  registry.registerFiles(web);
+  expect(warn.mock.calls.map(([fields]) => fields)).toMatchObject([
+    ...unusable.map((address) => ({ instance: `@${address}` })),
+    { instance: "d" },
+    { check: "beat", from: "web-1", to: "d" },
+    { instance: "web-1" },
+    { instance: "web-1" },
+  ]);
+  await catalog.settled();
 });

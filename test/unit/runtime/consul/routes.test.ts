@@ -142,6 +142,7 @@ test("what Patina cannot do is refused with the reason, and stores nothing", asy
     ["GET catalog/nodes?stale&consistent", 400, "exclude"],
     ["PUT catalog/register", 400, "not JSON", "{"],
     ["PUT catalog/register", 400, "Node is required", {}],
+    ["PUT catalog/register", 400, "only in letter case", { Node: "N0", Address: "10.0.0.9" }],
     ["PUT catalog/register", 400, 'unknown field "Servce"', { ...node, Servce: {} }],
     [
       "PUT catalog/register",
@@ -210,4 +211,14 @@ test("without tokens, other host names and web pages are refused", async () => {
   expect((await put("kv/k", "v", { origin: "https://pages.example" })).status).toBe(403);
   expect((await get("kv/k", { "sec-fetch-site": "cross-site" })).status).toBe(403);
   expect((await get("kv/k", { host: "localhost:8500" })).status).toBe(404);
+});
+
+test("catalog/register takes a service with the empty structs that Go's client adds", async () => {
+  const { get, put, enter } = await smallConsul();
+  await enter("a", "1", {});
+  const [{ Service }] = (await get("health/service/web")).json;
+  const empty = { Kind: "", Proxy: { Mode: "", MeshGateway: {}, Expose: {} }, Connect: {} };
+  const body = { Node: "b", Address: "10.0.0.2", Service: { ...Service, ...empty, ID: "2" } };
+  expect((await put("catalog/register", body)).text).toMatch(/^true/);
+  expect(idsOf(await get("health/service/web"))).toEqual(["1", "2"]);
 });

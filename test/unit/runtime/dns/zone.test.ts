@@ -106,6 +106,33 @@ describe("names", () => {
     ]);
   });
 
+  test("a CNAME within the domain is followed, and a loop ends", async () => {
+    const { add, packet, sql } = await served();
+    await sql("INSERT INTO catalog_nodes (name, address) VALUES ('ext', 'N0.node.consul.')");
+    await add(
+      "n0",
+      instance("a", { address: "ext.node.consul" }),
+      instance("b", { service: "loop", address: "loop.service.consul" }),
+    );
+    const lines = (name: string, type = "A") =>
+      packet(name, type).answers!.map((one) => `${one.name} ${shown(one)}`);
+    const chain = [
+      "web.service.consul ext.node.consul",
+      "ext.node.consul N0.node.consul",
+      "N0.node.consul 10.0.0.1",
+    ];
+    expect(lines("web.service.consul")).toEqual(chain);
+    expect(lines("web.service.consul", "AAAA")).toEqual(chain.slice(0, 2));
+    expect(lines("web.service.consul", "CNAME")).toEqual(chain.slice(0, 1));
+    expect(lines("loop.service.consul")).toEqual(["loop.service.consul loop.service.consul"]);
+  });
+
+  test("a row whose name differs only in letter case does not take a Patina node's name", async () => {
+    const { ask, sql } = await served();
+    await sql("INSERT INTO catalog_nodes (name, address) VALUES ('N0', '10.9.9.9')");
+    expect(ask("n0.node.consul")).toEqual(["10.0.0.1"]);
+  });
+
   test("a warning stays in with its weight; a critical check or a dead node takes an instance out", async () => {
     const { ask, add, sql, node, status } = await served();
     await sql(
