@@ -10,12 +10,14 @@ import { add as completion } from "./commands/completion.ts";
 import { add as config } from "./commands/config.ts";
 import { add as consul } from "./commands/consul.ts";
 import { add as demo } from "./commands/demo.ts";
+import { add as dev } from "./commands/dev.ts";
 import { add as exec } from "./commands/exec.ts";
 import { add as exportRows } from "./commands/export.ts";
 import { add as doctor } from "./commands/doctor.ts";
 import { add as experiment } from "./commands/experiment.ts";
 import { add as importFile } from "./commands/import.ts";
 import { add as jsonSchema } from "./commands/json-schema.ts";
+import { add as init } from "./commands/init.ts";
 import { add as leftOut } from "./commands/left-out.ts";
 import { add as members } from "./commands/members.ts";
 import { add as query } from "./commands/query.ts";
@@ -29,6 +31,7 @@ import type { AddCommand, Done } from "./commands/shared.ts";
 import { add as schema } from "./commands/schema.ts";
 import { add as services } from "./commands/services.ts";
 import { add as sim } from "./commands/sim.ts";
+import { add as sql } from "./commands/sql.ts";
 import { add as tls } from "./commands/tls.ts";
 import { add as status } from "./commands/status.ts";
 import { add as subs } from "./commands/subs.ts";
@@ -45,6 +48,8 @@ import { manualFolder, programVersion } from "./version.ts";
 /** One line per command, in the order of `--help`. */
 const commands: readonly AddCommand[] = [
   demo, // (one per line, to avoid merge conflicts)
+  dev,
+  init,
   agent,
   config,
   doctor,
@@ -65,6 +70,7 @@ const commands: readonly AddCommand[] = [
   exec,
   importFile,
   exportRows,
+  sql,
   template,
   services,
   consul,

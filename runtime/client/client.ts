@@ -51,6 +51,8 @@ export interface TransactOptions extends ValueOptions {
   readonly waitTimeout?: number;
   /** If any statement changes no row, the transaction is rolled back and fails with `nothing_changed`. */
   readonly mustChange?: boolean;
+  /** Makes the node roll the transaction back if the connection closes while it runs, as it does on `close()`. */
+  readonly cancelOnClose?: boolean;
   /** Keeps a resent transaction from running twice. Default: a random key, or none if `retries` is 0 outside browsers. */
   readonly idempotencyKey?: string;
 }
@@ -130,6 +132,7 @@ export class PatinaClient {
       wait: options.wait,
       wait_timeout: options.waitTimeout,
       must_change: options.mustChange,
+      cancel_on_close: options.cancelOnClose,
     });
     const body = statementsText(statements);
     // A request that is never retried needs no key, but a browser retries by itself if a reused connection is reset.

@@ -15,6 +15,8 @@ export interface ClusterPlan {
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** Uses plaintext on loopback, and creates no certificates. */
   readonly plaintext?: boolean;
+  /** For each node, its gossip port and its API port. Default: free ones. */
+  readonly ports?: readonly number[];
   /** The addresses of each node, by index. Default: all on loopback. */
   readonly place?: (index: number) => NodePlace;
 }
@@ -45,7 +47,7 @@ export async function writeCluster(plan: ClusterPlan): Promise<NodePlan[]> {
   const { dir, names } = plan;
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, "schema.sql"), plan.schema);
-  const ports = await freePorts(names.length * 2);
+  const ports = plan.ports ?? (await freePorts(names.length * 2));
   const places = names.map((_, i) => plan.place?.(i) ?? loopback);
   const nodes = names.map((name, i): NodePlan => {
     const place = places[i] as NodePlace;

@@ -37,7 +37,7 @@ async function claimBlock(): Promise<void> {
   throw new Error(`no free port of 127.0.0.1 was found between ${firstPort} and ${endPort}`);
 }
 
-async function isFree(port: number): Promise<boolean> {
+export async function isFree(port: number): Promise<boolean> {
   const socket = await bindUdp(port);
   if (socket === null) return false;
   await once(socket.close(), "close");

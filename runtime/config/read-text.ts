@@ -29,7 +29,10 @@ export function textOf(bytes: Uint8Array): string {
   }
 }
 
-function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
+export function encodingOf([first, second, third, fourth]: Uint8Array):
+  | "utf-8"
+  | "utf-16le"
+  | "utf-16be" {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
   // No byte-order mark: such files start with ASCII characters, which UTF-16 pairs with a zero byte.

@@ -70,6 +70,8 @@ export interface WriteRequest {
   readonly idempotencyKey: string | null;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange: boolean;
+  /** Registers a function that cancels the transaction, even while it runs. */
+  readonly onAbandoned?: ((cancel: () => void) => void) | undefined;
   /** The peers to wait for after the commit, and for how long (null: no limit). */
   readonly wait: { readonly peers: PeersWanted; readonly timeoutMs: number | null } | null;
   /** Receives the write's progress; null if the write is not traced. */
@@ -199,6 +201,9 @@ export class ClientService {
     const statements: Statement[] = [];
     const writes = new Set<string>();
     const withdrawal = new Withdrawal();
+    request.onAbandoned?.(() =>
+      withdrawal.withdraw(new ServiceError("refused", "the request was cancelled"), true),
+    );
     const permitAgain = async (): Promise<void> => {
       for (const statement of statements) await this.#permitWrite(caller, statement, writes);
     };

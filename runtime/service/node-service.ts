@@ -124,12 +124,15 @@ export interface TransactRequest {
 export class Withdrawal {
   /** Why the transaction was withdrawn; null if it was not. */
   why: ServiceError | null = null;
+  /** Whether the transaction also ends if it has started, as it would at its timeout. */
+  interrupts = false;
   /** Called once, when the transaction is withdrawn. */
   withdrawn: () => void = () => {};
 
-  withdraw(why: ServiceError): void {
+  withdraw(why: ServiceError, interrupts = false): void {
     if (this.why !== null) return;
     this.why = why;
+    this.interrupts = interrupts;
     this.withdrawn();
   }
 }

@@ -112,8 +112,8 @@ export type ToMain =
   /** The worker is ready for connections. */
   | { readonly type: "up" }
   | Call<MainCalls>
-  /** Cancels a requested transaction if it has not started. */
-  | { readonly type: "withdraw"; readonly ticket: number }
+  /** Cancels a requested transaction if it has not started, or with `interrupts` even then. */
+  | { readonly type: "withdraw"; readonly ticket: number; readonly interrupts?: boolean }
   | {
       readonly type: "trace";
       readonly sink: SinkNumber;

@@ -75,7 +75,7 @@ export class NodeEndpoint {
       }
       case "withdraw": {
         const why = new ServiceError("refused", "the request was cancelled");
-        this.#withdrawals.get(message.ticket)?.withdraw(why);
+        this.#withdrawals.get(message.ticket)?.withdraw(why, message.interrupts);
         return true;
       }
       case "trace":

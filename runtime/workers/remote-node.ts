@@ -166,7 +166,8 @@ export class RemoteNode implements NodeService {
     const ticket = ++this.#lastTicket;
     const answered = this.#calls.call("transact", request, ticket);
     if (withdrawal !== undefined) {
-      withdrawal.withdrawn = () => this.#send({ type: "withdraw", ticket });
+      withdrawal.withdrawn = () =>
+        this.#send({ type: "withdraw", ticket, interrupts: withdrawal.interrupts });
       if (withdrawal.why !== null) withdrawal.withdrawn();
     }
     const { result, actorId } = await answered;

@@ -2,14 +2,16 @@
  * Finds the node and the token that a client command uses: from a flag, the environment or the
  * configuration.
  */
+import { dirname, join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { PatinaClient } from "../../client/client.ts";
 import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";
 import { ConfigError } from "../../config/config-error.ts";
-import { loadConfig } from "../../config/load-config.ts";
+import { type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { readText } from "../../config/read-text.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { devConfigFile, tokenFileName } from "../project/files.ts";
 import { orOfRunningNode } from "./running-settings.ts";
 
 export interface NodeFlags {
@@ -22,24 +24,30 @@ export interface NodeFlags {
 
 /** @throws CliError */
 function findNode(flags: NodeFlags, retries?: number): PatinaClient {
+  return connectorTo(flags, retries)();
+}
+
+/** Finds the node once. The result makes clients for it, which the caller closes. @throws CliError */
+export function connectorTo(flags: NodeFlags, retries?: number): () => PatinaClient {
   const given = givenAddress(flags);
+  const loaded = given === undefined ? configurationOf(flags.config) : null;
   const { address, ca } =
-    given === undefined
-      ? configuredNode(configurationOf(flags.config))
-      : { address: given.split(",") };
-  const token = tokenOf(flags);
+    loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
+  const token = tokenOf(flags) ?? tokenBeside(loaded?.files[0]);
   const authorities = givenAuthority(flags) ?? ca;
-  try {
-    return new PatinaClient({
-      address,
-      ...(token === undefined ? {} : { token }),
-      ...(authorities === undefined ? {} : { ca: authorities }),
-      ...(retries === undefined ? {} : { retries }),
-    });
-  } catch (error) {
-    if (error instanceof PatinaError) throw usageError(`--api-addr: ${error.message}`);
-    throw error;
-  }
+  return () => {
+    try {
+      return new PatinaClient({
+        address,
+        ...(token === undefined ? {} : { token }),
+        ...(authorities === undefined ? {} : { ca: authorities }),
+        ...(retries === undefined ? {} : { retries }),
+      });
+    } catch (error) {
+      if (error instanceof PatinaError) throw usageError(`--api-addr: ${error.message}`);
+      throw error;
+    }
+  };
 }
 
 /** A client for each address, for a command that chooses the node itself. The caller closes them. @throws CliError */
@@ -88,10 +96,15 @@ function configuredNode({ api, gossip }: NodeConfig): {
 }
 
 /** @throws CliError */
-function configurationOf(file: string | undefined): NodeConfig {
+function configurationOf(file: string | undefined): LoadedConfig {
   try {
-    const sources = { file: file ?? null, set: [], env: process.env, cwd: process.cwd() };
-    return loadConfig(orOfRunningNode(sources)).config;
+    const sources = {
+      file: file ?? devConfigFile(),
+      set: [],
+      env: process.env,
+      cwd: process.cwd(),
+    };
+    return loadConfig(orOfRunningNode(sources));
   } catch (error) {
     if (error instanceof ConfigError) throw new CliError(exitCodes.configuration, error.message);
     throw error;
@@ -102,6 +115,17 @@ function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
   if (token !== undefined) return token;
   if (tokenFile !== undefined) return readOption("--token-file", tokenFile).trim();
   return fromEnvironment("PATINA_TOKEN");
+}
+
+/** The token that `patina init` wrote. It is sent only to the node of that configuration, never to a given address. */
+function tokenBeside(configFile: string | undefined): string | undefined {
+  if (configFile === undefined) return undefined;
+  try {
+    return readText(join(dirname(configFile), tokenFileName)).trim() || undefined;
+  } catch {
+    // It is missing or belongs to another user. The node says so if it needs a token.
+    return undefined;
+  }
 }
 
 function readOption(option: string, path: string): string {

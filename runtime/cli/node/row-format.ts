@@ -1,4 +1,5 @@
 /** Streams the rows of a query in the requested output format. */
+import stringWidth from "string-width";
 import type { Value } from "../../../core/crdt/value.ts";
 import { csvText, sheetText } from "../../service/csv.ts";
 import { valueText } from "../../service/value-text.ts";
@@ -78,7 +79,7 @@ class TableWriter implements RowWriter {
     this.#columns = columns.map(shownLine);
     this.#header = header;
     this.#terminal = terminal;
-    this.#widths = this.#columns.map((name) => (header ? name.length : 0));
+    this.#widths = this.#columns.map((name) => (header ? stringWidth(name) : 0));
   }
 
   row(row: readonly Value[]): void {
@@ -101,7 +102,7 @@ class TableWriter implements RowWriter {
     this.#held = null;
     for (const cells of held) {
       cells.forEach((cell, i) => {
-        this.#widths[i] = Math.max(this.#widths[i] ?? 0, cell.length);
+        this.#widths[i] = Math.max(this.#widths[i] ?? 0, widthOf(cell));
       });
     }
     if (this.#header) this.#print(this.#columns, (text) => this.#terminal.paint("bold", text));
@@ -110,9 +111,16 @@ class TableWriter implements RowWriter {
 
   #print(cells: readonly string[], paint = (text: string): string => text): void {
     const last = cells.length - 1;
-    const padded = cells.map((cell, i) => (i === last ? cell : cell.padEnd(this.#widths[i] ?? 0)));
+    const padded = cells.map((cell, i) =>
+      i === last ? cell : cell.padEnd((this.#widths[i] ?? 0) + cell.length - widthOf(cell)),
+    );
     this.#terminal.print(paint(padded.join(gap)));
   }
+}
+
+/** Columns on a terminal. Measuring is slow, and pointless for a cell that fills several lines. */
+function widthOf(cell: string): number {
+  return cell.length > 500 || /^[ -~\u00ae-\u024f]*$/.test(cell) ? cell.length : stringWidth(cell);
 }
 
 export function tableCell(value: Value): string {

@@ -1,4 +1,5 @@
 /** `patina schema`: changes the schema of the whole cluster with one command. */
+import type { SchemaPlan } from "../../client/client.ts";
 import { readSchemaFiles } from "../../config/schema-files.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import type { SchemaSource } from "../../store/sql/schema-source.ts";
@@ -37,26 +38,28 @@ export async function schemaPlanCommand(
     terminal.print("the cluster has this schema");
     return exitCodes.ok;
   }
-  for (const line of plan.steps) terminal.print(line);
-  for (const [i, line] of plan.loses.entries()) {
-    const kind = plan.effects?.[i]?.kind ?? "dropped";
-    terminal.print(`${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`);
-  }
-  for (const line of plan.notes ?? []) terminal.print(line);
-  const { rewrites = [] } = plan;
-  for (const table of rewrites)
-    terminal.print(`rewrites table ${table}; writes are blocked meanwhile`);
-  for (const line of plan.nodes) terminal.print(line);
-  for (const { id, sql, node } of plan.subscriptions) {
-    const where = node === undefined ? "" : ` on ${node}`;
-    terminal.print(
-      `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`,
-    );
-  }
-  const isDestructive = plan.loses.length > 0 || rewrites.length > 0;
+  for (const line of planLines(plan)) terminal.print(line);
+  const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
   terminal.print(`to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.join(" ")}`);
   return exitCodes.ok;
+}
+
+export function planLines(plan: SchemaPlan): string[] {
+  return [
+    ...plan.steps,
+    ...plan.loses.map((line, i) => {
+      const kind = plan.effects?.[i]?.kind ?? "dropped";
+      return `${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`;
+    }),
+    ...(plan.notes ?? []),
+    ...plan.anew.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
+    ...plan.nodes,
+    ...plan.subscriptions.map(({ id, sql, node }) => {
+      const where = node === undefined ? "" : ` on ${node}`;
+      return `subscription ${id}${where} is affected by the change: ${sql.replace(/\s+/g, " ")}`;
+    }),
+  ];
 }
 
 /** @throws CliError */

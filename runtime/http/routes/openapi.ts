@@ -227,6 +227,7 @@ export const schemas = {
       timeout: { ...seconds, default: 300, description: "Seconds; 0 is no limit" },
       wait: { type: "string", description: "Peers to wait for: a number, all, or decided" },
       must_change: { type: "boolean", description: "Roll back if a statement changes no rows" },
+      cancel_on_close: { type: "boolean", description: "Roll back if the client disconnects" },
       wait_timeout: { ...seconds, default: 5 },
     }),
     headers: {

@@ -34,6 +34,9 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
     timeoutMs: timeoutMsOf(query, "timeout", usualMs.transaction),
     wait: waitOf(query),
     mustChange: flagOf(query, "must_change"),
+    onAbandoned: flagOf(query, "cancel_on_close")
+      ? (cancel) => void exchange.response.once("close", cancel)
+      : undefined,
     idempotencyKey: idempotencyKeyOf(exchange),
     observer: ctx.spans.active ? ctx.spans.write(headerOf(exchange, "traceparent")) : null,
   };

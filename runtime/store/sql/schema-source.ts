@@ -90,6 +90,12 @@ export function splitSchema(sources: readonly SchemaSource[]): SplitSchema {
   return { ok: true, objects: withoutShadows(objects) };
 }
 
+/** The table or view that an index or trigger is on. For other objects, their own name. */
+export function targetOf({ kind, table, tokens }: SchemaObject): string {
+  const on = tokens[tokens.findIndex((token) => isWord(token, "ON")) + 1];
+  return kind === "trigger" && (on?.kind === "name" || on?.kind === "string") ? on.name : table;
+}
+
 function refused(object: SchemaObject, why: string): SplitSchema {
   return { ok: false, refusal: { source: object.source, line: object.line, why } };
 }

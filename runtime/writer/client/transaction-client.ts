@@ -200,7 +200,7 @@ export class TransactionClient {
     this.#pipe?.send({ type: "group", group: next.group, members } satisfies TransactCommand);
   }
 
-  /** A transaction that was already sent is cancelled only if the store has not started it. */
+  /** A transaction that was already sent is cancelled only if the store has not started it, unless the withdrawal interrupts. */
   #withdraw(waiting: Waiting): void {
     if (waiting.answered) return;
     if (this.#queue.take(waiting)) {
@@ -212,6 +212,10 @@ export class TransactionClient {
       if (member >= 0)
         this.#pipe?.send({ type: "withdraw", group, member } satisfies TransactCommand);
     }
+    if (waiting.withdrawal?.interrupts !== true) return;
+    const deadlineMs = machineMs();
+    waiting.transaction = { ...waiting.transaction, deadlineMs };
+    this.#armTimer(deadlineMs);
   }
 
   #answer(answer: TransactAnswer): void {

@@ -8,7 +8,7 @@ import { mark } from "../../process/marks.ts";
 /** A client's transaction. */
 export interface Waiting {
   /** The form that is sent to the writer process. */
-  readonly transaction: GroupTransaction;
+  transaction: GroupTransaction;
   /** The approximate size of the statements. */
   readonly bytes: number;
   readonly withdrawal: Withdrawal | null;

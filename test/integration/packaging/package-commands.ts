@@ -22,7 +22,10 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     query: { args: [...node, "SELECT v FROM kv"], says: "one" },
     import: { args: [at("copy.csv"), ...node], says: "no such file" },
     export: { args: ["-", ...node], says: "INSERT INTO" },
-    // It runs until it is stopped, or refused.
+    sql: { args: [...node, "-e", "SELECT v FROM kv"], says: "one" },
+    init: { args: ["--dir", at("first")], says: "patina agent" },
+    // These run until they are stopped, or refused.
+    dev: { args: [at("")], says: "it is a folder" },
     subscribe: { args: [...node, "SELECT w FROM kv"], says: "no such column: w" },
     template: {
       args: [`${at("tokens.toml")}:${at("made.toml")}`, "--once", "--json", ...node],

@@ -1,0 +1,89 @@
+/** The nodes of `patina dev`. Their data and addresses are kept in one folder between runs. */
+import { randomInt } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { writeCluster } from "../../cluster/cluster-files.ts";
+import { freePorts, isFree } from "../../cluster/free-ports.ts";
+import { NodeProcess, NodeStartError } from "../../cluster/node-process.ts";
+import { runningPid } from "../../node/pid-file.ts";
+import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { devFolder } from "./files.ts";
+
+interface Saved {
+  readonly nodes: number;
+  /** For each node, its gossip port and its API port. */
+  readonly ports: readonly number[];
+  /** Keeps out the nodes of another folder that have taken over a port. */
+  readonly clusterId: number;
+}
+
+const savedFile = join(devFolder, "nodes.json");
+
+/** Starts all nodes or none. @throws CliError */
+export async function startNodes(wanted: {
+  readonly nodes?: number;
+  readonly port?: number;
+}): Promise<NodeProcess[]> {
+  const pid = runningPid(join(devFolder, "n1.db"));
+  if (pid !== null)
+    throw usageError(
+      `patina dev is already running in this folder (its first node is process ${pid})`,
+    );
+  if (wanted.port !== undefined && !(await isFree(wanted.port)))
+    throw usageError(`--port: cannot listen on port ${wanted.port}; is it in use?`);
+  const saved = readSaved();
+  const count = wanted.nodes ?? saved.nodes;
+  const ports = [...saved.ports];
+  for (let i = 0; i < 2 * count; i++) {
+    const port = ports[i];
+    if (i === 1 && wanted.port !== undefined) ports[i] = wanted.port;
+    else if (port === undefined || port === wanted.port || !(await isFree(port)))
+      [ports[i] = 0] = await freePorts(1);
+  }
+  try {
+    mkdirSync(devFolder, { recursive: true, mode: 0o700 });
+    writeFileSync(join(devFolder, ".gitignore"), "*\n");
+    writeFileSync(savedFile, JSON.stringify({ ...saved, nodes: count, ports }));
+  } catch (error) {
+    throw usageError(`cannot write to ${devFolder}: ${systemReason(error)}`);
+  }
+  const plans = await writeCluster({
+    dir: devFolder,
+    names: Array.from({ length: count }, (_, i) => `n${i + 1}`),
+    // The schema is applied to the cluster as a whole, so the nodes' own file stays empty.
+    schema: "",
+    plaintext: true,
+    ports,
+    settings: { "gossip.cluster_id": saved.clusterId },
+  });
+  const started = await Promise.allSettled(
+    plans.map(({ name, configFile }) =>
+      NodeProcess.start({ name, configFile, logFile: logOf(name) }),
+    ),
+  );
+  const nodes = started.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+  for (const [i, one] of started.entries()) {
+    if (one.status === "fulfilled") continue;
+    await stopNodes(nodes);
+    if (!(one.reason instanceof NodeStartError)) throw one.reason;
+    throw new CliError(exitCodes.failure, `node n${i + 1} did not start: ${one.reason.message}`);
+  }
+  return nodes;
+}
+
+export async function stopNodes(nodes: readonly NodeProcess[]): Promise<void> {
+  await Promise.all(nodes.map((node) => node.end("SIGTERM")));
+}
+
+export function logOf(name: string): string {
+  return join(devFolder, `${name}.log`);
+}
+
+function readSaved(): Saved {
+  if (!existsSync(savedFile)) return { nodes: 1, ports: [], clusterId: randomInt(1, 2 ** 32) };
+  try {
+    return JSON.parse(readFileSync(savedFile, "utf8")) as Saved;
+  } catch (error) {
+    throw usageError(`cannot read ${savedFile}: ${systemReason(error)}; remove it`);
+  }
+}

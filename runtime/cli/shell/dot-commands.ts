@@ -1,0 +1,203 @@
+/** The shell's own commands, and the loop that runs a script. */
+import { createReadStream } from "node:fs";
+import { resolve } from "node:path";
+import { nearest } from "../../../core/base/nearest.ts";
+import { ownValue } from "../../../core/base/own-value.ts";
+import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { shownLine } from "../../observe/terminal-escape.ts";
+import { ownPrefix, type SchemaObject, targetOf } from "../../store/sql/schema-source.ts";
+import { modes } from "../commands/sql.ts";
+import { CliError, exitCodes, usageError } from "../exit-codes.ts";
+import { formatTable } from "../format.ts";
+import { objectText } from "../node/row-format.ts";
+import { followQuery } from "../node/subscribe-command.ts";
+import { processTerminal } from "../terminal.ts";
+import { linesOf } from "./input-lines.ts";
+import { objectsOf } from "./schema-draft.ts";
+import type { Session } from "./session.ts";
+import { type Statement, StatementReader } from "./statements.ts";
+
+interface DotCommand {
+  /** The arguments. Those in brackets are optional; QUERY takes the rest of the line. */
+  readonly usage: string;
+  readonly about: string;
+  readonly run: (session: Session, words: readonly string[]) => void | Promise<void>;
+}
+
+export const dotCommands: Readonly<Record<string, DotCommand>> = {
+  ".tables": {
+    usage: "[--all] [PATTERN]",
+    about: "list tables and views; --all includes Patina's own",
+    async run(session, words) {
+      const found = await listed(session, words, false);
+      const names = found.filter(({ kind }) => !/index|trigger/.test(kind)).map(({ name }) => name);
+      for (const name of names.sort()) session.terminal.print(shownLine(name));
+    },
+  },
+  ".schema": {
+    usage: "[--all] [PATTERN]",
+    about: "show CREATE statements; PATTERN is as for LIKE",
+    async run(session, words) {
+      for (const { sql } of await listed(session, words, true)) session.terminal.print(`${sql};`);
+    },
+  },
+  ".mode": {
+    usage: "[MODE]",
+    about: modes.join(", "),
+    run(session, [word]) {
+      const mode =
+        word === "box" || word === "column" ? "table" : modes.find((one) => one === word);
+      if (word === undefined) session.terminal.print(session.mode);
+      else if (mode === undefined)
+        throw usageError(`no such mode: ${word}; use ${modes.join(", ")}`);
+      else session.mode = mode;
+    },
+  },
+  ".headers": {
+    usage: "on|off",
+    about: "show column names",
+    run: (session, [word]) => void (session.headers = isOn(word)),
+  },
+  ".timer": {
+    usage: "on|off",
+    about: "show how long each statement takes",
+    run: (session, [word]) => void (session.timer = isOn(word)),
+  },
+  ".watch": {
+    usage: "QUERY",
+    about: "show a query's rows as they change, until Ctrl-C",
+    async run(session, [query = ""]) {
+      refuseInTransaction(session, ".watch");
+      const { client, terminal } = session;
+      const isTable = terminal.rows() !== null && !session.mode.endsWith("json");
+      // A terminal of its own, which does not paint over the previous query's table.
+      const screen = processTerminal({ quiet: false });
+      await followQuery(client, query, isTable ? null : objectText, screen);
+      // A signal closes the client.
+      session.interrupt();
+    },
+  },
+  ".read": {
+    usage: "FILE",
+    about: "run the statements of a file",
+    run: (session, [path = ""]) => runFile(session, path),
+  },
+  ".help": {
+    usage: "",
+    about: "show this list",
+    run({ terminal }) {
+      const rows = Object.entries(dotCommands).map(([name, one]) => [
+        `${name} ${one.usage}`,
+        one.about,
+      ]);
+      for (const line of formatTable(rows, ["left", "left"])) terminal.print(line);
+      terminal.print("\nEnd SQL with a semicolon. Tab completes names; Ctrl-C ends a statement.");
+    },
+  },
+  ".quit": {
+    usage: "",
+    about: "leave the shell; also .exit and Ctrl-D",
+    run: (session) => void (session.isDone = true),
+  },
+};
+
+/** Runs a statement or a dot command. @throws PlacedError */
+export function runStatement(session: Session, statement: Statement): Promise<void> {
+  const { text } = statement;
+  return session.placing(statement, () =>
+    text.startsWith(".") ? runDot(session, text) : session.run(statement),
+  );
+}
+
+async function runDot(session: Session, line: string): Promise<void> {
+  const [, typed = "", rest = ""] = /^([^\s;]+)\s*(.*?);?$/s.exec(line) ?? [];
+  const names = Object.keys(dotCommands);
+  const begun = names.filter((one) => one.startsWith(typed));
+  const name = typed === ".exit" ? ".quit" : begun.length === 1 ? (begun[0] as string) : typed;
+  const command = ownValue(dotCommands, name);
+  if (command === undefined) {
+    const near = begun[0] ?? nearest(typed, names);
+    throw usageError(
+      `no such command: ${typed}; ${near === null ? "see .help" : `did you mean ${near}?`}`,
+    );
+  }
+  const quoted = [...rest.matchAll(/"([^"]*)"|'([^']*)'|\S+/g)].map(([all, a, b]) => a ?? b ?? all);
+  const words = command.usage === "QUERY" && rest !== "" ? [rest] : quoted;
+  const wanted = command.usage.match(/\S+/g) ?? [];
+  if (
+    words.length > wanted.length ||
+    words.length < wanted.filter((one) => !one.startsWith("[")).length
+  )
+    throw usageError(`usage: ${name} ${command.usage}`);
+  await command.run(session, words);
+}
+
+/** Stops at the first error. @throws CliError */
+export async function runLines(
+  session: Session,
+  source: string,
+  lines: Iterable<string> | AsyncIterable<string>,
+): Promise<void> {
+  const reader = new StatementReader(source);
+  for await (const line of lines) {
+    for (const statement of reader.take(line)) await runStatement(session, statement);
+    if (session.isDone) return;
+  }
+  for (const statement of reader.end()) await runStatement(session, statement);
+}
+
+const reading = new Set<string>();
+
+/** @throws CliError */
+export async function runFile(session: Session, path: string): Promise<void> {
+  const absolute = resolve(path);
+  if (reading.has(absolute)) throw usageError(`${path} reads itself`);
+  reading.add(absolute);
+  try {
+    await runLines(session, path, linesOf(createReadStream(path), path));
+  } finally {
+    reading.delete(absolute);
+  }
+}
+
+type Listed = Pick<SchemaObject, "name" | "table" | "sql"> & { readonly kind: string };
+
+/** @param byTable a table's name also matches its indexes and triggers */
+async function listed(
+  { client }: Session,
+  words: readonly string[],
+  byTable: boolean,
+): Promise<Listed[]> {
+  const [pattern = "%", extra] = words.filter((word) => word !== "--all");
+  if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
+  const all: Listed[] = objectsOf((await client.schema()).join("\n;\n")).map((object) => ({
+    ...object,
+    table: targetOf(object),
+  }));
+  if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {
+    const own = `SELECT type AS kind, name, tbl_name AS "table", sql FROM sqlite_schema
+      WHERE name GLOB 'patina_*' AND type <> 'trigger' AND sql NOTNULL`;
+    all.push(...(await client.query(own).objects<Listed>().all()));
+  }
+  const escaped = foldCase(pattern).replace(
+    /[^\w%]/g,
+    (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+  const like = new RegExp(`^${escaped.replaceAll("_", ".").replace(/%+/g, ".*")}$`, "s");
+  return all.filter(
+    ({ name, table }) => like.test(foldCase(name)) || (byTable && like.test(foldCase(table))),
+  );
+}
+
+function isOn(word = ""): boolean {
+  if (!/^(on|off)$/i.test(word)) throw usageError(`expected on or off, not ${word}`);
+  return word.toLowerCase() === "on";
+}
+
+function refuseInTransaction(session: Session, name: string): void {
+  if (session.isInTransaction)
+    throw new CliError(
+      exitCodes.failure,
+      `${name} cannot run in a transaction; COMMIT or ROLLBACK first`,
+    );
+}

@@ -1,0 +1,56 @@
+/** `patina dev` in an empty folder, with the commands that a user types beside it. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { renameSync, writeFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { expect, onTestFinished, test } from "vitest";
+import { runningPid } from "../../../runtime/node/pid-file.ts";
+import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
+
+test("dev applies saves, keeps other tables and its data, and leaves no process behind", async () => {
+  const folder = temporaryFolder();
+  const cwd = folder.path("");
+  const pids = () =>
+    [1, 2, 3].flatMap((n) => runningPid(folder.path(`.patina-dev/n${n}.db`)) ?? []);
+  onTestFinished(async () => {
+    await expect.poll(pids).toEqual([]);
+    folder.remove();
+  });
+  let log = "";
+  const start = async (...flags: string[]) => {
+    const child = spawn(process.execPath, [main, "dev", "--json", ...flags], { cwd });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    child.stderr.setEncoding("utf8").on("data", (text: string) => (log += text));
+    const [line] = (await once(createInterface(child.stdout), "line")) as [string];
+    return { child, ...(JSON.parse(line) as { console: string; nodes: { api: string }[] }) };
+  };
+  const save = async (text: string, said: string): Promise<void> => {
+    log = "";
+    writeFileSync(folder.path("new.sql"), text);
+    renameSync(folder.path("new.sql"), folder.path("schema.sql"));
+    await expect.poll(() => log).toContain(said);
+  };
+  const sql = async (text: string, ...flags: string[]) =>
+    (await patina(["sql", "-y", "--json", "-e", text, ...flags], { cwd })).stdout;
+
+  const first = await start("--nodes", "3");
+  expect(first.console).toBe(`${first.nodes[0]?.api}/ui/`);
+  await save("CREATE TABLE a (id INTEGER PRIMARY KEY, x TEXT);", "applied schema.sql");
+  await sql(
+    "CREATE TABLE b (id INTEGER PRIMARY KEY); INSERT INTO b VALUES (2); INSERT INTO a VALUES (1, 'x')",
+  );
+  await save("\nCREATE TABLE a (x TEXT);", "schema.sql:2: ");
+  await save("CREATE TABLE a (id INTEGER PRIMARY KEY);", "destroys data (column a.x: 1 value)");
+  await save("CREATE TABLE a (id INTEGER PRIMARY KEY, x TEXT, y);", "applied schema.sql");
+  const query = "SELECT x, y, b.id FROM a, b";
+  const row = '{"x":"x","y":null,"id":2}\n';
+  await expect.poll(() => sql(query, "--api-addr", first.nodes[2]?.api ?? "")).toBe(row);
+  expect((await patina(["dev"], { cwd })).stderr).toContain("already running");
+  first.child.kill("SIGINT");
+  expect(await once(first.child, "exit")).toEqual([0, null]);
+  expect(pids()).toEqual([]);
+
+  // The second run is killed at the end of the test, and its node must follow.
+  expect((await start("--nodes", "1")).console).toBe(first.console);
+  expect(await sql(query)).toBe(row);
+});
