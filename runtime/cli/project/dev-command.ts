@@ -30,6 +30,8 @@ type Content =
 
 /** The schema file as it was last applied. */
 const appliedFile = join(devFolder, "applied.sql");
+/** Objects that only the cluster has are reported once. */
+const mentioned = new Set<string>();
 const pollMs = 150;
 /** A node that waits for peers of an earlier run answers requests meanwhile, so the wait for it is bounded. */
 const maxReadyPolls = 100;
@@ -120,8 +122,10 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
   const changed = await changeSchema(client, { base, files }, consent, terminal);
   writeFileSync(`${appliedFile}.new`, text);
   renameSync(`${appliedFile}.new`, appliedFile);
-  if (kept.length > 0)
-    terminal.talk(`kept, though not in ${path}: ${kept.join(", ")} (see patina schema show)`);
+  const news = kept.filter((one) => !mentioned.has(one));
+  for (const one of news) mentioned.add(one);
+  if (news.length > 0)
+    terminal.talk(`kept, though not in ${path}: ${news.join(", ")} (see patina schema show)`);
   if (changed) terminal.talk(terminal.paintTalk("green", `applied ${path}`));
   else if (text !== applied && base.length > 0) terminal.talk(`${path}: nothing to change`);
 }

@@ -1,14 +1,17 @@
 /** The shell's own commands, and the loop that runs a script. */
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
+import { Command, CommanderError } from "commander";
 import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import { ownPrefix, type SchemaObject, targetOf } from "../../store/sql/schema-source.ts";
+import { add as addImport } from "../commands/import.ts";
 import { modes } from "../commands/sql.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { formatTable } from "../format.ts";
+import type { ImportFlags } from "../import/source.ts";
 import { objectText } from "../node/row-format.ts";
 import { followQuery } from "../node/subscribe-command.ts";
 import { processTerminal } from "../terminal.ts";
@@ -62,6 +65,16 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
     usage: "on|off",
     about: "show how long each statement takes",
     run: (session, [word]) => void (session.timer = isOn(word)),
+  },
+  ".import": {
+    usage: "FILE [TABLE] [OPTION...]",
+    about: "load a file as patina import does; --create makes its tables",
+    async run(session, words) {
+      refuseInTransaction(session, ".import");
+      const [path, flags] = importArguments(words);
+      const { importFile } = await import("../import/import-command.ts");
+      await importFile(session.client, path, flags, session.terminal, session.signal);
+    },
   },
   ".watch": {
     usage: "QUERY",
@@ -125,7 +138,7 @@ async function runDot(session: Session, line: string): Promise<void> {
   const words = command.usage === "QUERY" && rest !== "" ? [rest] : quoted;
   const wanted = command.usage.match(/\S+/g) ?? [];
   if (
-    words.length > wanted.length ||
+    (words.length > wanted.length && !command.usage.includes("...")) ||
     words.length < wanted.filter((one) => !one.startsWith("[")).length
   )
     throw usageError(`usage: ${name} ${command.usage}`);
@@ -187,6 +200,25 @@ async function listed(
   return all.filter(
     ({ name, table }) => like.test(foldCase(name)) || (byTable && like.test(foldCase(table))),
   );
+}
+
+/** Reads the options with the definition of `patina import`. @throws CliError */
+function importArguments(words: readonly string[]): [path: string, flags: ImportFlags] {
+  const program = new Command().exitOverride().configureOutput({ writeErr() {} });
+  addImport(program, () => {});
+  const [command] = program.commands as [Command];
+  try {
+    const { operands, unknown } = command.parseOptions([...words]);
+    const flags = command.opts<ImportFlags>();
+    const [path = "-", table, extra = unknown[0]] = operands;
+    if (extra !== undefined) throw usageError(`unexpected ${extra}; see patina import --help`);
+    if (path === "-") throw usageError(".import needs the name of a file");
+    if (Object.keys(flags).some((name) => /^(api|token|config)/.test(name)))
+      throw usageError(".import uses the shell's node and token; leave those options out");
+    return [path, table === undefined ? flags : { ...flags, table }];
+  } catch (error) {
+    throw error instanceof CommanderError ? usageError(error.message.replace("error: ", "")) : error;
+  }
 }
 
 function isOn(word = ""): boolean {
