@@ -1,6 +1,7 @@
 /** `--create`: adds tables and other objects to the cluster's schema, and keeps all that is there. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
+import { planChange } from "../shell/schema-change.ts";
 import type { SchemaObject } from "./source.ts";
 
 /** Those that the node lacks. @throws PatinaError */
@@ -25,11 +26,12 @@ export async function createObjects(
 ): Promise<readonly string[]> {
   const textOf = (all: readonly string[]): string => all.map((sql) => `${sql}\n;\n`).join("");
   try {
+    const base = await client.schema();
     const files = [
-      { name: "the cluster's schema", text: textOf(await client.schema()) },
+      { name: "the cluster's schema", text: textOf(base) },
       { name: "the imported schema", text: textOf(objects.map(({ sql }) => sql)) },
     ];
-    const { plan, loses, nodes, notes = [] } = await client.planSchema(files);
+    const { plan, loses, nodes, notes = [] } = await planChange(client, { base, files });
     if (loses.length > 0) {
       throw new CliError(
         exitCodes.schemaRefused,

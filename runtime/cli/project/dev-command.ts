@@ -30,7 +30,7 @@ type Content =
 
 /** The schema file as it was last applied. */
 const appliedFile = join(devFolder, "applied.sql");
-/** Objects that only the cluster has are reported once. */
+/** Each difference between the file and the cluster is reported once. */
 const mentioned = new Set<string>();
 const pollMs = 150;
 /** A node that waits for peers of an earlier run answers requests meanwhile, so the wait for it is bounded. */
@@ -117,15 +117,19 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
   const { text } = content;
   const applied = existsSync(appliedFile) ? readFileSync(appliedFile, "utf8") : "";
   const base = await client.schema();
-  const { files, kept } = mergeSchema(applied, { name: path, text }, base);
+  const { files, kept, dropped } = mergeSchema(applied, { name: path, text }, base);
   const consent = { yes: true, allowDestructive: flags.allowDestructive === true, ask };
   const changed = await changeSchema(client, { base, files }, consent, terminal);
   writeFileSync(`${appliedFile}.new`, text);
   renameSync(`${appliedFile}.new`, appliedFile);
-  const news = kept.filter((one) => !mentioned.has(one));
-  for (const one of news) mentioned.add(one);
-  if (news.length > 0)
-    terminal.talk(`kept, though not in ${path}: ${news.join(", ")} (see patina schema show)`);
+  for (const [why, all] of [
+    [`kept, though not in ${path}`, kept],
+    [`dropped earlier, though still in ${path}`, dropped],
+  ] as const) {
+    const news = all.filter((one) => !mentioned.has(why + one));
+    for (const one of news) mentioned.add(why + one);
+    if (news.length > 0) terminal.talk(`${why}: ${news.join(", ")} (see patina schema show)`);
+  }
   if (changed) terminal.talk(terminal.paintTalk("green", `applied ${path}`));
   else if (text !== applied && base.length > 0) terminal.talk(`${path}: nothing to change`);
 }

@@ -217,7 +217,9 @@ function importArguments(words: readonly string[]): [path: string, flags: Import
       throw usageError(".import uses the shell's node and token; leave those options out");
     return [path, table === undefined ? flags : { ...flags, table }];
   } catch (error) {
-    throw error instanceof CommanderError ? usageError(error.message.replace("error: ", "")) : error;
+    throw error instanceof CommanderError
+      ? usageError(error.message.replace("error: ", ""))
+      : error;
   }
 }
 

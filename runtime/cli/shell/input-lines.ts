@@ -15,7 +15,7 @@ export async function* linesOf(input: AsyncIterable<Buffer>, name: string): Asyn
     [held, size] = [[], 0];
     try {
       const text = decoder.decode(bytes);
-      return line === 0 ? textOf(bytes) : text;
+      return line === 0 ? text.replace(/^\ufeff/, "") : text;
     } catch {
       throw new NotTextError(`is not UTF-8 (line ${line + 1}): save it as UTF-8`);
     } finally {
@@ -36,7 +36,8 @@ export async function* linesOf(input: AsyncIterable<Buffer>, name: string): Asyn
       }
     }
     if (size === 0) return;
-    yield* (isUtf8 === true ? take(Buffer.of()) : textOf(Buffer.concat(held))).split("\n");
+    // What has had no line feed so far is UTF-16, a single line, or has carriage returns for line ends.
+    yield* (line === 0 ? textOf(Buffer.concat(held)) : take(Buffer.of())).split("\n");
   } catch (error) {
     throw usageError(`cannot read ${name}: ${systemReason(error)}`);
   }

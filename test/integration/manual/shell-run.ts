@@ -86,7 +86,8 @@ export async function startNode(
  */
 function commandsOf({ language, text }: Example, at: number): string {
   // Of a sweep as long as a reader's two runs tell as much.
-  if (language === "sh") return text.replace(/--runs \d+/g, "--runs 2");
+  if (language === "sh")
+    return text.replace(/--runs \d+/g, "--runs 2").replace(/^patina dev[^#\n]*/m, inOtherTerminal);
   if (language === "json") {
     const { name } = JSON.parse(text) as { name: string };
     return `cat > ${name}.json <<'END-OF-SCENARIO'\n${text}END-OF-SCENARIO\n`;
@@ -98,6 +99,12 @@ function commandsOf({ language, text }: Example, at: number): string {
   if (name !== undefined) return `cat > ${name} <<'END-OF-FILE'\n${module}END-OF-FILE\n`;
   const run = `'${process.execPath}' --disable-warning=ExperimentalWarning example-${at}.ts`;
   return `cat > example-${at}.ts <<'END-OF-PROGRAM'\n${program}END-OF-PROGRAM\n${run}\n`;
+}
+
+/** A reader leaves `patina dev` running and goes on once it has printed its addresses. The commands find it themselves. */
+function inOtherTerminal(command: string): string {
+  return `unset PATINA_API_ADDR; : > dev.out; ${command} > dev.out &
+until grep -q Ctrl-C dev.out; do kill -0 $!; sleep 0.2; done; cat dev.out `;
 }
 
 let hosts = 0;
