@@ -1,7 +1,8 @@
 /** `patina dev`: runs local nodes, and applies a schema file whenever it is saved. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { PatinaClient, PatinaError } from "../../client/client.ts";
 import type { NodeProcess } from "../../cluster/node-process.ts";
 import { readText } from "../../config/read-text.ts";
@@ -24,9 +25,7 @@ export interface DevFlags {
 }
 
 /** The schema file's text, or why it cannot be read. */
-type Content =
-  | { readonly text: string; readonly error?: never }
-  | { readonly text?: never; readonly error: string };
+type Content = { readonly text: string; readonly savedMs: number } | { readonly error: string };
 
 /** The schema file as it was last applied. */
 const appliedFile = join(devFolder, "applied.sql");
@@ -47,8 +46,8 @@ export async function devCommand(
     const text = `-- patina dev applies this file whenever you save it. For example:\n--\n${exampleTable.replace(/^(?=.)/gm, "-- ")}`;
     writeFiles([{ path, text, secret: false }], false, "");
   }
-  const { error } = contentOf(path);
-  if (error !== undefined) throw usageError(error);
+  const initial = contentOf(path);
+  if ("error" in initial) throw usageError(initial.error);
   terminal.progress("starting…");
   // Until the handlers are set, a signal ends this process, and the nodes follow when their input closes.
   const nodes = await startNodes(flags);
@@ -113,7 +112,7 @@ interface Save {
 }
 
 async function applySave({ client, path, content, flags, ask, terminal }: Save): Promise<void> {
-  if (content.error !== undefined) throw usageError(content.error);
+  if ("error" in content) throw usageError(content.error);
   const { text } = content;
   const applied = existsSync(appliedFile) ? readFileSync(appliedFile, "utf8") : "";
   const base = await client.schema();
@@ -139,11 +138,12 @@ async function applySave({ client, path, content, flags, ask, terminal }: Save):
  * once two reads agree, so that a half-written or briefly missing file is not applied.
  */
 async function nextSave(path: string, known: Content, signal: AbortSignal): Promise<Content> {
-  const same = (a: Content, b: Content): boolean => a.text === b.text && a.error === b.error;
   for (let last = known; !signal.aborted; ) {
     await sleep(pollMs);
     const now = contentOf(path);
-    if (same(now, last) && !same(now, known)) return now;
+    // A redirection such as `patina schema show > schema.sql` leaves the file empty for a while.
+    const isEmpty = "text" in now && now.text === "";
+    if (!isEmpty && isDeepStrictEqual(now, last) && !isDeepStrictEqual(now, known)) return now;
     last = now;
   }
   return known;
@@ -151,7 +151,7 @@ async function nextSave(path: string, known: Content, signal: AbortSignal): Prom
 
 function contentOf(path: string): Content {
   try {
-    return { text: readText(path) };
+    return { text: readText(path), savedMs: statSync(path).mtimeMs };
   } catch (error) {
     return { error: `cannot read ${path}: ${systemReason(error)}` };
   }

@@ -61,6 +61,7 @@ export async function initCommand(
       : `Next, copy each folder to its host, open port ${flags.gossipPort} between them (UDP and TCP), and start each node:`,
     `  ${enter}patina agent`,
     "Commands such as patina sql then find the node and its token in that folder.",
+    `The console is at /ui/ on port ${flags.apiPort} of loopback; the token for it is in ${tokenFileName}.`,
   ];
   terminal.print(lines.join("\n"));
   return exitCodes.ok;

@@ -26,8 +26,10 @@ export async function* linesOf(input: AsyncIterable<Buffer>, name: string): Asyn
     for await (const chunk of input) {
       isUtf8 ??= encodingOf(chunk) === "utf-8";
       let from = 0;
-      for (let to; isUtf8 && (to = chunk.indexOf(0x0a, from)) >= 0; from = to + 1)
+      for (let to = isUtf8 ? chunk.indexOf(0x0a) : -1; to >= 0; to = chunk.indexOf(0x0a, from)) {
         yield take(chunk.subarray(from, to));
+        from = to + 1;
+      }
       held.push(chunk.subarray(from));
       size += chunk.length - from;
       if (size > maxRequestChars) {

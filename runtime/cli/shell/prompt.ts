@@ -1,5 +1,6 @@
 /** The interactive shell: line editing, history, completion and Ctrl-C. */
 import { createInterface, type Interface } from "node:readline/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../exit-codes.ts";
 import type { Terminal } from "../terminal.ts";
 import { complete, type Completion } from "./completion.ts";
@@ -129,7 +130,7 @@ export class Prompt {
     const refreshed = session.client.schema().then((statements) => {
       if (statements.join() !== this.#names.base.join()) this.#names = new SchemaDraft(statements);
     });
-    const waited = new Promise((resolve) => setTimeout(resolve, completionWaitMs).unref());
+    const waited = sleep(completionWaitMs, null, { ref: false });
     await Promise.race([refreshed.catch(() => {}), waited]);
     return complete([...this.#typed, before].join("\n"), after, this.#names);
   }
@@ -144,6 +145,8 @@ export async function askOnce(question: string, signal?: AbortSignal): Promise<s
   });
   try {
     const ended = new Promise<null>((resolve) => readline.on("close", () => resolve(null)));
+    // Lines that were typed earlier are no answer, so let them pass first.
+    await sleep(100);
     const asked = readline.question(question, signal === undefined ? {} : { signal });
     const answer = await Promise.race([asked.catch(() => null), ended]);
     if (answer === null) process.stderr.write("\n");

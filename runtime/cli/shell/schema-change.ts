@@ -41,17 +41,20 @@ export async function changeSchema(
   const all = files.length > 0 ? files : [{ name: "schema", text: "" }];
   const plan = await planChange(client, { base, files: all });
   if (plan.steps.length === 0) return false;
-  for (const line of planLines(plan)) terminal.talk(line);
-  await confirm(plan, consent);
+  await confirm(plan, consent, terminal);
   await client.applySchema(all, { plan: plan.plan, allowDestructive: true });
   return true;
 }
 
-async function confirm({ loses, anew }: SchemaPlan, consent: Consent): Promise<void> {
+async function confirm(plan: SchemaPlan, consent: Consent, terminal: Terminal): Promise<void> {
+  const { loses, anew } = plan;
   const { yes = false, allowDestructive = false, ask } = consent;
   const destroys = loses.length > 0;
   const isDestructive = destroys || anew.length > 0;
-  if (yes && (allowDestructive || !isDestructive)) return;
+  const text = planLines(plan).join("\n");
+  if (yes && (allowDestructive || !isDestructive)) return terminal.talk(text);
+  // Even with --quiet, nobody should decide without the plan.
+  terminal.complain(text);
   if (ask === undefined) {
     const flags = [
       ...(yes ? [] : ["--yes"]),

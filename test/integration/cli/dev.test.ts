@@ -39,6 +39,9 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
   await sql(
     "CREATE TABLE b (id INTEGER PRIMARY KEY); INSERT INTO b VALUES (2); INSERT INTO a VALUES (1, 'x')",
   );
+  writeFileSync(folder.path("schema.sql"), "");
+  await sql("SELECT 1");
+  expect(log).not.toContain("drops data");
   await save("\nCREATE TABLE a (x TEXT);", "schema.sql:2: ");
   await save("CREATE TABLE a (id INTEGER PRIMARY KEY);", "destroys data (column a.x: 1 value)");
   await save("CREATE TABLE a (id INTEGER PRIMARY KEY, x TEXT, y);", "applied schema.sql");
