@@ -18,7 +18,7 @@ import { PatinaKysely } from "../../../packaging/exports/kysely.ts";
 import type { NodeProcess } from "../../../runtime/cluster/node-process.ts";
 import { needs } from "../../support/needs.ts";
 import { examplesOf, root } from "./examples.ts";
-import { ownHost, startNode } from "./shell-run.ts";
+import { startNode } from "./shell-run.ts";
 
 const blocks = examplesOf("docs/recipes.md");
 const folder = mkdtempSync(join(tmpdir(), "patina-recipes-"));
@@ -31,9 +31,8 @@ beforeAll(async () => {
   writeFileSync(join(folder, "schema.sql"), schema);
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  const host = ownHost();
-  node = await startNode(join(folder, "node"), host, schema);
-  api = `${host}:8080`;
+  node = await startNode(join(folder, "node"), "127.0.0.1", schema, { gossip: 0, api: 0 });
+  api = node.api;
   client = new PatinaClient({ address: api });
 });
 beforeEach(async () => {

@@ -64,17 +64,18 @@ export async function runExamples(
   return { outputs: stdout.replaceAll(host, "127.0.0.1").split(mark).slice(1), errors, status };
 }
 
-/** A node at the usual ports of an address. */
+/** A node at an address, by default at the usual ports. */
 export async function startNode(
   folder: string,
   host: string,
   tables: string,
+  ports = { gossip: 8787, api: 8080 },
 ): Promise<NodeProcess> {
   const at = (name: string): string => join(folder, name);
   mkdirSync(folder);
   writeFileSync(at("schema.sql"), tables);
   const db = `[db]\nschema_paths = ["schema.sql"]\npath = "state.db"`;
-  const addresses = `[gossip]\naddr = "${host}:8787"\n[api]\naddr = "${host}:8080"`;
+  const addresses = `[gossip]\naddr = "${host}:${ports.gossip}"\n[api]\naddr = "${host}:${ports.api}"`;
   writeFileSync(at("node.toml"), `inherit = false\n${db}\n${addresses}\n`);
   const files = { configFile: at("node.toml"), logFile: at("node.log") };
   return await NodeProcess.start({ name: "given", ...files });
