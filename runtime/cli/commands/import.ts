@@ -13,7 +13,10 @@ export const add: AddCommand = (program, done) => {
     .command("import")
     .description("Loads a CSV, TSV, JSON or SQL file or a SQLite database through a node's API.")
     .argument("[file]", "the file, which may be gzipped; - is standard input", "-")
-    .option("--table <NAME>", "the table to fill (default: the file's name)")
+    .option(
+      "--table <NAME>",
+      "the table to fill (default: the file's name); of a database, the tables to import, separated by commas",
+    )
     .option("--create", "create missing tables by a change of the cluster's schema")
     .option("--key <COLUMNS>", "the primary key of a new table, separated by commas")
     .option("--dry-run", "read the whole file and show what was understood; write nothing")
@@ -27,6 +30,10 @@ export const add: AddCommand = (program, done) => {
       ),
     )
     .option("--again", "add rows without a key even if an earlier run has imported them")
+    .option(
+      "--fire-triggers",
+      "let the cluster's triggers fire for the rows of a database or SQL text",
+    )
     .addOption(choice("--format <FORMAT>", "the file's format (default: detected)", ...formats))
     .option("--encoding <NAME>", "such as windows-1250 (default: UTF-8, UTF-16 or Windows-1252)")
     .option("--delimiter <CHARACTER>", "the character between cells, or tab (default: detected)")
@@ -55,6 +62,7 @@ export const add: AddCommand = (program, done) => {
   withExamples(nodeOptions(command), [
     "patina import people.csv --create",
     "patina import people.csv --dry-run",
+    "patina import shop.db --create",
     "patina import orders.ndjson.gz --table orders --on-conflict update",
   ]);
   common(command, "print the result as one JSON object");

@@ -174,7 +174,7 @@ async function dryRun(run: Run, format: Format, missing: readonly SchemaObject[]
     for (const item of groups.flat()) {
       const table = tables.get(tableOf(item)) ?? { count: 0, first: [] };
       tables.set(tableOf(item), table);
-      table.count++;
+      if ("target" in item) table.count++;
       const isAlike = "target" in item && item.target === (table.first[0] ?? item).target;
       if (isAlike && table.first.length < shownRows) table.first.push(item);
     }

@@ -39,6 +39,7 @@ export class Loader {
   readonly #job: Loading;
   #manner: Manner;
   #limit = batchBytes;
+  #source: Source | null = null;
 
   constructor(job: Loading) {
     this.#job = job;
@@ -48,6 +49,7 @@ export class Loader {
   /** @throws CliError, PatinaError */
   async load(source: Source): Promise<void> {
     const { journal, signal } = this.#job;
+    this.#source = source;
     let writing = Promise.resolve();
     let batch: Group[] = [];
     let bytes = 0;
@@ -113,7 +115,8 @@ export class Loader {
 
   /** Halves a batch that is refused, until the group at fault is found and all before it are written. */
   async #write(groups: readonly Group[], key?: string): Promise<void> {
-    const parts = partsOf(groups, this.#manner);
+    const pragmas = this.#source?.pragmas?.().map((sql) => ({ sql, values: [], items: [] })) ?? [];
+    const parts: Part[] = [...pragmas, ...partsOf(groups, this.#manner)];
     const error = await this.#attempt(groups, parts, key);
     if (error === null) return;
     const [item] = parts[error.statement ?? -1]?.items ?? [];
@@ -152,10 +155,11 @@ export class Loader {
     }
     journal?.add("written");
     for (const [i, { items }] of parts.entries()) {
-      const first = items[0] as Item;
+      const [first] = items;
+      if (first === undefined || !("target" in first)) continue;
       const written = results[i]?.rows_affected ?? items.length;
       tally.tables.set(tableOf(first), (tally.tables.get(tableOf(first)) ?? 0) + written);
-      if ("target" in first) tally.existing += items.length - written;
+      tally.existing += items.length - written;
     }
     tally.last = groups.at(-1)?.at(-1) ?? null;
     this.#job.onBatch();

@@ -7,9 +7,8 @@ import type { Format, Opening, Source } from "./source.ts";
 export async function openSource(format: Format, opening: Opening): Promise<Source> {
   switch (format) {
     case "sqlite":
-      throw usageError("SQLite databases cannot be imported yet");
     case "sql":
-      throw usageError("SQL text cannot be imported yet");
+      return await (await import("./database/database-source.ts")).openDatabase(format, opening);
     default:
       throw usageError(`${opening.input.name} cannot be imported yet`);
   }

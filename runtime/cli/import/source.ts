@@ -16,6 +16,7 @@ export interface ImportFlags extends NodeFlags {
   readonly dryRun?: true;
   readonly onConflict?: OnConflict;
   readonly again?: true;
+  readonly fireTriggers?: true;
   readonly format?: Format;
   readonly encoding?: string;
   readonly delimiter?: string;
@@ -43,6 +44,7 @@ export interface Row {
   readonly at: number;
 }
 
+/** Completes rows that were written before. It is not counted. */
 export interface Statement {
   readonly sql: string;
   readonly values: readonly Value[];
@@ -80,6 +82,8 @@ export interface Source {
   readonly isRepeatable: boolean;
   /** The groups in the order of writing, any number at a time. Called once. @throws CliError at a wrong value. */
   read(): AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>;
+  /** Statements that begin each transaction. */
+  pragmas?(): readonly string[];
   /** The place of an item in messages. Default: "FILE, line AT". */
   placeOf?(item: Item): string;
   /** From 0 to 1. Default: the part of the input that has been read. */

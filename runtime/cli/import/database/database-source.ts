@@ -1,0 +1,144 @@
+/** A SQLite database, or SQL text, as the source of an import. */
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import { type PatinaClient, PatinaError } from "../../../client/client.ts";
+import type { Db } from "../../../store/file/db.ts";
+import { quoteName } from "../../../store/sql/quoting.ts";
+import type { SchemaObject } from "../../../store/sql/schema-source.ts";
+import { readTrigger } from "../../../store/sql/trigger-text.ts";
+import { CliError, exitCodes, usageError } from "../../exit-codes.ts";
+import { modelOf, objectsOf, sameName } from "../../node/schema-model.ts";
+import type { Group, Opening, Source } from "../source.ts";
+import { bytesOf, tableOf } from "../statements.ts";
+import { checkRows } from "./check-rows.ts";
+import { SchemaRewrite } from "./rewrite-schema.ts";
+import { RowOrder } from "./row-order.ts";
+import { type FoundObject, openSnapshot, userObjectsOf } from "./source-file.ts";
+import { tableCopy } from "./table-copy.ts";
+
+/** Groups are handed to the loader in portions of about this size. */
+const portionBytes = 64 * 1024;
+
+const triggersOff = "PRAGMA fire_triggers = OFF";
+
+/** @throws CliError, PatinaError */
+export async function openDatabase(format: "sqlite" | "sql", opening: Opening): Promise<Source> {
+  const { input, client } = opening;
+  const cluster = objectsOf((await client?.schema()) ?? []);
+  const model = modelOf(cluster);
+  let db: Db | undefined;
+  const close = (): void => {
+    db?.close();
+    model.close();
+  };
+  try {
+    model.pragma("foreign_keys = OFF");
+    let path = join(await input.scratch(), "text.db");
+    if (format === "sqlite") path = await input.file();
+    else await (await import("./run-sql-text.ts")).runSqlText(input, path, model);
+    db = await openSnapshot(path, input);
+    return { ...(await sourceOf(db, model, cluster, opening)), close };
+  } catch (error) {
+    close();
+    throw readError(input.name, error);
+  }
+}
+
+function readError(name: string, error: unknown): unknown {
+  if (!(error instanceof Database.SqliteError)) return error;
+  return new CliError(exitCodes.failure, `cannot read ${name}: ${error.message}`);
+}
+
+async function sourceOf(
+  db: Db,
+  model: Db,
+  cluster: readonly SchemaObject[],
+  { input, flags, client }: Opening,
+): Promise<Source> {
+  const { program, objects } = userObjectsOf(db);
+  const { schema, copies, omissions } = new SchemaRewrite(db, model, picked(objects, flags.table));
+  if (copies.length === 0 && schema.length === 0) {
+    throw new CliError(exitCodes.failure, [`${input.name} has no tables`, ...omissions].join("\n"));
+  }
+  const ignored = flags.ignore?.split(",").map((name) => name.trim()) ?? [];
+  const tables = copies.map((copy) => tableCopy(db, model, copy, ignored));
+  const problems = await checkRows(db, model, tables, async (table) => {
+    if (client === null || !cluster.some(({ name }) => sameName(name, table))) return false;
+    return (await client.query(`SELECT 1 FROM ${quoteName(table)} LIMIT 1`).all()).length > 0;
+  });
+  if (problems.length > 0) {
+    const head = `${input.name} has rows that the cluster would refuse:`;
+    const advice = "Correct or delete them in the source. Nothing was written.";
+    throw new CliError(
+      exitCodes.failure,
+      [head, ...problems.map((one) => `  ${one}`), advice].join("\n"),
+    );
+  }
+  const written = new Set(tables.map(({ target }) => foldCase(target.table)));
+  const triggers = cluster.flatMap((one) =>
+    one.kind === "trigger" ? (readTrigger(one) ?? []) : [],
+  );
+  const silences = flags.fireTriggers !== true && triggers.some(({ table }) => written.has(table));
+  if (silences && client !== null) await checkMaySilence(client);
+  const order = new RowOrder(db, model, tables, flags.onConflict === "update");
+  const total = tables.reduce((sum, { count }) => sum + count, 0);
+  let done = 0;
+  return {
+    facts: program === "SQLite" ? [] : [["database of", program]],
+    notes: flags.create === true ? omissions : [],
+    schema,
+    isRepeatable: tables.every(({ target }) => target.key.length > 0),
+    pragmas: () => [
+      ...(silences ? [triggersOff] : []),
+      ...(order.hasCycles ? ["PRAGMA defer_foreign_keys = ON"] : []),
+    ],
+    *read() {
+      let [portion, bytes]: [Group[], number] = [[], 0];
+      try {
+        for (const group of order.groups()) {
+          portion.push(group);
+          done += group.length;
+          bytes += bytesOf(group);
+          if (bytes < portionBytes) continue;
+          yield portion;
+          [portion, bytes] = [[], 0];
+        }
+      } catch (error) {
+        throw readError(input.name, error);
+      }
+      yield portion;
+    },
+    placeOf: (item) => `${input.name}, table ${tableOf(item)}, row ${item.at}`,
+    progress: () => Math.min(1, done / Math.max(1, total)),
+  };
+}
+
+async function checkMaySilence(client: PatinaClient): Promise<void> {
+  try {
+    await client.transaction([triggersOff]);
+  } catch (error) {
+    if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+    throw new CliError(
+      exitCodes.unauthorized,
+      "the tables have triggers, and only an admin token can keep them from firing; use one, or give --fire-triggers",
+    );
+  }
+}
+
+/** @param names tables, separated by commas. Their indexes and triggers come with them. @throws CliError */
+function picked(
+  objects: readonly FoundObject[],
+  names: string | undefined,
+): readonly FoundObject[] {
+  if (names === undefined) return objects;
+  const tables = objects.filter(({ kind }) => kind !== "index" && kind !== "trigger");
+  const exists = (name: string): boolean => tables.some((table) => sameName(table.name, name));
+  const list = exists(names) ? [names] : names.split(",").map((name) => name.trim());
+  const missing = list.find((name) => !exists(name));
+  if (missing !== undefined) {
+    const all = tables.map(({ name }) => name).join(", ");
+    throw usageError(`--table: the source has no table ${missing}; it has ${all || "none"}`);
+  }
+  return objects.filter(({ table }) => list.some((name) => sameName(name, table)));
+}

@@ -1,0 +1,239 @@
+/**
+ * Turns the objects of a SQLite database into objects that the cluster accepts. Each is tried in a model of the
+ * cluster's schema, and SQLite's errors show what else has to change.
+ */
+import Database from "better-sqlite3";
+import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import type { Db } from "../../../store/file/db.ts";
+import { quoteName, quoteText } from "../../../store/sql/quoting.ts";
+import { conflictClause, splitSchema } from "../../../store/sql/schema-source.ts";
+import { readTrigger } from "../../../store/sql/trigger-text.ts";
+import { readVirtual } from "../../../store/sql/virtual-table.ts";
+import { VirtualTriggers } from "../../../store/sql/virtual-triggers.ts";
+import { CliError, exitCodes } from "../../exit-codes.ts";
+import {
+  columnsOf,
+  type ForeignKey,
+  foreignKeysOf,
+  keyOf,
+  sameName,
+} from "../../node/schema-model.ts";
+import type { SchemaObject } from "../source.ts";
+import { addedKeyOf, nameParentColumns, removeForeignKey, rewriteTable } from "./rewrite-table.ts";
+import type { FoundObject } from "./source-file.ts";
+import { StatementEdit } from "./statement-edit.ts";
+
+/** Where the rows of a table of the source go. */
+export interface Copy {
+  readonly from: string;
+  readonly into: string;
+}
+
+export class SchemaRewrite {
+  /** The objects that the cluster lacks. */
+  readonly schema: SchemaObject[] = [];
+  readonly copies: Copy[] = [];
+  /** What was left out, and why. */
+  readonly omissions: string[] = [];
+  readonly #source: Db;
+  readonly #model: Db;
+
+  /** @param model the cluster's schema; the new objects are added to it. @throws CliError */
+  constructor(source: Db, model: Db, objects: readonly FoundObject[]) {
+    this.#source = source;
+    this.#model = model;
+    const missing = objects.filter(({ name }) => !this.#exists(name));
+    const ofKind = (...kinds: string[]) => missing.filter(({ kind }) => kinds.includes(kind));
+    const tables = objects.filter(({ kind }) => kind === "table");
+    for (const { name } of tables) this.copies.push({ from: name, into: name });
+    const parents = tables.flatMap(({ name }) => foreignKeysOf(source, name));
+    const edits = ofKind("table").map(({ name, sql }) => {
+      const edit = new StatementEdit(name, sql);
+      const isReferenced = parents.some(({ parent }) => sameName(parent, name));
+      rewriteTable(source, edit, isReferenced);
+      const why = this.#create(edit);
+      if (why === null) return edit;
+      throw new CliError(exitCodes.schemaRefused, `cannot create table ${name}: ${why}`);
+    });
+    const indexes = this.#createAll(ofKind("index"));
+    for (const edit of edits) this.#mendForeignKeys(edit);
+    for (const { name, sql, notes } of [...edits, ...indexes])
+      this.schema.push({ name, sql, notes });
+    const triggers = objects.filter(({ kind }) => kind === "trigger");
+    const virtual = objects.filter(({ kind }) => kind === "virtual");
+    const late = virtual.flatMap((object) => this.#virtualTable(object, triggers));
+    for (const { name, sql, notes } of this.#createAll([...late, ...ofKind("view", "trigger")])) {
+      this.schema.push({ name, sql, notes, isLate: true });
+    }
+    // A changed foreign key recreates its table in the model, which drops the indexes.
+    for (const { name, sql } of indexes) if (!this.#exists(name)) model.exec(sql);
+  }
+
+  #exists(name: string): boolean {
+    const sql = "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE";
+    return this.#model.prepare(sql).get(name) !== undefined;
+  }
+
+  /** Objects may depend on later ones, so those that fail are tried again as long as any succeeds. */
+  #createAll(objects: readonly FoundObject[]): StatementEdit[] {
+    const created: StatementEdit[] = [];
+    let waiting = objects.map(({ name, sql }) => ({ edit: this.#mended(name, sql), why: "" }));
+    for (let before = -1; before < created.length; ) {
+      before = created.length;
+      waiting = waiting.flatMap(({ edit }) => {
+        const why = this.#create(edit);
+        if (why === null) created.push(edit);
+        return why === null ? [] : { edit, why };
+      });
+    }
+    for (const { edit, why } of waiting) this.omissions.push(`left out ${edit.name}: ${why}`);
+    return created;
+  }
+
+  #mended(name: string, sql: string): StatementEdit {
+    const edit = new StatementEdit(name, sql);
+    for (let at; (at = conflictClause(edit.tokens, "ROLLBACK")) >= 0; ) {
+      edit.replace(at, at + 1, "ABORT");
+      edit.note("replaced ROLLBACK with ABORT, which also fails the transaction");
+    }
+    edit.backwards((at) => {
+      if (!edit.has(at, "INTO") || edit.has(at + 2, "(") || edit.has(at + 2, "DEFAULT")) return;
+      const table = edit.nameAt(at + 1);
+      const columns = columnsOf(this.#source, table).map((column) => quoteName(column.name));
+      if (columns.length === 0 || columns.length === columnsOf(this.#model, table).length) return;
+      if (!this.#exists(table)) return;
+      edit.replace(at + 2, at + 2, ` (${columns.join(", ")})`);
+      edit.note(`named the columns of its INSERT into ${table}`);
+    });
+    return edit;
+  }
+
+  /** Creates the object in the model. @returns why that is impossible, or null. */
+  #create(edit: StatementEdit): string | null {
+    const model = this.#model;
+    for (;;) {
+      const split = splitSchema([{ name: "", text: edit.sql }]);
+      if (!split.ok) return split.refusal.why;
+      const [object] = split.objects;
+      try {
+        model.transaction(() => {
+          model.exec(edit.sql);
+          // SQLite resolves the names in views and triggers only when they are used.
+          if (object?.kind === "view") model.prepare(`SELECT * FROM ${quoteName(edit.name)}`);
+          const trigger = object?.kind === "trigger" ? readTrigger(object) : null;
+          if (trigger === null) return;
+          const table = quoteName(trigger.table);
+          const set = columnsOf(model, trigger.table).map(({ name }) => `${quoteName(name)} = 0`);
+          if (trigger.onInsert) model.prepare(`INSERT INTO ${table} DEFAULT VALUES`);
+          else if (trigger.onDelete) model.prepare(`DELETE FROM ${table}`);
+          else model.prepare(`UPDATE ${table} SET ${set.join()}`);
+        })();
+        return null;
+      } catch (error) {
+        if (!(error instanceof Database.SqliteError)) throw error;
+        if (!mend(edit, error.message)) return error.message;
+      }
+    }
+  }
+
+  /** Foreign keys are always on in the cluster, where one that refers to nothing would reject every row. */
+  #mendForeignKeys(edit: StatementEdit): void {
+    const { name, sql } = edit;
+    // The highest number first: removing a key then renumbers none that is still to come.
+    for (const key of foreignKeysOf(this.#source, name).toReversed()) {
+      const why = this.#whyDead(key);
+      if (why !== null) {
+        removeForeignKey(edit, key.id);
+        edit.note(`removed the foreign key (${key.from.join(", ")}), because ${why}`);
+      } else if (keyOf(this.#model, key.parent).includes(addedKeyOf(this.#source, key.parent))) {
+        nameParentColumns(edit, key.id, key.to);
+      }
+    }
+    if (edit.sql !== sql) this.#model.exec(`DROP TABLE ${quoteName(name)}; ${edit.sql}`);
+  }
+
+  #whyDead({ parent, from, to }: ForeignKey): string | null {
+    if (!this.#exists(parent)) return `the table ${parent} is neither imported nor in the cluster`;
+    // `to` is empty if the source lacks the parent, whose primary key is then meant.
+    const target = to.length === 0 ? "" : `(${to.map(quoteName).join()})`;
+    const columns = from.map((_, i) => `c${i}`).join();
+    const model = this.#model;
+    try {
+      model.exec(`PRAGMA foreign_keys = ON;
+        CREATE TABLE patina_probe (${columns}, FOREIGN KEY (${columns}) REFERENCES ${quoteName(parent)} ${target})`);
+      model.prepare("INSERT INTO patina_probe DEFAULT VALUES");
+      return null;
+    } catch {
+      return `it refers to columns of ${parent} that are neither its primary key nor UNIQUE`;
+    } finally {
+      model.exec("PRAGMA foreign_keys = OFF; DROP TABLE IF EXISTS patina_probe");
+    }
+  }
+
+  /** A virtual table is each node's own index. One that holds rows itself gets a table for them, and triggers. */
+  #virtualTable(found: FoundObject, triggers: readonly FoundObject[]): FoundObject[] {
+    const { name, sql } = found;
+    const rows = `${name}_rows`;
+    const isNew = !this.#exists(name);
+    const parse = (one: FoundObject) => {
+      const split = splitSchema([{ name: "", text: this.#mended(one.name, one.sql).sql }]);
+      return split.ok ? split.objects : [];
+    };
+    const [object] = parse(found);
+    if (object === undefined) return isNew ? [found] : [];
+    const { shows, content, module } = readVirtual(object);
+    const feeds = new VirtualTriggers([object, ...triggers.flatMap(parse)]).feeds(foldCase(name));
+    if (shows || content !== null || feeds.length > 0) return isNew ? [found] : [];
+    if (/[(,]\s*content\s*=/i.test(sql)) {
+      this.omissions.push(`left out ${name}: it stores no text, and no trigger fills it`);
+      return [];
+    }
+    this.copies.push({ from: name, into: object.local ? name : rows });
+    if (!isNew) return [];
+    if (object.local) {
+      this.#model.exec(sql);
+      this.schema.push({ name, sql });
+      return [];
+    }
+    const own = columnsOf(this.#source, name).map((column) => quoteName(column.name));
+    // The first column of an R*Tree is its rowid.
+    const isTree = module.startsWith("rtree");
+    const columns = isTree ? own : [addedKeyOf(this.#source, name), ...own];
+    const [key, ...others] = columns;
+    const table = `CREATE TABLE ${quoteName(rows)} (${key} INTEGER PRIMARY KEY, ${others.join(", ")})`;
+    const note = `${name}: its rows are in the new table ${rows}; write to that table, and search in ${name}`;
+    if (!this.#exists(rows)) this.#model.exec(table);
+    this.schema.push({ name: rows, sql: table, notes: [note] });
+    const values = columns.map((column) => `new.${column}`).join(", ");
+    const add = `INSERT INTO ${quoteName(name)} (${isTree ? "" : "rowid, "}${own.join(", ")}) VALUES (${values});`;
+    const remove = `DELETE FROM ${quoteName(name)} WHERE rowid = old.${key};`;
+    const bodies = Object.entries({ insert: add, update: `${remove} ${add}`, delete: remove });
+    return [
+      found,
+      ...bodies.map(([event, body]) => ({
+        kind: "trigger" as const,
+        name: `${rows}_${event}`,
+        table: rows,
+        sql: `CREATE TRIGGER ${quoteName(`${rows}_${event}`)} AFTER ${event.toUpperCase()} ON ${quoteName(rows)} BEGIN ${body} END`,
+      })),
+    ];
+  }
+}
+
+/** Changes what an error of SQLite complains about. @returns whether anything was changed. */
+function mend(edit: StatementEdit, message: string): boolean {
+  const before = edit.sql;
+  const text = /^no such column: "(.*)" - should this be a string literal/s.exec(message)?.[1];
+  const collation = /^no such collation sequence: (.*)$/s.exec(message)?.[1];
+  edit.backwards((at) => {
+    const token = edit.tokens[at];
+    if (token?.kind === "name" && token.quote === '"' && token.name === text) {
+      edit.replace(at, at + 1, quoteText(text));
+      edit.note(`wrote ${quoteText(text)} for "${text}"; strings need single quotes`);
+    } else if (edit.has(at, "COLLATE") && edit.nameAt(at + 1) === collation) {
+      edit.replace(at, at + 2);
+      edit.note(`removed COLLATE ${collation}, which only the source's program knows`);
+    }
+  });
+  return edit.sql !== before;
+}

@@ -1,0 +1,84 @@
+/** Opens a SQLite file as one unchanging snapshot, and finds the user's objects in it. */
+import { copyFileSync, existsSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { foldCase } from "../../../../core/crdt/parse-schema.ts";
+import type { Db } from "../../../store/file/db.ts";
+import { type ObjectKind, ownPrefix } from "../../../store/sql/schema-source.ts";
+import { withoutCatalog } from "../../node/schema-model.ts";
+import type { Input } from "../input.ts";
+
+export interface FoundObject {
+  readonly kind: ObjectKind;
+  readonly name: string;
+  /** The table of an index or a trigger; otherwise the object's own name. */
+  readonly table: string;
+  readonly sql: string;
+}
+
+/** @throws SqliteError */
+export async function openSnapshot(file: string, input: Input): Promise<Db> {
+  try {
+    return snapshotOf(new Database(file, { readonly: true }));
+  } catch (error) {
+    if (!/^SQLITE_(READONLY|CANTOPEN)/.test((error as { code?: string }).code ?? "")) throw error;
+    // SQLite has to write: to roll back a journal, or to index a WAL in a read-only folder.
+    const [from, copy] = [realpathSync(file), join(await input.scratch(), "recovered")];
+    for (const ending of ["", "-wal", "-journal"]) {
+      if (existsSync(from + ending)) copyFileSync(from + ending, copy + ending);
+    }
+    return snapshotOf(new Database(copy));
+  }
+}
+
+function snapshotOf(db: Db): Db {
+  try {
+    db.exec("PRAGMA trusted_schema = OFF; BEGIN; SELECT count(*) FROM sqlite_schema");
+    return db;
+  } catch (error) {
+    db.close();
+    throw error;
+  }
+}
+
+/** The names that Corrosion and cr-sqlite give their tables, indexes and triggers. */
+const ofCorrosion = /^(?:__corro_|_*crsql_)|__crsql_/;
+
+export function userObjectsOf(db: Db): { readonly program: string; objects: FoundObject[] } {
+  const all = db
+    .prepare(
+      `SELECT iif(sql LIKE 'CREATE VIRTUAL %', 'virtual', type) AS kind, name, tbl_name AS "table", sql
+       FROM sqlite_schema
+       WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite~_%' ESCAPE '~'
+         AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow')
+       ORDER BY rowid`,
+    )
+    .all() as FoundObject[];
+  if (all.some(({ name }) => name === "patina_object")) {
+    // A node rewrites triggers and indexes in its file, and keeps the user's text here.
+    const tables = new Map(all.map(({ name, table }) => [foldCase(name), table]));
+    const stored = db
+      .prepare("SELECT kind, name, sql FROM patina_object WHERE sql <> '' ORDER BY n")
+      .all() as Omit<FoundObject, "table">[];
+    const objects = withoutCatalog(stored)
+      .filter(({ name }) => !name.startsWith(ownPrefix))
+      .map((object) => ({ ...object, table: tables.get(foldCase(object.name)) ?? object.name }));
+    return { program: "Patina", objects };
+  }
+  const objects = all.filter(
+    ({ name, table }) => !ofCorrosion.test(name) && !ofCorrosion.test(table),
+  );
+  return { program: objects.length < all.length ? "Corrosion" : "SQLite", objects };
+}
+
+/** The names by which SQL can reach the rowid, unless a column has taken them. */
+export function rowidOf(db: Db, table: string): string | null {
+  const sql = `SELECT value FROM json_each('["rowid", "_rowid_", "oid"]')
+    WHERE value NOT IN (SELECT lower(name) FROM pragma_table_xinfo(@table, 'main'))
+      AND NOT (SELECT wr FROM pragma_table_list(@table) WHERE schema = 'main')`;
+  return (db.prepare(sql).pluck().get({ table }) as string | undefined) ?? null;
+}
+
+export function hasRow(db: Db, from: string): boolean {
+  return db.prepare(`SELECT 1 FROM ${from} LIMIT 1`).get() !== undefined;
+}

@@ -1,0 +1,125 @@
+/** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
+import type { Db } from "../../../store/file/db.ts";
+import { quoteName } from "../../../store/sql/quoting.ts";
+import { usageError } from "../../exit-codes.ts";
+import {
+  allColumnsOf,
+  columnsOf,
+  type ForeignKey,
+  foreignKeysOf,
+  keyOf,
+  sameName,
+} from "../../node/schema-model.ts";
+import type { Target } from "../source.ts";
+import type { Copy } from "./rewrite-schema.ts";
+import { addedKeyOf } from "./rewrite-table.ts";
+import { hasRow, rowidOf } from "./source-file.ts";
+
+export interface TableCopy {
+  /** The table in the source, and its name in SQL. */
+  readonly name: string;
+  readonly from: string;
+  readonly target: Target;
+  /** An expression over the source's row `c` for each column of `target`. */
+  readonly values: readonly string[];
+  /** The columns that identify a row of the source, in SQL. */
+  readonly identity: readonly string[];
+  /** The foreign keys in the cluster whose columns the source has. */
+  readonly references: readonly ForeignKey[];
+  readonly count: number;
+}
+
+/** @param ignored columns to leave out. @throws CliError */
+export function tableCopy(
+  source: Db,
+  model: Db,
+  copy: Copy,
+  ignored: readonly string[],
+): TableCopy {
+  const { from: name, into } = copy;
+  const from = `main.${quoteName(name)}`;
+  const there = allColumnsOf(model, into);
+  const [columns, values]: [string[], string[]] = [[], []];
+  for (const column of allColumnsOf(source, name)) {
+    if (column.hidden === 1 || ignored.some((one) => sameName(one, column.name))) continue;
+    const twin = there.find((one) => sameName(one.name, column.name));
+    if (twin === undefined && column.hidden === 0) {
+      throw usageError(
+        `table ${into} has no column ${column.name}; add it, or leave it out with --ignore ${column.name}`,
+      );
+    }
+    if (twin?.hidden !== 0) continue;
+    columns.push(twin.name);
+    values.push(`c.${quoteName(column.name)}`);
+  }
+  const rowid = rowidOf(source, name);
+  const identity = rowid === null ? keyOf(source, name).map(quoteName) : [rowid];
+  let key = keyOf(model, into);
+  // A local full-text table has hidden columns, and keeps its rowids.
+  if (there.some(({ hidden }) => hidden === 1)) key = ["rowid"];
+  if (key.length === 1 && ["rowid", addedKeyOf(source, name)].includes(key[0] as string)) {
+    if (!columns.includes(key[0] as string)) {
+      columns.push(key[0] as string);
+      values.push(rowid === null ? numberOf(source, name, identity) : `c.${rowid}`);
+    }
+  }
+  const isGiven = (column: string): boolean => {
+    const value = values[columns.indexOf(column)];
+    return value !== undefined && !hasRow(source, `${from} AS c WHERE ${value} IS NULL`);
+  };
+  const has = (column: string): boolean =>
+    allColumnsOf(source, name).some((one) => sameName(one.name, column)) &&
+    !ignored.some((one) => sameName(one, column));
+  if (columns.length === 0 || columnsOf(model, into).length === 0) {
+    throw usageError(`table ${into} has none of the columns of ${name}`);
+  }
+  return {
+    name,
+    from,
+    target: { table: into, columns, key: key.every(isGiven) ? key : [] },
+    values,
+    identity,
+    references: foreignKeysOf(model, into).filter((reference) => reference.from.every(has)),
+    count: source.prepare(`SELECT count(*) FROM ${from}`).pluck().get() as number,
+  };
+}
+
+/** Numbers the rows of a table in a temporary table. @returns an expression for the number of row `row`, from 1. */
+export function numberOf(db: Db, table: string, identity: readonly string[], row = "c"): string {
+  const numbers = numbersOf(table);
+  const copies = identity.map((_, i) => `k${i}`).join();
+  if (columnsOfTemp(db, table) === 0) {
+    db.exec(`CREATE TABLE ${numbers} (n INTEGER PRIMARY KEY, ${copies}, UNIQUE (${copies}));
+      INSERT INTO ${numbers} (${copies}) SELECT ${identity.join()} FROM main.${quoteName(table)} ORDER BY ${identity.join()}`);
+  }
+  const same = identity.map((column, i) => `k${i} = +${row}.${column}`).join(" AND ");
+  return `(SELECT n FROM ${numbers} WHERE ${same})`;
+}
+
+export function numbersOf(table: string): string {
+  return `temp.${quoteName(`numbers of ${table}`)}`;
+}
+
+function columnsOfTemp(db: Db, table: string): number {
+  const sql = "SELECT count(*) FROM pragma_table_info(?, 'temp')";
+  return db.prepare(sql).pluck().get(`numbers of ${table}`) as number;
+}
+
+/** The condition that row `c` refers to row `p`. As in a foreign key, the parent's affinity and collation decide. */
+export function refersTo({ from, to }: ForeignKey): string {
+  return from
+    .map((column, i) => `p.${quoteName(to[i] ?? "")} = +c.${quoteName(column)}`)
+    .join(" AND ");
+}
+
+/** The table that a foreign key refers to, if it is imported too and has those columns. */
+export function parentOf(
+  tables: readonly TableCopy[],
+  { parent, to }: ForeignKey,
+): TableCopy | undefined {
+  return tables.find(
+    ({ target }) =>
+      sameName(target.table, parent) &&
+      to.every((column) => target.columns.some((one) => sameName(one, column))),
+  );
+}
