@@ -1,0 +1,249 @@
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
+import Database from "better-sqlite3";
+import { describe, expect, test } from "vitest";
+import { fromSqlExact } from "../../../runtime/store/file/sql-value.ts";
+import { sharedNode } from "./shared-node.ts";
+
+const node = sharedNode(`
+CREATE TABLE store (id INT NOT NULL PRIMARY KEY, manager INT NOT NULL REFERENCES staff, seen TEXT);
+CREATE TABLE staff (id INT NOT NULL PRIMARY KEY, store INT NOT NULL REFERENCES store);
+CREATE TRIGGER store_seen AFTER INSERT ON store BEGIN UPDATE store SET seen = 'now' WHERE id = new.id; END;
+CREATE TABLE sales (region TEXT NOT NULL PRIMARY KEY, "2023" INT, "2024" INT, note TEXT DEFAULT 'none');
+CREATE TABLE orders (id INTEGER PRIMARY KEY, what TEXT, state TEXT DEFAULT 'open');
+`);
+
+async function expectSame(path: string, ...queries: string[]): Promise<void> {
+  const db = new Database(path, { readonly: true });
+  for (const sql of queries) {
+    const rows = db.prepare(sql).raw().safeIntegers().all() as unknown[][];
+    expect(rows.length, sql).toBeGreaterThan(0);
+    expect(await node.rows(sql), sql).toEqual(rows.map((row) => row.map(fromSqlExact)));
+  }
+  db.close();
+}
+
+const numbers = (n: number): string =>
+  `(WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${n}) SELECT i FROM n)`;
+
+describe("--create", () => {
+  test("rewrites what a replicated table cannot have, says so, and adds nothing in a second run", async () => {
+    const path = node.database(`
+      CREATE TABLE [a b] (id INTEGER, kind TEXT DEFAULT "x" CHECK (kind IN ("x", "y")) NOT NULL ON CONFLICT IGNORE,
+        size INT FANCY, twice AS (size * 2), lost REFERENCES nowhere ON DELETE SET NULL, PRIMARY KEY (id AUTOINCREMENT));
+      CREATE TABLE log (what, -- a comment
+        at -- another
+      );
+      CREATE TABLE pairs (a TEXT NOT NULL, b INT NOT NULL, UNIQUE (a, b) ON CONFLICT REPLACE);
+      CREATE TABLE loose (k, j, v, PRIMARY KEY (k, j));
+      CREATE TABLE holes (k TEXT PRIMARY KEY DESC, v);
+      CREATE TABLE tags (name TEXT COLLATE NOCASE PRIMARY KEY);
+      CREATE TABLE users (mail TEXT COLLATE NOCASE PRIMARY KEY) WITHOUT ROWID;
+      CREATE TABLE posts (id INTEGER PRIMARY KEY, mail TEXT REFERENCES users, hole REFERENCES holes,
+        v, CONSTRAINT bad FOREIGN KEY (v) REFERENCES loose (v) DEFERRABLE INITIALLY DEFERRED);
+      CREATE INDEX only_x ON [a b] (size) WHERE kind = "x";
+      CREATE VIEW outer_view AS SELECT * FROM inner_view;
+      CREATE VIEW inner_view AS SELECT id, twice FROM [a b] WHERE kind = "y";
+      CREATE VIEW broken AS SELECT own_function(1);
+      CREATE TRIGGER logs AFTER INSERT ON [a b] BEGIN
+        SELECT RAISE(ROLLBACK, 'negative') WHERE new.size < 0; INSERT INTO log VALUES ("added", new.size);
+      END;
+      INSERT INTO [a b] (kind, size, lost) VALUES ('x', 1, 5), ('y', 2, NULL);
+      INSERT INTO log VALUES (1.0, x'00'), (1.0, x'00'), ('a' || char(0) || 'b', 9e999), (9223372036854775807, '');
+      INSERT INTO pairs VALUES ('a', 1); INSERT INTO loose VALUES (1, 'a', 0), ('1', 'a', 0);
+      INSERT INTO holes VALUES (NULL, 1), (NULL, 2), ('k', 3); INSERT INTO tags VALUES ('Tea');
+      INSERT INTO users VALUES ('ann@example.org'); INSERT INTO posts VALUES (1, 'ANN@example.org', 'k', 7);`);
+    const said = await node.import(path);
+    for (const note of [
+      "a b: removed AUTOINCREMENT",
+      "a b: removed ON CONFLICT IGNORE",
+      "a b: removed the foreign key (lost)",
+      `a b: wrote 'x' for "x"`,
+      "a b: marked the type INT FANCY",
+      "log: added the column rownum",
+      "pairs: made UNIQUE (a, b) the primary key",
+      "loose: gave the key column j the type TEXT",
+      "loose: added NOT NULL to the key column k",
+      "holes: added the column rownum",
+      "tags: moved COLLATE NOCASE",
+      "posts: removed the foreign key (v)",
+      "logs: replaced ROLLBACK",
+      "left out broken: no such function: own_function",
+    ]) {
+      expect(said).toContain(note);
+    }
+    expect(await node.import(path)).toMatch(/imported 0 rows.*16 already there/);
+    await expectSame(
+      path,
+      ...["[a b]", "pairs", "loose", "tags", "posts", "outer_view"].map((t) => `SELECT * FROM ${t}`),
+      "SELECT rowid, what, at FROM log",
+      "SELECT k, v FROM holes ORDER BY v",
+      "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
+    );
+    await node.client().execute("INSERT INTO [a b] (size) VALUES (9)");
+    expect(await node.rows("SELECT what FROM log WHERE at = 9")).toEqual([["added"]]);
+    await expect(node.client().execute("INSERT INTO tags VALUES ('TEA')")).rejects.toThrow("UNIQUE");
+  });
+
+  test("full-text and R*Tree tables arrive, also those that hold their own rows", async () => {
+    const path = node.database(`
+      CREATE TABLE docs (id INTEGER PRIMARY KEY, body TEXT);
+      CREATE VIRTUAL TABLE docs_fts USING fts5(body, content='docs', content_rowid='id');
+      CREATE VIRTUAL TABLE mails USING fts4(subject);
+      CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1);
+      INSERT INTO docs VALUES (3, 'green tea'); INSERT INTO docs_fts (docs_fts) VALUES ('rebuild');
+      INSERT INTO mails (rowid, subject) VALUES (8, 'black tea'); INSERT INTO boxes VALUES (4, 1, 2.5);`);
+    expect(await node.import(path)).toContain("its rows are in the new table mails_rows");
+    expect(await node.import(path)).toContain("3 already there");
+    await expectSame(
+      path,
+      "SELECT rowid, * FROM docs_fts('tea')",
+      "SELECT rowid, * FROM mails WHERE mails MATCH 'tea'",
+      "SELECT * FROM boxes WHERE x1 > 2",
+    );
+  });
+
+  test("leaves out the tables and triggers of Corrosion and cr-sqlite", async () => {
+    const path = node.database(`
+      CREATE TABLE apps (id INT NOT NULL PRIMARY KEY, name TEXT NOT NULL DEFAULT '');
+      INSERT INTO apps VALUES (9007199254740993, 'web');
+      CREATE TABLE __corro_members (actor_id BLOB); CREATE TABLE crsql_site_id (site_id BLOB);
+      CREATE TABLE apps__crsql_clock (key INT); CREATE INDEX corro_clock ON apps__crsql_clock (key);
+      CREATE TRIGGER apps__crsql_itrig AFTER INSERT ON apps BEGIN VALUES (crsql_after_insert('apps', new.id)); END;`);
+    const { created } = JSON.parse((await node.import(path, { create: true, json: true })).split("\n").at(-1) ?? "") as { created: string[] };
+    expect(created).toEqual(["apps"]);
+    await expectSame(path, "SELECT * FROM apps");
+  });
+});
+
+describe("references", () => {
+  test("trees, rings and chains that are larger than a transaction arrive whole", async () => {
+    const path = node.database(`
+      CREATE TABLE tree (id INTEGER PRIMARY KEY, parent INT NOT NULL REFERENCES tree, pad TEXT);
+      INSERT INTO tree SELECT i, min(i + 1, 3000), hex(zeroblob(200)) FROM ${numbers(3000)};
+      CREATE TABLE list (id TEXT PRIMARY KEY, prev TEXT REFERENCES list, next TEXT UNIQUE REFERENCES list) WITHOUT ROWID;
+      INSERT INTO list SELECT i, nullif(i - 1, 0), nullif(i + 1, 1501) FROM ${numbers(1500)};
+      CREATE TABLE ring (id INTEGER PRIMARY KEY, next INT NOT NULL REFERENCES ring);
+      INSERT INTO ring SELECT i, i % 1200 + 1 FROM ${numbers(1200)};`);
+    expect(await node.import(path)).toContain("imported 5,700 rows");
+    expect(await node.import(path)).toContain("5,700 already there");
+    await expectSame(path, ...["tree", "list", "ring"].map((t) => `SELECT * FROM ${t} ORDER BY id`));
+  });
+
+  test("existing tables that refer to each other are filled, and their triggers fire only on request", async () => {
+    const shop = (id: number): string =>
+      node.database(`
+        CREATE TABLE staff (store, id); CREATE TABLE store (seen, manager, id);
+        INSERT INTO staff VALUES (${id}, ${id}1), (${id}, ${id}2); INSERT INTO store VALUES ('2006', ${id}2, ${id});`);
+    await node.import(shop(1), {});
+    await node.import(shop(2), { fireTriggers: true });
+    expect(await node.rows("SELECT * FROM store")).toEqual([
+      [1, 12, "2006"],
+      [2, 22, "now"],
+    ]);
+  });
+
+  test("rows that break their constraints are reported before anything is written", async () => {
+    const path = node.database(`
+      CREATE TABLE mother (id INTEGER PRIMARY KEY, name TEXT);
+      CREATE TABLE child (id INTEGER PRIMARY KEY, mother INT REFERENCES mother, age INT CHECK (age >= 0));
+      PRAGMA ignore_check_constraints = ON;
+      INSERT INTO mother VALUES (1, CAST(x'4ae9' AS TEXT)), (2, 'Zoë' || char(65533));
+      INSERT INTO child VALUES (1, 1, 3), (2, 9, 3), (3, NULL, -1);`);
+    const error = await node.import(path).catch((thrown: Error) => thrown.message);
+    expect(error).toContain("child: 1 row with a foreign key that is not in mother (id = 2, mother = 9)");
+    expect(error).toContain("child: 1 row failing CHECK (age >= 0) (id = 3)");
+    expect(error).toMatch(/mother: 1 row whose name is not UTF-8.*\(id = 1\)/);
+    await expect(node.rows("SELECT * FROM mother")).rejects.toThrow("no such table");
+  });
+});
+
+describe("files", () => {
+  test("--table picks tables, and columns are matched by name", async () => {
+    const path = node.database(`
+      CREATE TABLE SALES ("2024", REGION, "2023", extra); CREATE TABLE unwanted (x);
+      INSERT INTO sales VALUES (200, 'north', 100, 0);`);
+    await expect(node.import(path, { table: "sale" })).rejects.toThrow("it has SALES, unwanted");
+    await expect(node.import(path, { table: "sales" })).rejects.toThrow("--ignore extra");
+    await expect(node.import(path, { ignore: "extra" })).rejects.toThrow("no such table: unwanted");
+    await node.import(path, { table: "sales", ignore: "extra" });
+    expect(await node.rows("SELECT * FROM sales")).toEqual([["north", 100, 200, "none"]]);
+  });
+
+  test("a WAL beside the file counts, without what is not committed", async () => {
+    const path = node.newPath("db");
+    const db = new Database(path);
+    db.exec(`PRAGMA journal_mode = WAL; CREATE TABLE live (id INTEGER PRIMARY KEY);
+      INSERT INTO live VALUES (1); BEGIN; INSERT INTO live VALUES (2)`);
+    await node.import(path);
+    db.close();
+    expect(await node.rows("SELECT * FROM live")).toEqual([[1]]);
+  });
+
+  test("a gzipped file is read, and a damaged one is refused", async () => {
+    const bytes = readFileSync(node.database("CREATE TABLE zipped (x); INSERT INTO zipped VALUES (1)"));
+    const path = node.newPath("db.gz");
+    writeFileSync(path, gzipSync(bytes.subarray(0, 5000)));
+    await expect(node.import(path)).rejects.toThrow(/cannot read .*malformed/);
+    writeFileSync(path, gzipSync(bytes));
+    expect(await node.import(path)).toContain("imported 1 row into zipped");
+  });
+
+  test("a node's backup gives the user's objects as they were written", async () => {
+    const path = node.newPath("db");
+    await node.client().backup(path);
+    const said = await node.import(path, { create: true });
+    expect(said).toContain("imported 0 rows");
+    expect(said).not.toMatch(/patina_|added/);
+  });
+});
+
+describe("SQL text", () => {
+  test("a .dump arrives, with its virtual tables", async () => {
+    await node.import(
+      node.text(`PRAGMA foreign_keys=OFF;
+BEGIN TRANSACTION;
+CREATE TABLE notes (id INTEGER PRIMARY KEY AUTOINCREMENT, body);
+INSERT INTO notes VALUES(1,'a; -- b'),(2,"quoted");
+PRAGMA writable_schema=ON;
+INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES('table','found','found',0,'CREATE VIRTUAL TABLE found USING fts5(body, content=notes, content_rowid=id)');
+CREATE TABLE IF NOT EXISTS 'found_data'(id INTEGER PRIMARY KEY, block BLOB);
+CREATE TABLE IF NOT EXISTS 'found_idx'(segid, term, pgno, PRIMARY KEY(segid, term)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS 'found_docsize'(id INTEGER PRIMARY KEY, sz BLOB);
+CREATE TABLE IF NOT EXISTS 'found_config'(k PRIMARY KEY, v) WITHOUT ROWID;
+INSERT INTO found_config VALUES('version',4);
+ANALYZE sqlite_schema;
+INSERT INTO sqlite_stat1 VALUES('notes',NULL,'2');
+DELETE FROM sqlite_sequence;
+PRAGMA writable_schema=OFF;
+COMMIT;`),
+    );
+    expect(await node.rows("SELECT rowid FROM found('b OR quoted')")).toEqual([[1], [2]]);
+  });
+
+  test("INSERTs alone fill the cluster's tables, once, with its keys and defaults", async () => {
+    const path = node.text("INSERT INTO orders (what) VALUES ('tea');\nINSERT INTO Orders VALUES (5, 'milk', NULL)");
+    await node.import(path, {});
+    await node.import(path, {});
+    expect(await node.rows("SELECT id > 1e9, what, state FROM orders")).toEqual([
+      [0, "milk", null],
+      [1, "tea", "open"],
+    ]);
+  });
+
+  const other = node.newPath("db");
+  test.each([
+    [`ATTACH '${other}' AS o;`, "cannot use other files"],
+    [`/* */ VACUUM INTO '${other}';`, "cannot use other files"],
+    [`.output ${other}\nSELECT 1;`, "commands of the sqlite3 shell"],
+    [`INSERT INTO t VALUES (writefile('${other}', 1));`, "no such function"],
+    ["DELETE FROM orders;", "an import can only insert"],
+    ["INSERT INTO nowhere VALUES (1);", "no such table: nowhere"],
+    ["INSERT INTO t VALUES ('open", "unrecognized token"],
+    ["BEGIN;\nINSERT INTO t VALUES (1);", "has no COMMIT"],
+  ])("statement %# is refused with its line", async (sql, why) => {
+    const path = node.text(`CREATE TABLE t (\nx);\n-- a comment\n${sql}`);
+    await expect(node.import(path)).rejects.toThrow(new RegExp(`line 4: .*${why}`));
+    expect(existsSync(other)).toBe(false);
+  });
+});
