@@ -185,7 +185,7 @@ export function checkLayout(db: Db, path: string): void {
   const id = db.pragma("application_id", { simple: true });
   if (id !== applicationId) {
     throw new StoreOpenError(
-      `${path} is a database of another program; give Patina a file of its own and insert the rows through a node (docs/from-sqlite.md shows how)`,
+      `${path} is a database of another program; give Patina a file of its own and copy this one with patina import (docs/from-sqlite.md)`,
     );
   }
   const version = db.pragma("user_version", { simple: true }) as number;

@@ -22,8 +22,43 @@ CREATE TRIGGER docs_added AFTER INSERT ON docs BEGIN
 END;
 `);
 
-const oddTexts = ["", " ", "007", "1.0", "1,5", "1e999", "x'00'", "NULL", "true", "a\0b", "a\r\nb\r", "\n", '"', "=1+1", "'=1", "''-2", "'", "\ufeff", "3/4/2024", '{"$blob":"00"}', "[1]", " a "];
-const oddNumbers = [0, 1, -1, 0.1, 1e21, 2 ** 53, 2 ** 63, 5e-324, Number.MAX_VALUE, Infinity, -Infinity];
+const oddTexts = [
+  "",
+  " ",
+  "007",
+  "1.0",
+  "1,5",
+  "1e999",
+  "x'00'",
+  "NULL",
+  "true",
+  "a\0b",
+  "a\r\nb\r",
+  "\n",
+  '"',
+  "=1+1",
+  "'=1",
+  "''-2",
+  "'",
+  "\ufeff",
+  "3/4/2024",
+  '{"$blob":"00"}',
+  "[1]",
+  " a ",
+];
+const oddNumbers = [
+  0,
+  1,
+  -1,
+  0.1,
+  1e21,
+  2 ** 53,
+  2 ** 63,
+  5e-324,
+  Number.MAX_VALUE,
+  Infinity,
+  -Infinity,
+];
 const text = fc.oneof(fc.constantFrom(...oddTexts), fc.string({ unit: "binary", maxLength: 6 }));
 const real = fc.oneof(fc.constantFrom(...oddNumbers), fc.double({ noNaN: true })).map(realValue);
 const integer = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(integerValue);
@@ -37,7 +72,12 @@ test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
     const all = "SELECT * FROM mixed ORDER BY id";
     const roundTrip = async (rows: Value[][]): Promise<void> => {
       const insert = "INSERT INTO mixed VALUES (?, ?, ?, ?, ?, ?)";
-      await node.client().transaction(["DELETE FROM mixed", ...rows.map((values, i) => [insert, [i, ...values]] as const)]);
+      await node
+        .client()
+        .transaction([
+          "DELETE FROM mixed",
+          ...rows.map((values, i) => [insert, [i, ...values]] as const),
+        ]);
       const before = await node.rows(all);
       const path = await node.export(node.newPath(extension), { table: ["mixed"] });
       await node.client().execute("DELETE FROM mixed");
@@ -53,18 +93,25 @@ test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
   },
 );
 
-test.each(["db", "sql"])("a .%s file is a working database with the whole schema", async (extension) => {
-  await node.client().execute("INSERT OR IGNORE INTO docs (id, body) VALUES (1, 'green tea')");
-  const path = await node.export(node.newPath(extension));
-  const db = new Database(extension === "db" ? path : ":memory:");
-  if (extension === "sql") db.exec(readFileSync(path, "utf8"));
-  const values = (sql: string): unknown[] => db.prepare(sql).pluck().all();
-  expect(values("SELECT name FROM sqlite_schema WHERE sql LIKE '%patina%'")).toEqual([]);
-  expect(values("SELECT name FROM sqlite_schema")).toEqual(expect.arrayContaining(["docs_body", "bodies", "docs_added"]));
-  expect(values("SELECT edits FROM docs")).toEqual([1]);
-  expect(values("SELECT rowid FROM docs_fts('tea') UNION ALL SELECT x1 FROM lengths")).toEqual([1, 9]);
-  db.close();
-});
+test.each(["db", "sql"])(
+  "a .%s file is a working database with the whole schema",
+  async (extension) => {
+    await node.client().execute("INSERT OR IGNORE INTO docs (id, body) VALUES (1, 'green tea')");
+    const path = await node.export(node.newPath(extension));
+    const db = new Database(extension === "db" ? path : ":memory:");
+    if (extension === "sql") db.exec(readFileSync(path, "utf8"));
+    const values = (sql: string): unknown[] => db.prepare(sql).pluck().all();
+    expect(values("SELECT name FROM sqlite_schema WHERE sql LIKE '%patina%'")).toEqual([]);
+    expect(values("SELECT name FROM sqlite_schema")).toEqual(
+      expect.arrayContaining(["docs_body", "bodies", "docs_added"]),
+    );
+    expect(values("SELECT edits FROM docs")).toEqual([1]);
+    expect(values("SELECT rowid FROM docs_fts('tea') UNION ALL SELECT x1 FROM lengths")).toEqual([
+      1, 9,
+    ]);
+    db.close();
+  },
+);
 
 test("all tables show the same state while others write", async () => {
   const state = { isDone: false };
@@ -79,7 +126,9 @@ test("all tables show the same state while others write", async () => {
   const writing = write();
   for (let i = 0; i < 5; i++) {
     const db = new Database(await node.export(node.newPath("db")));
-    const [a, b] = ["mixed", "sums"].map((t) => db.prepare(`SELECT n FROM ${t} WHERE id = -1`).get());
+    const [a, b] = ["mixed", "sums"].map((t) =>
+      db.prepare(`SELECT n FROM ${t} WHERE id = -1`).get(),
+    );
     db.close();
     expect(a).toEqual(b);
   }
@@ -109,6 +158,8 @@ test("a failure leaves no file, and keeps an existing one", async () => {
 test("wrong arguments say what to do", async () => {
   await expect(node.export(node.newPath("csv"))).rejects.toThrow(/--table \(.*docs/);
   await expect(node.export(node.newPath("xls"))).rejects.toThrow("give --format");
-  await expect(node.export(node.newPath("db"), { table: ["x"] })).rejects.toThrow("no such table: x");
+  await expect(node.export(node.newPath("db"), { table: ["x"] })).rejects.toThrow(
+    "no such table: x",
+  );
   await expect(node.export(`${node.newPath("d")}/a.db`)).rejects.toThrow("no such file or folder");
 });

@@ -72,17 +72,21 @@ describe("--create", () => {
     ]) {
       expect(said).toContain(note);
     }
-    expect(await node.import(path)).toMatch(/imported 0 rows.*16 already there/);
+    expect(await node.import(path)).toMatch(/imported 0 rows.*17 already there/);
     await expectSame(
       path,
-      ...["[a b]", "pairs", "loose", "tags", "posts", "outer_view"].map((t) => `SELECT * FROM ${t}`),
+      ...["[a b]", "pairs", "loose", "tags", "posts", "outer_view"].map(
+        (t) => `SELECT * FROM ${t}`,
+      ),
       "SELECT rowid, what, at FROM log",
       "SELECT k, v FROM holes ORDER BY v",
       "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
     );
     await node.client().execute("INSERT INTO [a b] (size) VALUES (9)");
     expect(await node.rows("SELECT what FROM log WHERE at = 9")).toEqual([["added"]]);
-    await expect(node.client().execute("INSERT INTO tags VALUES ('TEA')")).rejects.toThrow("UNIQUE");
+    await expect(node.client().execute("INSERT INTO tags VALUES ('TEA')")).rejects.toThrow(
+      "UNIQUE",
+    );
   });
 
   test("full-text and R*Tree tables arrive, also those that hold their own rows", async () => {
@@ -110,7 +114,9 @@ describe("--create", () => {
       CREATE TABLE __corro_members (actor_id BLOB); CREATE TABLE crsql_site_id (site_id BLOB);
       CREATE TABLE apps__crsql_clock (key INT); CREATE INDEX corro_clock ON apps__crsql_clock (key);
       CREATE TRIGGER apps__crsql_itrig AFTER INSERT ON apps BEGIN VALUES (crsql_after_insert('apps', new.id)); END;`);
-    const { created } = JSON.parse((await node.import(path, { create: true, json: true })).split("\n").at(-1) ?? "") as { created: string[] };
+    const { created } = JSON.parse(
+      (await node.import(path, { create: true, json: true })).split("\n").at(-1) ?? "",
+    ) as { created: string[] };
     expect(created).toEqual(["apps"]);
     await expectSame(path, "SELECT * FROM apps");
   });
@@ -127,7 +133,10 @@ describe("references", () => {
       INSERT INTO ring SELECT i, i % 1200 + 1 FROM ${numbers(1200)};`);
     expect(await node.import(path)).toContain("imported 5,700 rows");
     expect(await node.import(path)).toContain("5,700 already there");
-    await expectSame(path, ...["tree", "list", "ring"].map((t) => `SELECT * FROM ${t} ORDER BY id`));
+    await expectSame(
+      path,
+      ...["tree", "list", "ring"].map((t) => `SELECT * FROM ${t} ORDER BY id`),
+    );
   });
 
   test("existing tables that refer to each other are filled, and their triggers fire only on request", async () => {
@@ -151,7 +160,9 @@ describe("references", () => {
       INSERT INTO mother VALUES (1, CAST(x'4ae9' AS TEXT)), (2, 'Zoë' || char(65533));
       INSERT INTO child VALUES (1, 1, 3), (2, 9, 3), (3, NULL, -1);`);
     const error = await node.import(path).catch((thrown: Error) => thrown.message);
-    expect(error).toContain("child: 1 row with a foreign key that is not in mother (id = 2, mother = 9)");
+    expect(error).toContain(
+      "child: 1 row with a foreign key that is not in mother (id = 2, mother = 9)",
+    );
     expect(error).toContain("child: 1 row failing CHECK (age >= 0) (id = 3)");
     expect(error).toMatch(/mother: 1 row whose name is not UTF-8.*\(id = 1\)/);
     await expect(node.rows("SELECT * FROM mother")).rejects.toThrow("no such table");
@@ -181,10 +192,14 @@ describe("files", () => {
   });
 
   test("a gzipped file is read, and a damaged one is refused", async () => {
-    const bytes = readFileSync(node.database("CREATE TABLE zipped (x); INSERT INTO zipped VALUES (1)"));
+    const bytes = readFileSync(
+      node.database("CREATE TABLE zipped (x); INSERT INTO zipped VALUES (1)"),
+    );
     const path = node.newPath("db.gz");
-    writeFileSync(path, gzipSync(bytes.subarray(0, 5000)));
-    await expect(node.import(path)).rejects.toThrow(/cannot read .*malformed/);
+    for (const length of [4096, 5000]) {
+      writeFileSync(path, gzipSync(bytes.subarray(0, length)));
+      await expect(node.import(path)).rejects.toThrow(/cannot read .*(malformed|cut short)/);
+    }
     writeFileSync(path, gzipSync(bytes));
     expect(await node.import(path)).toContain("imported 1 row into zipped");
   });
@@ -222,7 +237,9 @@ COMMIT;`),
   });
 
   test("INSERTs alone fill the cluster's tables, once, with its keys and defaults", async () => {
-    const path = node.text("INSERT INTO orders (what) VALUES ('tea');\nINSERT INTO Orders VALUES (5, 'milk', NULL)");
+    const path = node.text(
+      "INSERT INTO orders (what) VALUES ('tea');\nINSERT INTO Orders VALUES (5, 'milk', NULL)",
+    );
     await node.import(path, {});
     await node.import(path, {});
     expect(await node.rows("SELECT id > 1e9, what, state FROM orders")).toEqual([

@@ -38,7 +38,10 @@ export function sharedNode(schema: string) {
     /** A database as other programs write it: without foreign keys, and with strings in double quotes. */
     database(sql: string): string {
       const path = newPath("db");
-      const options = { enableForeignKeyConstraints: false, enableDoubleQuotedStringLiterals: true };
+      const options = {
+        enableForeignKeyConstraints: false,
+        enableDoubleQuotedStringLiterals: true,
+      };
       const db = new DatabaseSync(path, options);
       db.exec(`PRAGMA synchronous = OFF; ${sql}`);
       db.close();

@@ -1,4 +1,5 @@
 /** A SQLite database, or SQL text, as the source of an import. */
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/crdt/parse-schema.ts";
@@ -38,6 +39,10 @@ export async function openDatabase(format: "sqlite" | "sql", opening: Opening): 
     if (format === "sqlite") path = await input.file();
     else await (await import("./run-sql-text.ts")).runSqlText(input, path, model);
     db = await openSnapshot(path, input);
+    // SQLite reads the missing part of the last page as zeros, and those as rows of NULLs.
+    if (statSync(path).size % (db.pragma("page_size", { simple: true }) as number) !== 0) {
+      throw new CliError(exitCodes.failure, `cannot read ${input.name}: the file is cut short`);
+    }
     return { ...(await sourceOf(db, model, cluster, opening)), close };
   } catch (error) {
     close();

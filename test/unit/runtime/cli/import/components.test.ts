@@ -7,7 +7,10 @@ test("nodes share a component if each reaches the other, and come after all else
   const edgeLists = fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 14 });
   fc.assert(
     fc.property(edgeLists, (edges) => {
-      const { order, ends } = componentsOf(8, edges.toSorted(([a], [b]) => a - b));
+      const { order, ends } = componentsOf(
+        8,
+        edges.toSorted(([a], [b]) => a - b),
+      );
       const place = (node: number): number => ends.findIndex((end) => order.indexOf(node) < end);
       const reaches = (from: number, to: number): boolean => {
         const reached = new Set([from]);

@@ -13,16 +13,21 @@ const gaps = ["", "\n", " ;; ", "-- it's;\n", "/* ';\n */", "\r\n"];
 test("statements and their lines do not depend on where the text is cut", () => {
   const parts = fc.array(fc.tuple(fc.constantFrom(...gaps), fc.constantFrom(...statements)));
   fc.assert(
-    fc.property(parts, fc.integer({ min: 1, max: 9 }), fc.constantFrom("", "x"), (pairs, size, last) => {
-      let text = "";
-      const expected = [...pairs, ["\n", last] as const].flatMap(([gap, sql]) => {
-        const line = (text + gap).split("\n").length;
-        text += gap + sql;
-        return sql === "" ? [] : { sql, line };
-      });
-      const splitter = new StatementSplitter();
-      const pieces = text.match(new RegExp(`[^]{1,${size}}`, "g")) ?? [];
-      expect([...pieces, null].flatMap((piece) => [...splitter.split(piece)])).toEqual(expected);
-    }),
+    fc.property(
+      parts,
+      fc.integer({ min: 1, max: 9 }),
+      fc.constantFrom("", "x"),
+      (pairs, size, last) => {
+        let text = "";
+        const expected = [...pairs, ["\n", last] as const].flatMap(([gap, sql]) => {
+          const line = (text + gap).split("\n").length;
+          text += gap + sql;
+          return sql === "" ? [] : { sql, line };
+        });
+        const splitter = new StatementSplitter();
+        const pieces = text.match(new RegExp(`[^]{1,${size}}`, "g")) ?? [];
+        expect([...pieces, null].flatMap((piece) => [...splitter.split(piece)])).toEqual(expected);
+      },
+    ),
   );
 });
