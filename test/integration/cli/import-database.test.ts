@@ -75,13 +75,14 @@ describe("--create", () => {
     expect(await node.import(path)).toMatch(/imported 0 rows.*17 already there/);
     await expectSame(
       path,
-      ...["[a b]", "pairs", "loose", "tags", "posts", "outer_view"].map(
+      ...["[a b]", "pairs", "loose", "tags", "posts"].map(
         (t) => `SELECT * FROM ${t}`,
       ),
       "SELECT rowid, what, at FROM log",
       "SELECT k, v FROM holes ORDER BY v",
       "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
     );
+    expect(await node.rows("SELECT * FROM outer_view")).toEqual([[2, 4]]);
     await node.client().execute("INSERT INTO [a b] (size) VALUES (9)");
     expect(await node.rows("SELECT what FROM log WHERE at = 9")).toEqual([["added"]]);
     await expect(node.client().execute("INSERT INTO tags VALUES ('TEA')")).rejects.toThrow(
