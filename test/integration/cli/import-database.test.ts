@@ -75,9 +75,7 @@ describe("--create", () => {
     expect(await node.import(path)).toMatch(/imported 0 rows.*17 already there/);
     await expectSame(
       path,
-      ...["[a b]", "pairs", "loose", "tags", "posts"].map(
-        (t) => `SELECT * FROM ${t}`,
-      ),
+      ...["[a b]", "pairs", "loose", "tags", "posts"].map((t) => `SELECT * FROM ${t}`),
       "SELECT rowid, what, at FROM log",
       "SELECT k, v FROM holes ORDER BY v",
       "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
