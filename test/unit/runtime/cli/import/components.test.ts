@@ -17,7 +17,7 @@ test("nodes share a component if each reaches the other, and come after all else
         for (const node of reached) for (const [a, b] of edges) if (a === node) reached.add(b);
         return reached.has(to);
       };
-      expect([...order.toSorted()]).toEqual(nodes);
+      expect(Array.from(order.toSorted())).toEqual(nodes);
       for (const [a, b] of edges) expect(place(b)).toBeLessThanOrEqual(place(a));
       for (const a of nodes) {
         for (const b of nodes) expect(place(a) === place(b)).toBe(reaches(a, b) && reaches(b, a));

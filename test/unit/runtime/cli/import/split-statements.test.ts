@@ -26,7 +26,9 @@ test("statements and their lines do not depend on where the text is cut", () => 
         });
         const splitter = new StatementSplitter();
         const pieces = text.match(new RegExp(`[^]{1,${size}}`, "g")) ?? [];
-        expect([...pieces, null].flatMap((piece) => [...splitter.split(piece)])).toEqual(expected);
+        expect([...pieces, null].flatMap((piece) => Array.from(splitter.split(piece)))).toEqual(
+          expected,
+        );
       },
     ),
   );
