@@ -32,7 +32,7 @@ beforeAll(async () => {
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
   node = await startNode(join(folder, "node"), "127.0.0.1", schema, { gossip: 0, api: 0 });
-  api = node.api;
+  api = new URL(node.api).host;
   client = new PatinaClient({ address: api });
 });
 beforeEach(async () => {
