@@ -10,6 +10,7 @@ import { makeAuthority, makeNodeCertificate } from "../../security/certificates.
 import { formatRefusal, splitSchema } from "../../store/sql/schema-source.ts";
 import { formatHostPort, isUnspecified } from "../../transport/address.ts";
 import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { configSchemaLine } from "../json-schemas.ts";
 import type { Terminal } from "../terminal.ts";
 import { type FileToWrite, writeFiles } from "../tls/tls-files.ts";
 import { exampleTable, tokenFileName } from "./files.ts";
@@ -161,7 +162,9 @@ function configText(
       : `addr = ${gossip(host)}`;
   // Nodes on different loopback addresses can share a machine.
   const api = isIP(host) !== 0 && isLoopback(host) ? host : "127.0.0.1";
-  return `# patina config show lists all settings.
+  return `${configSchemaLine()}
+
+# patina config show lists all settings.
 name = "${name}"
 inherit = false
 
