@@ -10,6 +10,7 @@ interface Bench {
 const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   backup: () => import("./backup.ts"),
   catalog: () => import("./catalog/main.ts"),
+  import: () => import("./import.ts"),
   join: () => import("./join.ts"),
   live: () => import("./live.ts"),
   month: () => import("./month.ts"),

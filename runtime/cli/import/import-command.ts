@@ -24,6 +24,9 @@ interface Run {
 }
 
 const shownRows = 5;
+const schemaNote =
+  "This changes the cluster's schema, which overrides the nodes' schema files: " +
+  "`patina schema show` prints it, and `patina schema apply` makes further changes.";
 
 /** @throws CliError */
 export async function importCommand(
@@ -107,6 +110,7 @@ async function load(run: Run, client: PatinaClient, missing: readonly SchemaObje
   };
   const journal = source.isRepeatable ? null : await Journal.open(client, input.path, flags);
   await create(missing.filter(({ isLate }) => isLate !== true));
+  if (missing.length > 0) terminal.talk(schemaNote);
   const tally: Tally = { tables: new Map(), existing: 0, earlier: 0, last: null };
   const written = (): number => tally.tables.values().reduce((sum, n) => sum + n, 0);
   const placeOf = (item: Item): string =>
@@ -122,10 +126,14 @@ async function load(run: Run, client: PatinaClient, missing: readonly SchemaObje
     await new Loader(loading).load(source);
   } catch (error) {
     const before = tally.existing + tally.earlier;
+    const upTo = (last: Item): string =>
+      source.isReordered === true
+        ? "Written so far"
+        : `Everything up to ${placeOf(last)} is written`;
     const state =
       tally.last === null
         ? "No rows were written"
-        : `Everything up to ${placeOf(tally.last)} is written: ${plural(written(), "row")}` +
+        : `${upTo(tally.last)}: ${plural(written(), "row")}` +
           `${before === 0 ? "" : ` now, ${formatCount(before)} before`}. The same command continues from there`;
     throw withState(error, state);
   }

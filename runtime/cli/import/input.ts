@@ -3,7 +3,7 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Readable } from "node:stream";
+import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
@@ -125,7 +125,10 @@ export class Input {
       const [head, chunks] = await peek(this.#counted(stream));
       if (head[0] === 0x1f && head[1] === 0x8b) {
         this.isZipped = true;
-        yield* Readable.from(chunks, { objectMode: false }).compose(createGunzip());
+        const gunzip = createGunzip({ chunkSize: headBytes });
+        // An error reaches the reader of `gunzip`.
+        pipeline(chunks, gunzip).catch(() => {});
+        yield* gunzip;
       } else yield* chunks;
     } catch (error) {
       if (this.#signal?.aborted === true) throw new CliError(exitCodes.interrupted, "interrupted");

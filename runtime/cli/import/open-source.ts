@@ -10,7 +10,7 @@ export async function openSource(format: Format, opening: Opening): Promise<Sour
     case "sql":
       return await (await import("./database/database-source.ts")).openDatabase(format, opening);
     default:
-      throw usageError(`${opening.input.name} cannot be imported yet`);
+      return await (await import("./table-source.ts")).openTable(format, opening);
   }
 }
 

@@ -80,6 +80,8 @@ export interface Source {
    * journal, and the same file must give the same groups in every run.
    */
   readonly isRepeatable: boolean;
+  /** Whether rows are written in another order than that of their places. */
+  readonly isReordered?: boolean;
   /** The groups in the order of writing, any number at a time. Called once. @throws CliError at a wrong value. */
   read(): AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>;
   /** Statements that begin each transaction. */

@@ -1,6 +1,6 @@
 /** The columns of a table, as a node has them. */
-import type { PatinaClient } from "../../client/client.ts";
-import { quoteText } from "../../store/sql/quoting.ts";
+import { type PatinaClient, PatinaError } from "../../client/client.ts";
+import { quoteName, quoteText } from "../../store/sql/quoting.ts";
 
 export interface Column {
   readonly name: string;
@@ -17,11 +17,38 @@ export interface TableShape {
   readonly columns: readonly Column[];
 }
 
+/** The type of a column that is not TEXT, for a token that may not read the schema. */
+export const unknownType = "(unknown)";
+
 /** @returns null if there is no such table. @throws PatinaError */
 export async function describeTable(
   client: PatinaClient,
   name: string,
 ): Promise<TableShape | null> {
+  try {
+    return await fromSchema(client, name);
+  } catch (error) {
+    if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+    return await fromStatements(client, name);
+  }
+}
+
+/** What a token with rights to this table alone can find out: the names, and which columns are TEXT. */
+async function fromStatements(client: PatinaClient, name: string): Promise<TableShape> {
+  const table = quoteName(name);
+  const { columns: names = [] } = await client.execute(`SELECT * FROM ${table} LIMIT 0`);
+  const rest = { isNotNull: false, hasDefault: false, isKey: false, isGenerated: false };
+  const columns: Column[] = [];
+  for (const column of names) {
+    const text = await client.textParameters(
+      `SELECT 1 FROM ${table} WHERE ${quoteName(column)} = ?`,
+    );
+    columns.push({ name: column, type: text.length > 0 ? "TEXT" : unknownType, ...rest });
+  }
+  return { name, columns };
+}
+
+async function fromSchema(client: PatinaClient, name: string): Promise<TableShape | null> {
   const columns: Column[] = [];
   for await (const row of await client.query(`PRAGMA table_xinfo(${quoteText(name)})`)) {
     const [, column, type, notNull, fallback, key, hidden] = row;

@@ -1,0 +1,110 @@
+/** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
+import { storageClassOf } from "../../../core/crdt/value.ts";
+import { isIsoDate, isoDate, type Order } from "./dates.ts";
+import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
+import type { Cell } from "./records.ts";
+import type { ImportFlags } from "./source.ts";
+
+type Kind = "integer" | "long" | "real" | "boolean" | "date" | "datetime" | "blob" | "text";
+
+interface Found {
+  readonly text: string;
+  readonly line: number;
+}
+
+export class ColumnSurvey {
+  /** Cells that are not NULL. */
+  filled = 0;
+  /** The decimal marks and orders of dates that some cell allows alone, the first seen first. */
+  readonly marks = new Set<Mark>();
+  readonly orders = new Set<Order>();
+  /** The first cell that has two readings. */
+  doubt: Found | null = null;
+  /** The first cell that is plain text, or that contradicts those before it. */
+  odd: Found | null = null;
+  /** Numbers, dates and booleans, less the cells of plain text. */
+  lead = 0;
+  readonly #flags: ImportFlags;
+  readonly #kinds = new Set<Kind>();
+  /** Marks with which some number has a fraction. */
+  readonly #fractions = new Set<Mark>();
+  #hasTyped = false;
+
+  constructor(flags: ImportFlags) {
+    this.#flags = flags;
+  }
+
+  /** @param isFinal whether to stop looking soon at a column that is text already. */
+  add(cell: Cell, line: number, isFinal: boolean): void {
+    if (cell === null || cell === undefined) return;
+    this.filled++;
+    if (typeof cell !== "string") {
+      // An empty string says nothing about the type.
+      if (cell.value === "" && cell.isLiteral === true) return;
+      this.#hasTyped = true;
+      const kind = typeof cell.value === "bigint" ? "long" : storageClassOf(cell.value);
+      this.#kinds.add(
+        cell.digits === "true" || cell.digits === "false" ? "boolean" : (kind as Kind),
+      );
+      return;
+    }
+    if (isFinal && this.odd !== null && this.filled > 100) return;
+    const text = cell.trim();
+    if (text === "") return;
+    const kind = this.#numberKind(text, line) ?? this.#dateKind(text, line) ?? this.#wordKind(text);
+    this.#kinds.add(kind);
+    this.lead += kind === "text" ? -1 : 1;
+    if (this.odd !== null) return;
+    if (kind === "text" || this.marks.size > 1 || this.orders.size > 1) this.odd = { text, line };
+  }
+
+  /** The type that changes no value; "" if only a column without a type does that. */
+  typeWith(mark: Mark | null): string {
+    const kinds = new Set(this.#kinds);
+    if (mark === null ? this.#fractions.size > 0 : this.#fractions.has(mark)) kinds.add("real");
+    const only = (...some: Kind[]): boolean => kinds.isSubsetOf(new Set(some));
+    if (kinds.size === 0 || this.odd !== null) return "TEXT";
+    if (only("integer", "long")) return "INTEGER";
+    if (only("integer", "real")) return "REAL";
+    if (only("boolean")) return "BOOLEAN";
+    if (only("date")) return "DATE";
+    if (only("date", "datetime")) return "DATETIME";
+    if (only("blob")) return "BLOB";
+    if (only("integer", "long", "real")) return "NUMERIC";
+    return this.#hasTyped && !only("text", "date", "datetime") ? "" : "TEXT";
+  }
+
+  #numberKind(text: string, line: number): Kind | null {
+    if (isSmallInteger(text)) return "integer";
+    const { decimal } = this.#flags;
+    const point = decimal === "comma" ? null : plainDigits(text, "point");
+    const comma = decimal === "point" ? null : plainDigits(text, "comma");
+    const digits = point ?? comma;
+    if (digits === null) return null;
+    if (point === null || comma === null) this.marks.add(point === null ? "comma" : "point");
+    else if (point !== comma) this.doubt ??= { text, line };
+    const value = plainNumber(digits);
+    // Postcodes, telephone numbers and codes such as 12E3 would not be written back as they came.
+    if (value === null || /^(?:\+\d[\d ]*$|-?0\d|\d+E\d+$)/.test(text)) return "text";
+    if (/[.e]/i.test(point ?? "")) this.#fractions.add("point");
+    if (/[.e]/i.test(comma ?? "")) this.#fractions.add("comma");
+    return typeof value === "bigint" ? "long" : "integer";
+  }
+
+  #dateKind(text: string, line: number): Kind | null {
+    const { dates } = this.#flags;
+    if (dates === "text") return null;
+    if (isIsoDate(text)) return text.length > 10 ? "datetime" : "date";
+    const dmy = dates === "mdy" ? null : isoDate(text, "dmy", dates !== undefined);
+    const mdy = dates === "dmy" ? null : isoDate(text, "mdy", dates !== undefined);
+    const date = dmy ?? mdy;
+    if (date === null) return null;
+    if (dmy === null || mdy === null) this.orders.add(dmy === null ? "mdy" : "dmy");
+    else if (dmy !== mdy) this.doubt ??= { text, line };
+    return date.length > 10 ? "datetime" : "date";
+  }
+
+  #wordKind(text: string): Kind {
+    return /^(?:true|false)$/i.test(text) ? "boolean" : "text";
+  }
+}

@@ -1,0 +1,140 @@
+/** Finds the delimiter and the header of a CSV file from its first lines. */
+import { parse } from "csv-parse/sync";
+import { usageError } from "../exit-codes.ts";
+import { type Input, wrongAt } from "./input.ts";
+import { looseName } from "./records.ts";
+import type { ImportFlags } from "./source.ts";
+
+export interface Layout {
+  readonly delimiter: string;
+  /** Null if the file has no header. */
+  readonly headerLine: number | null;
+  /** Lines before the header, or before the first row. */
+  readonly skipped: number;
+  /** Whether there is anything in them but `sep=`. */
+  readonly hasTitle: boolean;
+  /** Whether a space follows each delimiter. */
+  readonly isSpaced: boolean;
+}
+
+interface Line {
+  readonly number: number;
+  readonly cells: readonly string[];
+  readonly filled: number;
+  readonly isAfterGap: boolean;
+}
+
+export const delimiterNames: Readonly<Record<string, string>> = {
+  ",": "comma",
+  ";": "semicolon",
+  "\t": "tab",
+  "|": "bar",
+};
+
+export const dialect = {
+  record_delimiter: ["\r\n", "\n", "\r"],
+  relax_column_count: true,
+  relax_quotes: true,
+};
+
+const titleLines = 30;
+const isFigure = (cell: string): boolean => /^\s*[-+]?\d[\d.,:/ T-]*$/.test(cell);
+
+/** @param columns those of the table, if it exists. @throws CliError */
+export function layoutOf(
+  input: Input,
+  isTsv: boolean,
+  flags: ImportFlags,
+  columns: readonly string[],
+): Layout {
+  const head = new TextDecoder(input.encoding).decode(input.head);
+  if (head.startsWith("```")) throw wrongAt(input.name, 1, "a Markdown code fence; remove it");
+  const [sepLine = "", stated] = /^"?sep=(.)"?[,;\t]*(?=[\r\n])/i.exec(head) ?? [];
+  const text = head.slice(sepLine.length);
+  const given = flags.delimiter === undefined ? stated : delimiterOf(flags.delimiter);
+  const candidates = given !== undefined ? [given] : [isTsv ? "\t" : ",", ";", "\t", ",", "|"];
+  const known = new Set(columns.map(looseName));
+  const matches = ({ cells }: Line): number => cells.filter((c) => known.has(looseName(c))).length;
+  const readings = [...new Set(candidates)].map((delimiter) => {
+    const lines = linesOf(text, delimiter).filter((l) => l.number >= (flags.headerLine ?? 0));
+    const named = Math.max(0, ...lines.slice(0, titleLines).map(matches));
+    // A delimiter that splits no line of names, as in a column of decimal commas, is none.
+    const hasNames = lines.some(({ cells }) => cells.length > 1 && !cells.every(isFigure));
+    const { width, count } = usualWidth(lines);
+    const even = width > 1 && (hasNames || lines[0]?.cells.length === width) ? count : 0;
+    return { delimiter, lines, named, even, width };
+  });
+  const [best] = readings.toSorted(
+    (a, b) => b.named - a.named || b.even - a.even || (a.even === 0 ? a.width - b.width : 0),
+  );
+  const { delimiter, lines, named } = best as (typeof readings)[number];
+  let header = lines[0];
+  if (flags.headerLine === undefined)
+    header = named > 0 ? lines.find((line) => matches(line) === named) : likelyHeader(lines);
+  if (header === undefined) throw usageError(`${input.name} has no header and no rows`);
+  if (flags.headerLine === undefined && named === 0 && looksLikeData(header)) {
+    const advice = `use --header-line 0 if there are none, or --header-line ${header.number} if these are the names`;
+    throw wrongAt(input.name, header.number, `this looks like data, not column names; ${advice}`);
+  }
+  return {
+    delimiter,
+    headerLine: flags.headerLine === 0 ? null : header.number,
+    skipped: header.number - 1,
+    hasTitle: header !== lines[0],
+    isSpaced: header.cells.length > 1 && header.cells.slice(1).every((c) => c.startsWith(" ")),
+  };
+}
+
+function delimiterOf(given: string): string {
+  const named = Object.entries(delimiterNames).find(([, name]) => name === given)?.[0];
+  const delimiter = named ?? (given === "\\t" ? "\t" : given);
+  if (!/^[^"\r\n\P{ASCII}]$/u.test(delimiter))
+    throw usageError("--delimiter must be one ASCII character, or tab");
+  return delimiter;
+}
+
+/** Line breaks of any system. */
+export function breaksIn(text: string): number {
+  return text.match(/\r\n?|\n/g)?.length ?? 0;
+}
+
+/** The first lines that are not empty. */
+function linesOf(text: string, delimiter: string): Line[] {
+  const options = { ...dialect, delimiter, to: 1100, skip_records_with_error: true };
+  const lines: Line[] = [];
+  let [number, isAfterGap] = [1, false];
+  for (const cells of parse(text, options)) {
+    const filled = cells.filter((cell) => cell.trim() !== "").length;
+    if (filled > 0) lines.push({ number, cells, filled, isAfterGap });
+    isAfterGap = filled === 0;
+    number += 1 + breaksIn(cells.join());
+  }
+  return lines;
+}
+
+function usualWidth(lines: readonly Line[]): { readonly width: number; readonly count: number } {
+  const widths = Map.groupBy(lines, ({ cells }) => cells.length);
+  const all = [...widths].map(([width, some]) => ({ width, count: some.length }));
+  return (
+    all.toSorted((a, b) => b.count - a.count || b.width - a.width)[0] ?? { width: 0, count: 0 }
+  );
+}
+
+/** The first line that is about as full as the rows, unless a fuller line of names begins the table soon after. */
+function likelyHeader(lines: readonly Line[]): Line | undefined {
+  const { width } = usualWidth(lines);
+  const full = Math.max(...lines.map(({ cells, filled }) => (cells.length === width ? filled : 0)));
+  const isNames = ({ cells }: Line): boolean => !cells.some(isFigure);
+  const top = lines.slice(0, titleLines);
+  const first = top.find(({ filled }) => filled > full / 2) ?? lines[0];
+  const fuller = top.find((line) => line.filled > (first?.filled ?? 0));
+  if (first === undefined || fuller === undefined || !isNames(fuller)) return first;
+  const next = lines[lines.indexOf(fuller) + 1];
+  const isSecond = fuller.number === first.number + 1 && next !== undefined && !isNames(next);
+  return fuller.isAfterGap || isSecond ? fuller : first;
+}
+
+/** Years are usual names of columns; other numbers are not. */
+function looksLikeData({ cells }: Line): boolean {
+  return cells.some((cell) => isFigure(cell) && !/^\s*(?:19|20)\d\d(?:-\d\d)?\s*$/.test(cell));
+}

@@ -1,0 +1,48 @@
+/** The rows of a CSV or JSON file, before they are matched with a table. */
+import type { Value } from "../../../core/crdt/value.ts";
+
+/** A value whose type the file states: a JSON value, a BLOB, or a CSV cell that was quoted to mark it as text. */
+export interface Typed {
+  readonly value: Exclude<Value, null>;
+  /** A number's digits as written. */
+  readonly digits?: string;
+  /** Text that stays text in a column of numbers. */
+  readonly isLiteral?: true;
+  /** The text is that of a JSON array or object. */
+  readonly isJson?: true;
+}
+
+/** A string has no type yet. `undefined` is a key that a JSON object lacks. */
+export type Cell = string | Typed | null | undefined;
+
+export interface FileRow {
+  readonly line: number;
+  readonly cells: readonly Cell[];
+}
+
+export interface Records {
+  /** The names of the cells. In JSON the list grows as new keys are read. */
+  readonly names: readonly string[];
+  readonly facts: readonly (readonly [name: string, value: string])[];
+  readonly notes: readonly string[];
+  /** Semicolons come from places where 1.234 may well be a thousand and more. */
+  readonly hasSemicolons: boolean;
+  /** Each call reads from the start. @throws CliError */
+  read(): AsyncGenerator<readonly FileRow[]>;
+}
+
+/** Larger rows would not fit into a request. */
+export const maxRowBytes = 48 * 1024 * 1024;
+
+/** Names match regardless of case, spaces, hyphens and underscores. */
+export function looseName(name: string): string {
+  return name
+    .normalize("NFKC")
+    .toLowerCase()
+    .replace(/[\s_-]+/g, "");
+}
+
+/** A cell's text in a message. */
+export function shownText(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}

@@ -1,0 +1,178 @@
+/** `patina import` of CSV and JSON into a running node. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { importFile } from "../../../runtime/cli/import/import-command.ts";
+import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
+import { processTerminal } from "../../../runtime/cli/terminal.ts";
+import { PatinaClient, PatinaError } from "../../../runtime/client/client.ts";
+import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { TestCluster } from "../../support/node-process.ts";
+import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
+
+const schema = `
+CREATE TABLE people (id INTEGER PRIMARY KEY, first_name TEXT NOT NULL, age INTEGER CHECK (age >= 0),
+  price REAL, state TEXT NOT NULL DEFAULT 'new', twice AS (2 * age));
+CREATE TABLE log (id TEXT PRIMARY KEY DEFAULT (hex(randomblob(16))), n INTEGER, text TEXT);
+CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INTEGER REFERENCES staff);
+CREATE TABLE cache /* patina: local */ (k TEXT PRIMARY KEY);
+CREATE VIEW adults AS SELECT * FROM people WHERE age >= 18;`;
+
+const folder = temporaryFolder();
+let cluster: TestCluster;
+let client: PatinaClient;
+
+beforeAll(async () => {
+  vi.stubEnv("XDG_STATE_HOME", folder.path("state"));
+  const dir = folder.path("");
+  cluster = new TestCluster(dir, await writeCluster({ dir, names: ["n0"], schema }));
+  client = new PatinaClient({ address: (await cluster.start(0)).api });
+});
+
+afterAll(async () => {
+  client.close();
+  vi.unstubAllEnvs();
+  await cluster.dispose();
+});
+
+/** @returns all that was printed. */
+async function run(name: string, content: string, flags: ImportFlags = {}): Promise<string> {
+  writeFileSync(folder.path(name), content);
+  const lines: string[] = [];
+  const print = (line: string): void => void lines.push(line);
+  const terminal = { ...processTerminal({ quiet: true }), print, talk: print };
+  await importFile(client, folder.path(name), flags, terminal);
+  return lines.join("\n");
+}
+
+const rows = async (sql: string) => (await client.execute(sql)).rows;
+const logged = () => rows("SELECT count(*), count(DISTINCT n) FROM log");
+const logOf = (count: number, from = 0): string =>
+  `n,text\n${Array.from({ length: count }, (_, i) => `${from + i},${"x".repeat(500)}\n`).join("")}`;
+
+test("columns match by name, and rows that exist are handled as asked", async () => {
+  const file = "Report\n\nAGE;First Name;Id;Price;twice\n30;Ann;1;1,5;0\n;;2;;0\n";
+  expect(await run("people.csv", file)).toContain("imported 2 rows into people");
+  expect(await run("people.csv", file)).toContain("2 already there");
+  const changed = '{"id":3,"first_name":"Cy"}\n{"id":1,"first_name":"Anna"}\n';
+  await expect(run("people.json", changed)).rejects.toThrow(
+    /line 2, column id: UNIQUE .*--on-conflict.*\n.*line 1 is written: 1 row/,
+  );
+  expect(await run("people.json", changed, { onConflict: "skip" })).toContain("2 already there");
+  await run("people.json", changed, { onConflict: "update" });
+  expect(await rows("SELECT * FROM people")).toEqual([
+    [1, "Anna", 30, 1.5, "new", 60],
+    [2, "", null, null, "new", null],
+    [3, "Cy", null, null, "new", null],
+  ]);
+});
+
+test.each([
+  ["-1", "CHECK constraint failed"],
+  ["old", '"old" is not an integer'],
+  ["1.5", '"1.5" is not an integer'],
+])("the age %s stops the import with exactly the rows before it written", async (age, why) => {
+  await client.execute("DELETE FROM people");
+  const lines = Array.from({ length: 900 }, (_, i) => `${i},a,${i === 700 ? age : 1}\n`);
+  const file = `id,first_name,age\n${lines.join("")}`;
+  await expect(run("people.csv", file)).rejects.toThrow(
+    new RegExp(`people.csv, line 702, column age: ${why}.*\n.*line 701 is written: 700 rows`),
+  );
+  expect(await rows("SELECT count(*), max(id) FROM people")).toEqual([[700, 699]]);
+});
+
+test("unknown tables and columns are refused with the option that helps", async () => {
+  await expect(run("nobody.csv", "a\nb\n")).rejects.toThrow("no such table: nobody (--create");
+  const file = "id,first_name,shoe\n5000,a,9\n";
+  await expect(run("people.csv", file)).rejects.toThrow("--ignore 'shoe'");
+  expect(await run("people.csv", file, { ignore: "shoe" })).toContain("imported 1 row");
+});
+
+test("rows may refer to later ones, and to each other", async () => {
+  const chain = Array.from({ length: 500 }, (_, i) => `${i},${i + 1}\n`).join("");
+  await run("staff.csv", `id,boss\n${chain}500,\n600,601\n601,600\n602,602\n`);
+  await run("staff.csv", "id,boss\n700,701\n701,3\n");
+  expect(await rows("SELECT count(*), count(boss) FROM staff")).toEqual([[506, 505]]);
+  await expect(run("staff.csv", "id,boss\n800,999\n")).rejects.toThrow("line 2: FOREIGN KEY");
+});
+
+test("rows without a key are written once, even if an answer is lost", async () => {
+  const send = client.transaction.bind(client);
+  let batches = 0;
+  const spy = vi.spyOn(client, "transaction").mockImplementation(async (statements, options) => {
+    const answer = await send(statements, options);
+    if (options?.idempotencyKey === undefined || ++batches < 2) return answer;
+    throw new PatinaError("unreachable", "connection lost", 0, { mayHaveRun: true });
+  });
+  await expect(run("log.csv", logOf(4000))).rejects.toThrow("may be written too");
+  spy.mockRestore();
+  await expect(run("log.csv", logOf(4000, 1))).rejects.toThrow("differ from those");
+  await run("log.csv", logOf(4000));
+  expect(await logged()).toEqual([[4000, 4000]]);
+  expect(await run("log.csv", logOf(4000))).toContain("4,000 imported by an earlier run");
+  expect(await run("log.csv", logOf(4010))).toContain("imported 10 rows");
+  expect(await run("log.csv", logOf(5, 9000))).toContain("imported 5 rows");
+  expect(await run("log.csv", logOf(5, 9000), { again: true })).toContain("imported 5 rows");
+  await client.execute("DELETE FROM log");
+  expect(await run("log.csv", logOf(5, 9000))).toContain("imported 5 rows");
+});
+
+test("after a wrong cell is corrected, rows without a key continue from there", async () => {
+  await client.execute("DELETE FROM log");
+  const wrong = logOf(2000).replace("\n1500,", "\nabc,");
+  await expect(run("log.csv", wrong)).rejects.toThrow("line 1502, column n");
+  expect(await run("log.csv", logOf(2000))).toContain("imported 500 rows");
+  expect(await logged()).toEqual([[2000, 2000]]);
+});
+
+test("an import from standard input that is killed finishes in the next run", async () => {
+  await client.execute("DELETE FROM log");
+  const start = () =>
+    spawn(process.execPath, [main, "import", "--table", "log", "--api-addr", client.url], {
+      stdio: ["pipe", "ignore", "inherit"],
+    });
+  const first = start();
+  first.stdin.on("error", () => {}).write(logOf(3000));
+  await expect.poll(logged, { timeout: 120_000 }).not.toEqual([[0, 0]]);
+  first.kill("SIGKILL");
+  await once(first, "exit");
+  const second = start();
+  second.stdin.end(logOf(4000));
+  expect(await once(second, "exit")).toEqual([0, null]);
+  expect(await logged()).toEqual([[4000, 4000]]);
+});
+
+test("--create adds a table and keeps the rest of the schema", async () => {
+  const before = await client.schema();
+  const file = 'order,"a ""b""",when\n007,1.0,25/03/2024\n007,2,01/02/2024\n';
+  expect(await run("my sales.csv", file, { create: true, dryRun: true })).toContain("CREATE TABLE");
+  expect(await client.schema()).toEqual(before);
+  const printed = await run("my sales.csv", file, { create: true });
+  expect(printed).toContain("added the primary key rownum");
+  expect(printed).toContain("patina schema show");
+  await client.reload();
+  await run("my sales.csv", file, { create: true });
+  const after = await client.schema();
+  expect(after).toHaveLength(before.length + 1);
+  expect(after.join()).toMatch(/cache.*patina: local/);
+  expect(await logged()).toEqual([[4000, 4000]]);
+  expect(await rows('SELECT "order", typeof("a ""b"""), "when" FROM my_sales')).toEqual([
+    ["007", "real", "2024-03-25"],
+    ["007", "real", "2024-02-01"],
+  ]);
+});
+
+test("a token with rights to one table can fill it, but not create another", async () => {
+  const config = cluster.plans[0]?.configFile ?? "";
+  const made = await patina(["token", "create", "one", "--read", "people", "--write", "people"]);
+  writeFileSync(config, `\n${made.stderr}`, { flag: "a" });
+  await client.reload();
+  client.close();
+  client = new PatinaClient({ address: client.url, token: made.stdout.trim() });
+  await run("people.csv", "id;first_name;price\n6000;007;2,5\n");
+  expect(await rows("SELECT first_name, price FROM people WHERE id = 6000")).toEqual([
+    ["007", 2.5],
+  ]);
+  await expect(run("other.csv", "a\nb\n", { create: true })).rejects.toThrow("admin token");
+});
