@@ -22,6 +22,8 @@ export class ColumnSurvey {
   doubt: Found | null = null;
   /** The first cell that is plain text, or that contradicts those before it. */
   odd: Found | null = null;
+  /** The first cell that is no number and whose quotes mark it as text. */
+  literal: Found | null = null;
   /** Numbers, dates and booleans, less the cells of plain text. */
   lead = 0;
   readonly #flags: ImportFlags;
@@ -42,6 +44,8 @@ export class ColumnSurvey {
       // An empty string says nothing about the type.
       if (cell.value === "" && cell.isLiteral === true) return;
       this.#hasTyped = true;
+      if (this.literal === null && cell.isLiteral === true && Number.isNaN(Number(cell.value)))
+        this.literal = { text: cell.value as string, line };
       const kind = typeof cell.value === "bigint" ? "long" : storageClassOf(cell.value);
       this.#kinds.add(
         cell.digits === "true" || cell.digits === "false" ? "boolean" : (kind as Kind),
@@ -76,6 +80,12 @@ export class ColumnSurvey {
 
   #numberKind(text: string, line: number): Kind | null {
     if (isSmallInteger(text)) return "integer";
+    // Most cells are like those before them.
+    if (this.marks.has("point") && /^-?(?:0|[1-9]\d{0,8})\.\d{1,8}$/.test(text)) {
+      this.#fractions.add("point");
+      return "integer";
+    }
+    if (text[4] === "-" && text[7] === "-") return null;
     const { decimal } = this.#flags;
     const point = decimal === "comma" ? null : plainDigits(text, "point");
     const comma = decimal === "point" ? null : plainDigits(text, "comma");

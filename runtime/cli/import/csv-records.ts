@@ -1,5 +1,6 @@
 /** Reads CSV and TSV. */
 import { type CsvError, parse } from "csv-parse";
+import { fromSheetText } from "../../service/csv.ts";
 import { formatBytes, plural } from "../format.ts";
 import { breaksIn, delimiterNames, dialect, type Layout, layoutOf } from "./csv-layout.ts";
 import { type Input, wrongAt } from "./input.ts";
@@ -113,12 +114,16 @@ class CsvReader {
     if (record.length !== width) this.#checkWidth(record);
     // `""` beside cells that are empty without quotes, or numbers without them, is an empty string.
     const isAllQuoted = !this.#doQuotesMarkText && quoted?.every(Boolean) === true;
+    const quotesAllText =
+      isMarked && record.some((text, i) => quoted[i] === true && !this.#needsQuotes(text));
     const cells: Cell[] = [];
     for (let i = 0; i < width; i++) {
       const text = record[i] ?? "";
       if (quoted?.[i] === true && !isAllQuoted) {
-        const isLiteral = text === "" || (isMarked && !this.#needsQuotes(text));
-        cells.push(isLiteral ? { value: text, isLiteral } : text);
+        const value = isMarked ? fromSheetText(text) : text;
+        if (text === "" || (isMarked && !this.#needsQuotes(text)))
+          cells.push({ value, isLiteral: true });
+        else cells.push(quotesAllText ? { value } : value);
       } else if (text === "" || text === this.#nullText) cells.push(null);
       else if (text.startsWith("x'") && /^x'[0-9a-fA-F]*'$/.test(text) && text.length % 2 === 1)
         cells.push({ value: Buffer.from(text.slice(2, -1), "hex") });
@@ -134,9 +139,12 @@ class CsvReader {
     // Some programs quote whatever has a space.
     const isNeedless = (text: string, i: number): boolean =>
       quoted?.[i] === true && !this.#needsQuotes(text) && !text.includes(" ");
-    this.#doQuotesMarkText = !record.some(isNeedless);
+    // Exports use commas or tabs. In other files "1,5" is a number, quoted or not.
+    this.#doQuotesMarkText = /[,\t]/.test(this.#layout.delimiter) && !record.some(isNeedless);
     const names = record.map((name, i) =>
-      hasHeader ? name.trim().replace(/\s+/g, " ") : (this.#columns[i] ?? `column${i + 1}`),
+      hasHeader
+        ? fromSheetText(name).trim().replace(/\s+/g, " ")
+        : (this.#columns[i] ?? `column${i + 1}`),
     );
     this.#names.splice(0, Infinity, ...names);
     return hasHeader;

@@ -1,4 +1,5 @@
 /** `patina import`. */
+import { setFlagsFromString } from "node:v8";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { rowText } from "../../service/value-text.ts";
 import { CliError, type ExitCode, exitCodes } from "../exit-codes.ts";
@@ -34,6 +35,9 @@ export async function importCommand(
   flags: ImportFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
+  // Left alone, V8 lets the garbage of a long import pile up to several times the live data.
+  setFlagsFromString("--semi-space-growth-factor=1");
+  setFlagsFromString("--heap-growing-percent=50");
   // The first signal lets the batch under way finish; a second one ends the process.
   const stop = new AbortController();
   const abort = (): void => stop.abort();

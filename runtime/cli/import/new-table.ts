@@ -2,6 +2,7 @@
 import { valueText } from "../../service/value-text.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { usageError } from "../exit-codes.ts";
+import { isSmallInteger } from "./numbers.ts";
 import { type Cell, looseName } from "./records.ts";
 import type { SchemaObject } from "./source.ts";
 import type { Column, TableShape } from "./table-shape.ts";
@@ -13,7 +14,8 @@ const maxRemembered = 200_000;
 export class KeyCheck {
   /** Why it cannot. */
   #flaw: string | null = null;
-  #seen: Set<string> | null = new Set();
+  #seen: Set<string | number> | null = new Set();
+  /** Null once the values have failed to ascend. */
   #last: string | null = "";
 
   add(cell: Cell, line: number): void {
@@ -21,13 +23,14 @@ export class KeyCheck {
     const value = typeof cell === "object" && cell !== null ? cell.value : (cell ?? "");
     const text = typeof value === "string" ? value.trim() : valueText(value);
     if (text === "") this.#flaw = `it is empty on line ${line}`;
-    else if (this.#seen?.has(text) === true) this.#flaw = `line ${line} repeats a value`;
-    const last = this.#last;
+    const [last, seen] = [this.#last, this.#seen];
     const ascends = last !== null && (text.length - last.length || (text > last ? 1 : 0)) > 0;
     this.#last = ascends ? text : null;
-    // A copy: a slice of the file's text would keep all of that alive.
-    if ((this.#seen?.add(Buffer.from(text).toString()).size ?? 0) > maxRemembered)
-      this.#seen = null;
+    if (seen === null) return;
+    const { size } = seen;
+    if (seen.add(isSmallInteger(text) ? Number(text) : text).size === size)
+      this.#flaw ??= `line ${line} repeats a value`;
+    if (size >= maxRemembered) this.#seen = null;
   }
 
   get flaw(): string | null {

@@ -10,6 +10,7 @@ const patterns: Readonly<Record<Mark, RegExp>> = {
 
 /** Rewrites a number as SQL would write it. @returns null if it is none with this decimal mark. */
 export function plainDigits(text: string, mark: Mark): string | null {
+  if (mark === "point" && /^-?\d+\.\d+$/.test(text)) return text;
   // Full-width digits, no-break spaces and the typographic minus; not superscripts or fractions.
   const usual = text.replace(/[\uff0b-\uff19\u00a0\u2009\u202f]/g, (c) => c.normalize("NFKC"));
   const match = patterns[mark].exec(usual.replace("\u2212", "-"));

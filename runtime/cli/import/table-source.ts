@@ -223,7 +223,11 @@ function remarks(
       `${file} has no column ${absent.map(({ name }) => name).join(", ")}; new rows get the default`,
     );
   for (const { place, column } of fields) {
-    const { odd } = survey.at(place);
+    const { odd, literal } = survey.at(place);
+    if (literal !== null && ["integer", "real", "number"].includes(kindOf(column.type)))
+      notes.push(
+        `${file}, line ${literal.line}: ${shownText(literal.text)} is in quotes, so it stays text although ${column.name} is ${column.type}`,
+      );
     if (odd !== null && /^0\d+$/.test(odd.text) && kindOf(column.type) !== "text")
       notes.push(
         `${file}, line ${odd.line}: ${column.name} is ${column.type}, which drops the leading zeros of ${odd.text}`,

@@ -93,6 +93,11 @@ test("a JSON array is read across chunks, with late keys and nested values", asy
   ]);
 });
 
+test("an export's text stays text, and loses the apostrophe before a formula", async () => {
+  expect((await read(`a,b,c\n"'=1+1","1,5","''-x"\n`)).rows).toEqual([["=1+1", "1,5", "'-x"]]);
+  expect((await read('a;b\n"x";"1,5"\n')).rows).toEqual([["x", 1.5]]);
+});
+
 test("an id that repeats is not the key", async () => {
   expect((await read("id,v\n1,a\n1,b\n")).key).toBe("rownum");
   expect((await read("id,v\n1,a\n1,b\n", { key: "ID,v" })).key).toBe("id, v");
