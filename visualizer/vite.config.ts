@@ -1,18 +1,34 @@
-import { defineConfig } from "vite";
+import { build, defineConfig, type Plugin, type UserConfig } from "vite";
 
-/** One script for page and worker, one style sheet, relative addresses: it can be served under any path. */
-export default defineConfig({
-  root: import.meta.dirname,
-  base: "./",
-  publicDir: false,
-  build: {
-    outDir: "dist",
-    emptyOutDir: true,
-    target: "es2024",
-    modulePreload: { polyfill: false },
-    assetsInlineLimit: 0,
-    cssMinify: true,
-    reportCompressedSize: false,
-    rolldownOptions: { output: { codeSplitting: false } },
+/** One script and one style sheet, with relative addresses: the page can be served under any path. */
+function page(entry: string, outDir: string, emptyOutDir: boolean): UserConfig {
+  return {
+    root: import.meta.dirname,
+    base: "./",
+    publicDir: false,
+    build: {
+      outDir,
+      emptyOutDir,
+      target: "es2024",
+      modulePreload: { polyfill: false },
+      assetsInlineLimit: 0,
+      cssMinify: true,
+      reportCompressedSize: false,
+      chunkSizeWarningLimit: 1000,
+      rolldownOptions: {
+        input: `${import.meta.dirname}/${entry}`,
+        output: { codeSplitting: false },
+      },
+    },
+  };
+}
+
+/** A build of its own into the same folder: shared chunks would break the visualizer's worker and its single files. */
+const consolePage: Plugin = {
+  name: "console-page",
+  async writeBundle({ dir = "dist" }) {
+    await build({ ...page("console.html", dir, false), configFile: false, logLevel: "silent" });
   },
-});
+};
+
+export default defineConfig({ ...page("index.html", "dist", true), plugins: [consolePage] });

@@ -7,7 +7,16 @@ import { Connection, type ConnectionOptions } from "./connection.ts";
 import type { Request } from "./exchange.ts";
 import { linesWithHeartbeat } from "./heartbeat.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
-import type { Followed, Member, SchemaFile, SchemaPlan, Status } from "./node-status.ts";
+import type {
+  Followed,
+  Member,
+  SchemaFile,
+  SchemaPlan,
+  Status,
+  TableList,
+  ValueOrigin,
+} from "./node-status.ts";
+import { type Parameter, parameterText } from "./parameter-text.ts";
 import { errorFrom, ofRead, parseResponse } from "./patina-error.ts";
 import { type AskedRows, type Asking, askedRows, QueryRows } from "./query-rows.ts";
 import { isTransient, repeat } from "./repeat.ts";
@@ -26,7 +35,15 @@ import { type Value, type ValueOptions, valueReader } from "./values.ts";
 export type { LiveConnection } from "./live-follower.ts";
 export { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 export type { LiveResult, RowChange } from "./live-rows.ts";
-export type { Followed, Member, SchemaFile, SchemaPlan, Status } from "./node-status.ts";
+export type {
+  Followed,
+  Member,
+  SchemaFile,
+  SchemaPlan,
+  Status,
+  TableList,
+  ValueOrigin,
+} from "./node-status.ts";
 export type { Parameter } from "./parameter-text.ts";
 export { type ErrorCode, PatinaError } from "./patina-error.ts";
 export { type AskedRows, QueryRows } from "./query-rows.ts";
@@ -248,6 +265,21 @@ export class PatinaClient {
     } catch (error) {
       throw ofRead(error);
     }
+  }
+
+  /** Lists the tables and views that the token may read, with their columns. */
+  async tables(): Promise<TableList> {
+    return (await this.#get("/v1/tables")) as TableList;
+  }
+
+  /** Returns which node wrote each value of a row, and when. @param key the values of its primary key. */
+  async origins(table: string, key: readonly Parameter[]): Promise<readonly ValueOrigin[]> {
+    const path = withQuery("/v1/origins", { table });
+    const body = `[${key.map((value) => parameterText(value, "the key")).join(",")}]`;
+    const answer = await this.#withRetries((node) =>
+      this.#connection.json({ method: "POST", path, body, node }),
+    );
+    return (answer as { readonly origins: readonly ValueOrigin[] }).origins;
   }
 
   /** Returns the total row count of these tables, and the names of any that do not exist. */

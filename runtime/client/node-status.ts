@@ -84,6 +84,47 @@ export interface Status {
   readonly counters: Readonly<Record<string, number>>;
 }
 
+/** The tables and views that a token may read. */
+export interface TableList {
+  /** `name` is null on a node without tokens. */
+  readonly token: {
+    readonly name: string | null;
+    readonly admin: boolean;
+    readonly reads_all: boolean;
+  };
+  readonly tables: readonly {
+    readonly name: string;
+    readonly kind: "replicated" | "local" | "virtual" | "view";
+    /** Whether the token may write it. False for views and virtual tables. */
+    readonly writable: boolean;
+    readonly without_rowid: boolean;
+    /** How many rows stand aside. */
+    readonly aside: number;
+    readonly columns: readonly {
+      readonly name: string;
+      /** As declared. */
+      readonly type: string;
+      readonly not_null: boolean;
+      /** As SQL. */
+      readonly default: string | null;
+      /** The position in the primary key, from 1; else 0. */
+      readonly key: number;
+      readonly generated: boolean;
+    }[];
+  }[];
+}
+
+/** The write that gave a column its value. */
+export interface ValueOrigin {
+  readonly column: string;
+  /** Null if no known member has this actor any more. */
+  readonly node: string | null;
+  readonly actor_id: string;
+  readonly version: number | null;
+  /** ISO 8601, by the writing node's clock. */
+  readonly written_at: string;
+}
+
 /** A schema file. */
 export interface SchemaFile {
   readonly name: string;

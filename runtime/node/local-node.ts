@@ -266,6 +266,14 @@ export class LocalNode implements NodeService, ReleasedService {
     return (await this.catalog?.change(...request)) ?? null;
   }
 
+  readonly origins: NonNullable<NodeService["origins"]> = async (table, key) => {
+    if (this.#stopping) throw stopping();
+    const origins = await this.#net.call("origins", table, key);
+    if (origins === undefined)
+      throw new ServiceError("store_failed", "could not read the row's clocks; see the node's log");
+    return origins;
+  };
+
   async status(): Promise<NodeStatus> {
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;

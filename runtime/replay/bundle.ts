@@ -1,6 +1,6 @@
 /**
- * The visualizer's bundle: one page, one script, one style sheet. In a git clone Vite rebuilds it when its sources are
- * newer than the last build. A published package includes it.
+ * The bundle: the visualizer and the console, each a page with one script and one style sheet. In a git clone Vite
+ * rebuilds it when its sources are newer than the last build. A published package includes it.
  */
 import {
   copyFileSync,
@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 
 const root = join(import.meta.dirname, "../..");
-const sources = ["visualizer", "core", "sim"];
+const sources = ["visualizer", "core", "sim", "runtime/client"];
 const config = join(root, "visualizer/vite.config.ts");
 /** Files of earlier builds are kept this long, for pages that are still open. */
 const keptMs = 3_600_000;
@@ -92,7 +92,8 @@ function publish(folder: string): void {
   };
   for (const name of readdirSync(join(folder, "assets")))
     put(join(folder, "assets", name), join(assets, name));
-  put(join(folder, "index.html"), join(bundleFolder, "index.html"));
+  for (const page of ["console.html", "index.html"])
+    put(join(folder, page), join(bundleFolder, page));
   const longAgo = Date.now() - keptMs;
   for (const name of readdirSync(assets)) {
     const path = join(assets, name);
@@ -123,9 +124,14 @@ function newest(folder: string): number {
  * Reads all served files into memory.
  * @param live the address of a live trace that the page opens by default. This is how a node's own page shows its
  *   cluster.
+ * @param entry the visualizer's page, or the console's.
  * @throws BundleError when the page was never built.
  */
-export function readAssets(live: string | null = null, folder: string = bundleFolder): Assets {
+export function readAssets(
+  live: string | null = null,
+  folder: string = bundleFolder,
+  entry: "index.html" | "console.html" = "index.html",
+): Assets {
   const assets = new Map<string, Asset>();
   const read = (path: string, immutable: boolean): Asset => {
     const file = readFileSync(join(folder, path));
@@ -135,7 +141,7 @@ export function readAssets(live: string | null = null, folder: string = bundleFo
     return { body, contentType, etag, immutable };
   };
   try {
-    assets.set("", read("index.html", false));
+    assets.set("", read(entry, false));
     const page = assets.get("")?.body.toString("utf8") ?? "";
     for (const [, name = ""] of page.matchAll(/"\.\/(assets\/[^"]+)"/g))
       assets.set(name, read(name, true));

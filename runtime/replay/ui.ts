@@ -1,5 +1,5 @@
 /** Answers requests below /ui/ for any HTTP server: the page and its files, with a strict Content-Security-Policy. */
-import { type Assets, ensureBundle, readAssets } from "./bundle.ts";
+import { type Assets, bundleFolder, ensureBundle, readAssets } from "./bundle.ts";
 
 /**
  * No inline script or style, nothing from elsewhere, no framing. Workers run the page's own script; images may be drawn
@@ -48,13 +48,16 @@ export interface Ui {
 }
 
 /**
- * Loads the page, building it first if its sources are present and newer. A node passes the address of its live trace,
- * relative to /ui/, which the page opens by default.
+ * Loads a node's pages, building them first if their sources are present and newer: the console at /ui/, and the
+ * visualizer at /ui/trace. Both are in one folder, so the relative addresses in older links to /ui/ still resolve.
  * @throws BundleError with one readable line.
  */
-export async function openUi(live: string | null = "../v1/trace"): Promise<Ui> {
+export async function openUi(): Promise<Ui> {
   await ensureBundle();
-  return uiOf(readAssets(live));
+  const trace = [...readAssets("../v1/trace")].map(
+    ([path, asset]) => [path || "trace", asset] as const,
+  );
+  return uiOf(new Map([...trace, ...readAssets(null, bundleFolder, "console.html")]));
 }
 
 export function uiOf(assets: Assets, connect?: string): Ui {

@@ -73,6 +73,7 @@ export type NetCalls = Pick<
   | "migrate"
   | "planSchema"
   | "operate"
+  | "origins"
   | "check"
   | "rotate"
   | "askSchema"

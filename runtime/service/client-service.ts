@@ -38,6 +38,10 @@ import {
   type Permitted,
   Permissions,
 } from "./permissions.ts";
+import { type ListedTable, listTables } from "./table-list.ts";
+import { foldCase } from "../../core/crdt/parse-schema.ts";
+import type { Value } from "../../core/crdt/value.ts";
+import type { CellOrigin } from "../store/merge/row-origins.ts";
 import { TimeSlice } from "../process/time-slice.ts";
 
 /** Default timeouts, in ms. */
@@ -376,6 +380,39 @@ export class ClientService {
       const { name } = this.permissions.principalOf(caller);
       const { texts } = await this.#inspections.inspect(statement.sql, name, true);
       return texts ?? [];
+    } finally {
+      this.running.leave();
+    }
+  }
+
+  /** The tables and views that the caller may read. @throws ServiceError */
+  async tables(caller: Caller): Promise<readonly ListedTable[]> {
+    this.running.enter();
+    try {
+      return await listTables(this.node, this.#inspections, this.permissions.principalOf(caller));
+    } finally {
+      this.running.leave();
+    }
+  }
+
+  /** Which versions wrote the values of the row with this primary key. @throws ServiceError */
+  async origins(
+    caller: Caller,
+    table: string,
+    key: readonly Value[],
+  ): Promise<readonly CellOrigin[]> {
+    const folded = foldCase(table);
+    this.permissions.tables(caller, [folded]);
+    const name = this.node.schema().tables.find((known) => foldCase(known) === folded);
+    if (name === undefined)
+      throw new ServiceError("not_found", `no such replicated table: ${table}`);
+    this.running.enter();
+    try {
+      const origins = await this.node.origins?.(name, key);
+      if (origins) return origins;
+      throw new ServiceError("not_found", `no row with this key in ${name}`, {
+        hint: "send one value per key column, in the order of the PRIMARY KEY clause",
+      });
     } finally {
       this.running.leave();
     }

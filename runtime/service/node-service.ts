@@ -3,6 +3,7 @@
  * limits. Front ends are tested against a small stand-in node.
  */
 import type { Value } from "../../core/crdt/value.ts";
+import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { Principal } from "../rights/authenticator.ts";
@@ -393,6 +394,8 @@ export interface NodeService {
     timeoutMs: number,
     author?: string,
   ): Promise<{ readonly wanted: number; readonly applied: number }>;
+  /** Which versions wrote a row's values; null if the replicated table has no such row. @throws ServiceError */
+  origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
   status(): Promise<NodeStatus>;
   members(): readonly MemberInfo[];
   /** Listens for changes of members. Returns a function that unsubscribes. */

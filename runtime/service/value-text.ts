@@ -20,6 +20,8 @@ const [comma, zero] = [0x2c, 0x30];
 
 /** `join` takes ten times as long, and blocks the event loop meanwhile. */
 function blobText(blob: Uint8Array): string {
+  // The client sends blobs from browsers too.
+  if (typeof Buffer === "undefined") return `[${blob.join(",")}]`;
   const text = Buffer.allocUnsafe(4 * blob.length);
   let at = 0;
   for (let i = 0; i < blob.length; i++) {

@@ -36,6 +36,7 @@ import { Engine, type Sealer } from "./engine/engine.ts";
 import { rangeDigests, readRows } from "./merge/key-range.ts";
 import { type LocalTransaction, SqlSession } from "./local/local-transaction.ts";
 import { LocalWriter, type MemberOutcome } from "./local/local-writer.ts";
+import { type CellOrigin, rowOrigins } from "./merge/row-origins.ts";
 import { mergeRowStates } from "./merge/repair-rows.ts";
 import { lockDatabase, openDatabase, StoreOpenError } from "./engine/open-database.ts";
 import { Opening } from "./engine/opening.ts";
@@ -384,6 +385,11 @@ export class SqliteStore implements Store {
       this.#engine.foldNow();
       return readRows(this.#engine, plan, from, to, maxBytes);
     });
+  }
+
+  /** Which versions wrote a row's values; null if there is no such row. */
+  origins(table: string, key: readonly Value[]): CellOrigin[] | null {
+    return this.#work.guard(() => rowOrigins(this.#engine, table, key));
   }
 
   mergeRows(

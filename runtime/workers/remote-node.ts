@@ -157,6 +157,7 @@ export class RemoteNode implements NodeService {
   readonly status = this.#calls.method("status");
   readonly metrics = this.#calls.method("metrics");
   readonly planSchema = this.#calls.method("planSchema");
+  readonly origins = this.#calls.method("origins");
   readonly operate = this.#calls.method("operate");
   readonly changeCatalog = this.#calls.method("changeCatalog");
   readonly backup = this.#calls.method("backup");

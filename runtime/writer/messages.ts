@@ -8,6 +8,8 @@ import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Collection } from "../../core/node/collection.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "../../core/node/store.ts";
 import type { SocketKey } from "../process/private-socket.ts";
+import type { Value } from "../../core/crdt/value.ts";
+import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { HeldVersion } from "../store/merge/quarantine.ts";
 import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts";
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
@@ -83,6 +85,8 @@ export type StoreCommand =
   | { readonly type: "operate"; readonly command: OperatorCommand }
   /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
+  /** Report which versions wrote a row's values. */
+  | { readonly type: "origins"; readonly table: string; readonly key: readonly Value[] }
   /** Move to this region, unless the node has written to its current one after version `upTo`. */
   | { readonly type: "enterRegion"; readonly region: string; readonly upTo: number }
   /**
@@ -241,6 +245,7 @@ export type StoreAnswer =
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
   /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */
   | (SchemaNews & { readonly type: "followed"; readonly left: readonly string[] })
+  | { readonly type: "origins"; readonly origins: readonly CellOrigin[] | null }
   | { readonly type: "planned"; readonly plan: SchemaPlan }
   | (SchemaNews & {
       readonly type: "schemaChanged";

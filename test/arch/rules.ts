@@ -27,6 +27,14 @@ const mayImport: Readonly<Record<Room, readonly Room[]>> = {
 /** Where the parts are put together: these may import every room but the benchmarks and the tests. */
 const compositionRoots = ["runtime/cli/", "runtime/simulation/"];
 
+/** The console is a client of a node. It writes names and values as the node does. */
+const forConsole: ReadonlySet<string> = new Set([
+  "runtime/client/client.ts",
+  "runtime/service/csv.ts",
+  "runtime/service/value-text.ts",
+  "runtime/store/sql/quoting.ts",
+]);
+
 /** Packages of the rooms that run in browsers as well as in Node.js. */
 const packagesOf: Readonly<Partial<Record<Room, readonly string[]>>> = {
   core: [],
@@ -67,6 +75,7 @@ export const importRule: Rule = (file) => {
       continue;
     }
     const target = posix.normalize(posix.join(posix.dirname(file.path), from));
+    if (file.path.startsWith("visualizer/console/") && forConsole.has(target)) continue;
     const targetRoom = roomOf(target);
     const outside = targetRoom === ".." || !Object.hasOwn(mayImport, targetRoom);
     // Tests use the package's entries as programs do.

@@ -92,7 +92,7 @@ export async function startLiveServer(options: LiveServerOptions): Promise<LiveS
   if (bound === null || typeof bound === "string") throw new Error("no port");
   const origin = `http://127.0.0.1:${bound.port}`;
   return {
-    url: `${origin}/ui/`,
+    url: `${origin}/ui/trace`,
     traceUrl: `${origin}/v1/trace`,
     name,
     actor: actorOf(name),

@@ -59,6 +59,16 @@ export class Topbar {
       h(
         "nav",
         { class: "top-actions", "aria-label": "Actions" },
+        ...(isOfNode()
+          ? [
+              textButton(
+                "Console",
+                () => location.assign("./"),
+                { title: "Back to the node's console" },
+                "back",
+              ),
+            ]
+          : []),
         textButton("Open", () => app.showOpen(), { title: "Open a trace (O)" }, "open"),
         textButton("Run", () => app.showRun(), { title: "Run a scenario here (R)" }, "run"),
         fork,
@@ -90,6 +100,11 @@ export class Topbar {
     this.#live.title = trouble ?? label;
     this.#live.setAttribute("aria-label", `${state}. ${label}`);
   }
+}
+
+/** Whether a node serves this page, beside its console. */
+function isOfNode(): boolean {
+  return document.querySelector('meta[name="patina-live"]') !== null;
 }
 
 function goHome(event: Event, app: AppApi): void {

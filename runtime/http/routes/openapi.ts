@@ -319,6 +319,45 @@ export const schemas = {
       }),
     },
   }),
+  tables: described({
+    summary: "Lists the tables and views that the token may read",
+    response: {
+      200: json("The token's name and rights, and the tables with their columns", {
+        type: "object",
+        properties: {
+          token: { type: "object" },
+          tables: { type: "array", items: { type: "object" } },
+        },
+      }),
+      ...failed,
+    },
+  }),
+  origins: described({
+    summary: "Shows which node wrote each value of a row, and when",
+    querystring: { type: "object", required: ["table"], properties: { table: text } },
+    body: { ...list, description: "The values of the row's primary key" },
+    response: {
+      200: json("One entry per written column", {
+        type: "object",
+        properties: {
+          origins: {
+            type: "array",
+            items: {
+              type: "object",
+              properties: {
+                column: text,
+                node: { type: ["string", "null"] },
+                actor_id: text,
+                version: { type: ["integer", "null"] },
+                written_at: { type: "string", format: "date-time" },
+              },
+            },
+          },
+        },
+      }),
+      ...failed,
+    },
+  }),
   tableStats: described({
     summary: "Counts rows",
     body: {

@@ -31,6 +31,7 @@ import {
   updates,
 } from "../streams/subscriptions.ts";
 import { tableStats } from "./table-stats.ts";
+import { origins, tables } from "./tables.ts";
 import { textParameters } from "../body/text-parameters.ts";
 import { transactions } from "./transactions.ts";
 import { addPage } from "../server/page.ts";
@@ -99,6 +100,8 @@ function addLiveRoutes(app: FastifyInstance, ctx: ApiContext): void {
 
 function addNodeRoutes(app: FastifyInstance, ctx: ApiContext): void {
   post(app, "/v1/parameters", schemas.parameters, (request) => textParameters(ctx, request));
+  get(app, "/v1/tables", schemas.tables, (request) => tables(ctx, request));
+  post(app, "/v1/origins", schemas.origins, (request) => origins(ctx, request));
   get(app, "/v1/status", schemas.status, async () => statusBody(await ctx.service.node.status()));
   get(app, "/v1/members", schemas.members, async (request, reply) => {
     if (flagOf(queryOf(request), "watch")) {

@@ -1,4 +1,4 @@
-/** `GET /ui/`: the visualizer, showing this node's live trace. The page itself reveals nothing about the node. */
+/** `GET /ui/`: the console, and at `/ui/trace` the visualizer. The pages themselves reveal nothing about the node. */
 import { ServiceError } from "../../service/node-service.ts";
 import type { FastifyInstance } from "fastify";
 import { BundleError } from "../../replay/bundle.ts";

@@ -25,6 +25,8 @@ import type { Reports } from "./reports.ts";
 import { QuarantinedVersions } from "./quarantined-versions.ts";
 import { WaitHost } from "./wait-host.ts";
 import type { PeersWanted } from "../../service/node-service.ts";
+import type { Value } from "../../../core/crdt/value.ts";
+import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../core/base/assert.ts";
 
@@ -190,6 +192,15 @@ export class NetRequests {
   async planSchema(schema: readonly SchemaSource[]): Promise<PlanReply> {
     const answer = await this.#parts.store?.call({ type: "planSchema", schema });
     return answer?.type === "planned" ? answer : refused(answer);
+  }
+
+  /** @returns undefined if the store did not answer */
+  async origins(
+    table: string,
+    key: readonly Value[],
+  ): Promise<readonly CellOrigin[] | null | undefined> {
+    const answer = await this.#parts.store?.call({ type: "origins", table, key });
+    return answer?.type === "origins" ? answer.origins : undefined;
   }
 
   async operate(command: OperatorCommand): Promise<MigrateReply> {

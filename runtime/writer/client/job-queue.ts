@@ -27,7 +27,8 @@ export function changes(command: StoreCommand): boolean {
  * the writer process brings the node up to date. The node exits only if its identity is in doubt.
  */
 export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
-  if (["info", "check", "planSchema", "upkeep"].includes(command.type)) return "continue";
+  if (["info", "check", "planSchema", "origins", "upkeep"].includes(command.type))
+    return "continue";
   return changes(command) ? "restart" : "end";
 }
 

@@ -167,6 +167,8 @@ export class StoreServer {
         return { type: "migrated", ...node.migrate(command.schema) };
       case "planSchema":
         return { type: "planned", plan: node.planSchema(command.schema) };
+      case "origins":
+        return { type: "origins", origins: store.origins(command.table, command.key) };
       case "operate":
         return { type: "schemaChanged", ...node.operate(command.command) };
       case "enterRegion": {

@@ -14,7 +14,10 @@ export function nodeCases(here: Here): void {
       expect(answer.headers.get("content-security-policy")).toMatch(
         /^default-src 'none'; script-src 'self'; style-src 'self';.*connect-src 'self';/,
       );
-      const { page, complaints, close } = await openPage(here(), new URL("/ui/", node.api).href);
+      const { page, complaints, close } = await openPage(
+        here(),
+        new URL("/ui/trace", node.api).href,
+      );
       await whenOpen(page);
       await eventually(() => page.locator(".live-badge").textContent()).toBe("live");
       await eventually(() => page.locator(".trace-detail").textContent()).toBe("3 nodes");
@@ -40,6 +43,13 @@ export function nodeCases(here: Here): void {
         await page.keyboard.press("End");
         return await page.locator(".inspector").textContent();
       }).toMatch(/not running now\s*n2 \((suspected|considered down)\)/);
+      await page.keyboard.press("5");
+      await eventually(() => page.locator(".data-summary").textContent()).toMatch(
+        /^n2 is not reachable and may lack these writes\. n0 holds .* The rows of n1 are not in this trace/,
+      );
+      expect(await page.locator("table.diff tbody tr").first().textContent()).toMatch(
+        /unknown \((suspect|down)\)unknown \(not followed\)$/,
+      );
       expect((await linkOf(page)).get("live")).toBe("../v1/trace");
       expect(complaints).toEqual([]);
       await close();

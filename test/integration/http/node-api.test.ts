@@ -428,6 +428,8 @@ describe("health", () => {
         "/v1/subscriptions",
         "/v1/subscriptions/{id}",
         "/v1/table_stats",
+        "/v1/tables",
+        "/v1/origins",
         "/v1/trace",
         "/v1/transactions",
         "/v1/updates/{table}",

@@ -10,6 +10,15 @@ export function tableTitle(name: string): string {
   return name === schemaTable ? "(the schema)" : name;
 }
 
+/** A member whose rows a live trace does not have, and why. */
+export interface UnknownNode {
+  readonly name: string;
+  readonly status: string;
+}
+
+/** More would push the compared nodes off the screen. */
+const maxUnknown = 8;
+
 export class Overview {
   readonly root = h("div", { class: "data-overview" });
   readonly #actions: Actions;
@@ -28,13 +37,15 @@ export class Overview {
     nodes: readonly number[],
     lanes: readonly number[],
     diffs: readonly TableDiff[],
+    unknown: readonly UnknownNode[],
   ): void {
     const { tables } = loaded.trace.rows;
     const shown = lanes.map((lane) => nodes[lane] as number);
-    const shape = `${tables.map(({ name }) => name).join()}|${shown.join()}`;
+    const others = unknown.slice(0, maxUnknown);
+    const shape = JSON.stringify([tables.map(({ name }) => name), shown, others]);
     if (shape !== this.#shape) {
       this.#shape = shape;
-      this.#build(loaded.trace, shown);
+      this.#build(loaded.trace, shown, others);
     }
     const open = Math.max(
       0,
@@ -69,7 +80,11 @@ export class Overview {
     cell.style.setProperty("--share", `${Math.round(Math.min(1, share) * 100)}%`);
   }
 
-  #build(trace: Scene["loaded"]["trace"], lanes: readonly number[]): void {
+  #build(
+    trace: Scene["loaded"]["trace"],
+    lanes: readonly number[],
+    unknown: readonly UnknownNode[],
+  ): void {
     const { tables } = trace.rows;
     this.#totals = tables.map(() => h("td", { class: "count" }));
     this.#cells = tables.map(() => lanes.map(() => h("td")));
@@ -89,6 +104,7 @@ export class Overview {
         ),
         this.#totals[i] ?? null,
         ...(this.#cells[i] ?? []),
+        ...unknown.map(({ status }) => h("td", { class: "hint" }, `unknown (${status})`)),
       ),
     );
     this.root.replaceChildren(
@@ -104,6 +120,7 @@ export class Overview {
             h("th", { scope: "col" }, "table"),
             h("th", { scope: "col" }, "rows"),
             ...lanes.map((n) => h("th", { scope: "col" }, nodeName(trace, n))),
+            ...unknown.map(({ name }) => h("th", { scope: "col" }, name)),
           ),
         ),
         h("tbody", {}, ...this.#lines),

@@ -8,13 +8,14 @@ import {
 } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
 import { nodeName } from "../../model/trace.ts";
+import { statusesAt } from "../../model/timeline.ts";
 import type { Vision } from "../../model/row-reader.ts";
 import { h, setText } from "../../ui/dom.ts";
 import type { Actions, Scene, View } from "../view.ts";
 import { isDifferent, maxNodes } from "./cells.ts";
 import { type GridContent, KeyGrid } from "./key-grid.ts";
 import { rowsByTable } from "./key-order.ts";
-import { Overview, tableTitle } from "./overview.ts";
+import { Overview, tableTitle, type UnknownNode } from "./overview.ts";
 
 /**
  * During playback the differences are updated this often; every frame would be unreadable anyway.
@@ -82,9 +83,10 @@ export class DataView implements View {
     const all = compared.nodes;
     const diffs = diffTables(loaded.rows, compared.references, compared.visions);
     const apart = apartByNode(diffs, all.length);
-    setText(this.#summary, summarise(scene, all, apart));
+    const unknown = unknownNodes(scene);
+    setText(this.#summary, summarise(scene, all, apart, unknown));
     const shown = shownLanes(apart);
-    this.#overview.update(scene, all, shown, diffs);
+    this.#overview.update(scene, all, shown, diffs, unknown);
     const table = openTable(scene);
     this.#grid.root.hidden = table < 0;
     if (table < 0) return;
@@ -97,7 +99,7 @@ export class DataView implements View {
     const keys = rowsByTable(loaded)[table]?.length ?? 0;
     const text = state.onlyDiffering
       ? content.rows.length === 0
-        ? "no row differs at this moment"
+        ? `no row differs at this moment${unknown.length > 0 ? " on the nodes that report" : ""}`
         : `${formatCount(content.rows.length)} of ${formatCount(keys)} keys differ somewhere`
       : `${formatCount(keys)} keys`;
     const some =
@@ -168,7 +170,40 @@ function shownLanes(apart: Int32Array): number[] {
     .sort((a, b) => Number(apart[a] === 0) - Number(apart[b] === 0) || a - b);
 }
 
-function summarise({ loaded, state }: Scene, nodes: readonly number[], apart: Int32Array): string {
+/** In a live trace: the members that do not report their rows. Those that are not running come first. */
+function unknownNodes({ loaded, state }: Scene): UnknownNode[] {
+  const { trace, index, told } = loaded;
+  if (trace.header.source !== "live") return [];
+  const statuses = statusesAt(index.timeline, trace.nodes.length, trace.t[state.event] ?? 0);
+  return statuses
+    .flatMap((status, n) => {
+      if (told.includes(n) || status === "absent") return [];
+      return [{ name: nodeName(trace, n), status: status === "up" ? "not followed" : status }];
+    })
+    .sort((a, b) => Number(a.status === "not followed") - Number(b.status === "not followed"));
+}
+
+/** What is wrong with the members whose rows are unknown, and which others were not compared. */
+function describeUnknown(unknown: readonly UnknownNode[]): [wrong: string, rest: string] {
+  const named = (some: readonly UnknownNode[]): string =>
+    some.length > 5 ? `${some.length} members` : some.map(({ name }) => name).join(", ");
+  const silent = unknown.filter(({ status }) => status === "not followed");
+  const away = unknown.filter(({ status }) => status !== "not followed");
+  const lack =
+    away.length === 1 ? "is not reachable and may lack" : "are not reachable and may lack";
+  return [
+    away.length === 0 ? "" : `${named(away)} ${lack} these writes. `,
+    silent.length === 0 ? "" : ` The rows of ${named(silent)} are not in this trace.`,
+  ];
+}
+
+function summarise(
+  { loaded, state }: Scene,
+  nodes: readonly number[],
+  apart: Int32Array,
+  unknown: readonly UnknownNode[],
+): string {
+  const [wrong, rest] = describeUnknown(unknown);
   const told =
     loaded.trace.header.source === "live"
       ? ` Reported by ${loaded.told.map((n) => nodeName(loaded.trace, n)).join(", ")}; what ` +
@@ -179,8 +214,11 @@ function summarise({ loaded, state }: Scene, nodes: readonly number[], apart: In
   const most = apart.reduce((max, x) => Math.max(max, x), 0);
   const against =
     state.reference === "end" ? "the final state" : "the merge of everything written so far";
-  if (most === 0) return `Every node holds ${against}.${away}${told}`;
+  const [only] = nodes.length === 1 ? nodes : [];
+  const followed = only === undefined ? "Every followed node" : nodeName(loaded.trace, only);
+  const who = unknown.length === 0 ? "Every node" : followed;
+  if (most === 0) return `${wrong}${who} holds ${against}.${rest}${away}${told}`;
   const worst = nodeName(loaded.trace, nodes[apart.indexOf(most)] as number);
   const equal = apart.filter((x) => x === 0).length;
-  return `${equal} of ${apart.length} nodes hold ${against}; ${worst} is furthest from it, with ${formatCount(most)} rows.${away}${told}`;
+  return `${wrong}${equal} of ${apart.length} nodes hold ${against}; ${worst} is furthest from it, with ${formatCount(most)} rows.${rest}${away}${told}`;
 }

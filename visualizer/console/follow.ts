@@ -1,0 +1,68 @@
+/** Keeps the result of a query current. */
+import { type PatinaClient, PatinaError, type Value } from "../../runtime/client/client.ts";
+
+export type Statement = readonly [sql: string, parameters: readonly Value[]];
+export type Rows = readonly (readonly Value[])[];
+
+export interface Follower {
+  readonly signal: AbortSignal;
+  rows(rows: Rows): void;
+  failed(error: unknown): void;
+}
+
+/** A node keeps a subscription for minutes after its client has left, so pages that are only passed get none. */
+const settleMs = 700;
+/** For the same reason, a query that takes longer is polled. */
+const quickSeconds = 0.1;
+const pollMs = 2000;
+
+/** Reads the rows, then subscribes. A query that is slow, or that the node will not follow, is polled. Never throws. */
+export async function follow(
+  client: PatinaClient,
+  statement: Statement,
+  follower: Follower,
+): Promise<void> {
+  const { signal } = follower;
+  const options = { exact: true, signal };
+  let maySubscribe = true;
+  while (!signal.aborted) {
+    const began = performance.now();
+    let isQuick = false;
+    try {
+      const answer = await client.query(statement, options);
+      const rows = await answer.all();
+      if (!signal.aborted) follower.rows(rows);
+      isQuick = (answer.seconds ?? 0) < quickSeconds;
+    } catch (error) {
+      if (!signal.aborted) follower.failed(error);
+    }
+    if (!maySubscribe || !isQuick) {
+      await pause(Math.min(30_000, Math.max(pollMs, 5 * (performance.now() - began))), signal);
+      continue;
+    }
+    await pause(settleMs, signal);
+    try {
+      signal.throwIfAborted();
+      for await (const { rows } of client.subscribe(statement, options)) {
+        follower.rows(rows);
+        await new Promise(requestAnimationFrame);
+      }
+    } catch (error) {
+      maySubscribe = error instanceof PatinaError && error.code === "unreachable";
+    }
+  }
+}
+
+/** Resolves after the time, or as soon as the signal aborts. */
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve();
+    const done = (): void => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", done);
+      resolve();
+    };
+    const timer = setTimeout(done, ms);
+    signal.addEventListener("abort", done);
+  });
+}

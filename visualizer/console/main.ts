@@ -1,0 +1,17 @@
+/** Starts the console, or forwards a link that was made when the trace was at this address. */
+import { Shell } from "./shell.ts";
+
+function forwardsTraceLink(): boolean {
+  const { search, hash } = location;
+  const isOfTrace = !hash.startsWith("#/") && (search + hash).includes("=");
+  if (isOfTrace) location.replace(`trace${search}${hash}`);
+  return isOfTrace;
+}
+
+if (!forwardsTraceLink()) {
+  const shell = new Shell();
+  document.getElementById("patina")?.replaceChildren(shell.root);
+  addEventListener("hashchange", () => {
+    if (!forwardsTraceLink()) shell.update();
+  });
+}

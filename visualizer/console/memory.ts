@@ -1,0 +1,21 @@
+/** What a tab remembers across reloads. Nodes behind one proxy share an origin, so the keys include the path. */
+
+const keyOf = (name: string): string => `patina ${location.pathname} ${name}`;
+
+/** @returns "" if nothing is stored. */
+export function recall(name: string): string {
+  try {
+    return sessionStorage.getItem(keyOf(name)) ?? "";
+  } catch {
+    return "";
+  }
+}
+
+export function remember(name: string, text: string): void {
+  try {
+    if (text === "") sessionStorage.removeItem(keyOf(name));
+    else sessionStorage.setItem(keyOf(name), text);
+  } catch {
+    // Storage may be off or full. The page then forgets on reload.
+  }
+}

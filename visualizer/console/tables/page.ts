@@ -1,0 +1,112 @@
+/** Tables: the list of those that the token may read, beside the open one. */
+import { h, replace } from "../../ui/dom.ts";
+import { linkTo, type Page, type Route } from "../route.ts";
+import type { Session, Table } from "../session.ts";
+import { badge, code, empty, patch, symbol } from "../widgets.ts";
+import { TableView } from "./table-view.ts";
+
+export class TablesPage implements Page {
+  readonly root: HTMLElement;
+  readonly #session: Session;
+  readonly #find = h("input", {
+    type: "search",
+    placeholder: "Find a table",
+    "aria-label": "Find a table",
+  });
+  readonly #links = h("nav", { "aria-label": "Tables" });
+  /** Takes the place of the list on a narrow screen. */
+  readonly #picker = h("select", { "aria-label": "Table" });
+  readonly #content = h("div", { class: "table-content" });
+  #view: TableView | null = null;
+  /** What the view was built for. It is built again when the table's columns or the rights to it change. */
+  #shape = "";
+  #name: string | null = null;
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.#find.addEventListener("input", () => this.#drawList());
+    this.#picker.addEventListener("change", () =>
+      location.assign(linkTo("tables", this.#picker.value)),
+    );
+    const search = h("div", { class: "search" }, symbol("search"), this.#find);
+    this.root = h(
+      "div",
+      { class: "tables-page" },
+      h("aside", {}, search, this.#links, this.#picker),
+      this.#content,
+    );
+  }
+
+  update({ name, fields }: Route): void {
+    const groups = this.#groups();
+    const tables = groups.flatMap(([, members]) => members);
+    const last = tables.find((table) => table.name === this.#name) ?? tables[0];
+    const table = name === null ? last : tables.find((one) => one.name === name);
+    this.#name = table?.name ?? null;
+    this.#drawList();
+    const options = tables.map(({ name: value }) => h("option", { value }, value));
+    patch(this.#picker, ...options);
+    this.#picker.value = this.#name ?? "";
+    const shape = JSON.stringify(table === undefined ? [name] : { ...table, aside: 0 });
+    if (shape !== this.#shape) {
+      this.leave();
+      this.#shape = shape;
+      this.#view = table === undefined ? null : new TableView(this.#session, table, fields);
+      replace(this.#content, this.#view?.root ?? this.#nothing(name));
+    }
+    if (table !== undefined) this.#view?.update(table, fields);
+  }
+
+  leave(): void {
+    this.#view?.close();
+    this.#shape = "";
+  }
+
+  #groups(): (readonly [title: string, tables: readonly Table[]])[] {
+    const { tables = [], status } = this.#session.node ?? {};
+    const titleOf = ({ name, kind }: Table): string =>
+      status?.catalog && name.startsWith("catalog_")
+        ? "Catalogue"
+        : kind === "view"
+          ? "Views"
+          : "Tables";
+    const groups = Map.groupBy(tables, titleOf);
+    return ["Tables", "Views", "Catalogue"].map((title) => [title, groups.get(title) ?? []]);
+  }
+
+  #drawList(): void {
+    const wanted = this.#find.value.trim().toLowerCase();
+    const link = ({ name, kind, aside }: Table): HTMLElement =>
+      h(
+        "a",
+        {
+          href: linkTo("tables", name),
+          title: name,
+          "aria-current": name === this.#name && "page",
+        },
+        symbol(kind === "view" ? "eye" : "table"),
+        h("span", {}, name),
+        aside > 0 && badge(`${aside} aside`, "warn"),
+      );
+    const entries = this.#groups().flatMap(([title, tables]) => {
+      const found = tables.filter(({ name }) => name.toLowerCase().includes(wanted));
+      return found.length === 0 ? [] : [h("h2", { class: "kicker" }, title), ...found.map(link)];
+    });
+    patch(this.#links, ...entries);
+  }
+
+  #nothing(name: string | null): HTMLElement {
+    if (name !== null)
+      return empty(`No such table: ${name}`, "It does not exist, or the token may not read it.");
+    if (this.#session.node?.token.reads_all !== true)
+      return empty("No tables", "The token may not read any table.");
+    return empty(
+      "No tables yet",
+      "Load a file with ",
+      code("patina import FILE --create"),
+      ", or create a table in ",
+      code("patina sql"),
+      ".",
+    );
+  }
+}

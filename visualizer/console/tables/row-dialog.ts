@@ -1,0 +1,78 @@
+/** A whole row as a form: to read, change, delete or insert it. */
+import type { Value } from "../../../core/crdt/value.ts";
+import { h, replace, setText } from "../../ui/dom.ts";
+import { button, confirmed, failure, openDialog } from "../widgets.ts";
+import type { TableRow } from "./page-query.ts";
+import type { RowStore } from "./row-store.ts";
+import { ValueField } from "./value-field.ts";
+
+/** @param row null for a new row. @param focused the column to put the cursor in. */
+export function openRow(store: RowStore, row: TableRow | null, focused = 0): void {
+  const { name, columns, writable } = store.table;
+  const fields = columns.flatMap((column, i) => {
+    if (row === null && column.generated) return [];
+    const load = row === null || row.key.length === 0 ? null : () => store.value(row, column.name);
+    const isEditable = writable && !column.generated;
+    return [new ValueField({ column, cell: row?.cells[i] ?? null, isEditable, load })];
+  });
+  const problem = h("div", { class: "dialog-problem" });
+  let isBusy = false;
+  const attempt = async (work: () => Promise<boolean>): Promise<void> => {
+    if (isBusy) return;
+    isBusy = true;
+    replace(problem);
+    try {
+      if (await work()) dialog.close();
+    } catch (error) {
+      // A field shows its own error.
+      if (!(error instanceof RangeError)) replace(problem, failure(error));
+    }
+    isBusy = false;
+  };
+  const save = (): void =>
+    void attempt(async () => {
+      const changes = new Map<string, Value>();
+      for (const field of fields) {
+        const value = field.read();
+        if (value !== undefined) changes.set(field.name, value);
+      }
+      if (row === null) await store.insert(changes);
+      else if (changes.size > 0) await store.update(row, changes);
+      return true;
+    });
+  const remove =
+    writable &&
+    row !== null &&
+    button("Delete", () => void attempt(() => store.remove(row)), { class: "button danger apart" });
+  const dialog = openDialog(
+    "drawer",
+    row === null ? `New row in ${name}` : [name, store.describe(row)].filter(Boolean).join(": "),
+    h("div", { class: "dialog-body" }, ...fields.map(({ root }) => root)),
+    problem,
+    h(
+      "footer",
+      {},
+      remove,
+      button(writable ? "Cancel" : "Close", () => dialog.close()),
+      writable &&
+        button(row === null ? "Insert" : "Save", save, {
+          class: "button primary",
+          title: "Ctrl+Enter",
+        }),
+    ),
+  );
+  dialog.addEventListener("keydown", (event) => {
+    if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && writable) save();
+    else if (event.key === "Escape" && fields.some(({ isTouched }) => isTouched))
+      void attempt(() => confirmed("Discard the changes?", "They have not been saved.", "Discard"));
+    else return;
+    event.preventDefault();
+  });
+  // On a phone the keyboard would cover the row.
+  if (matchMedia("(pointer: fine)").matches) fields[focused]?.focus();
+  if (row === null) return;
+  store.origins(row).then(
+    (origins) => fields.forEach((field) => setText(field.note, origins.get(field.name) ?? "")),
+    (error: unknown) => replace(problem, failure(error)),
+  );
+}

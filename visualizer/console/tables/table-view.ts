@@ -1,0 +1,325 @@
+/** One table: a live page of its rows, with search, filters, order and editing. */
+import { storageClassOf } from "../../../core/crdt/value.ts";
+import { h, replace, setText } from "../../ui/dom.ts";
+import { exportButtons } from "../export.ts";
+import { follow, pause, type Rows } from "../follow.ts";
+import { count } from "../format.ts";
+import { Grid } from "../grid.ts";
+import { linkTo } from "../route.ts";
+import type { Column, Session, Table } from "../session.ts";
+import { textOf, typedValue } from "../values.ts";
+import {
+  badge,
+  button,
+  empty,
+  failure,
+  iconButton,
+  messageOf,
+  notice,
+  symbol,
+  toast,
+} from "../widgets.ts";
+import { openAside } from "./aside-dialog.ts";
+import {
+  countQuery,
+  exportQuery,
+  firstPage,
+  pageQuery,
+  pageSize,
+  type Position,
+  rowOf,
+  type Selection,
+  type TableRow,
+} from "./page-query.ts";
+import { openRow } from "./row-dialog.ts";
+import { RowStore } from "./row-store.ts";
+import { askForFilter, fieldsOf, filterChip, selectionOf } from "./selection.ts";
+
+const typingMs = 250;
+/** How long the cursor rests on a cell before the node is asked who wrote it. */
+const restMs = 200;
+const recountMs = 3000;
+
+const fail = (error: unknown): void => toast(messageOf(error), "bad");
+
+export class TableView {
+  readonly root: HTMLElement;
+  readonly #session: Session;
+  readonly #table: Table;
+  readonly #store: RowStore;
+  readonly #grid: Grid<TableRow>;
+  readonly #search = h("input", {
+    type: "search",
+    placeholder: "Search",
+    "aria-label": "Search",
+    spellcheck: "false",
+    autocapitalize: "off",
+  });
+  readonly #chips = h("div", { class: "chips" });
+  readonly #total = h("span", { class: "hint total" });
+  readonly #asideText = h("span");
+  readonly #aside: HTMLElement;
+  readonly #message = h("div", { class: "grid-message" });
+  readonly #about = h("p", { class: "about-cell hint", "aria-live": "polite" });
+  readonly #headings: readonly HTMLElement[];
+  readonly #pager = {
+    first: iconButton("first", "First page", () => this.#go(firstPage)),
+    previous: iconButton("previous", "Previous page", () => void this.#turn(true).catch(fail)),
+    next: iconButton("next", "Next page", () => void this.#turn(false).catch(fail)),
+    last: iconButton("last", "Last page", () => this.#go({ ...firstPage, backward: true })),
+  };
+  #selection: Selection;
+  #position = firstPage;
+  #rows: readonly TableRow[] = [];
+  #reading = new AbortController();
+  #counting = new AbortController();
+  #describing = new AbortController();
+  #typing = 0;
+
+  constructor(session: Session, table: Table, fields: URLSearchParams) {
+    this.#session = session;
+    this.#table = table;
+    this.#selection = selectionOf(table, fields);
+    this.#store = new RowStore(session.client, table, () => this.#written());
+    this.#grid = new Grid<TableRow>(`Rows of ${table.name}`, {
+      activate: (row, column) => this.#edit(row, column),
+      open: (row) => this.#open(row),
+      moved: (row, column) => void this.#describe(row, column),
+      remove: (row) => void (table.writable && this.#store.remove(row).catch(fail)),
+    });
+    this.#headings = table.columns.map((column) => this.#heading(column));
+    this.#grid.setHeadings(this.#headings);
+    this.#grid.root.append(this.#message);
+    this.#aside = notice(
+      "warn",
+      this.#asideText,
+      button("Review", () => openAside(session, this.#store)),
+    );
+    this.#search.addEventListener("input", () => {
+      clearTimeout(this.#typing);
+      this.#typing = window.setTimeout(
+        () => this.#select({ search: this.#search.value }),
+        typingMs,
+      );
+    });
+    this.#pager.last.hidden = table.kind === "view";
+    const pager = h(
+      "nav",
+      { class: "pager", "aria-label": "Pages of rows" },
+      ...Object.values(this.#pager),
+    );
+    this.root = h(
+      "section",
+      { class: "table-view" },
+      ...this.#top(),
+      this.#aside,
+      this.#grid.root,
+      h("footer", {}, this.#about, pager),
+    );
+    this.#apply();
+  }
+
+  #top(): HTMLElement[] {
+    const { name, kind, writable } = this.#table;
+    const addFilter = (): void =>
+      askForFilter(this.#table, (filter) =>
+        this.#select({ filters: [...this.#selection.filters, filter] }),
+      );
+    const all = () =>
+      this.#session.client.query(exportQuery(this.#table, this.#selection), { exact: true });
+    return [
+      h(
+        "header",
+        {},
+        h("h1", {}, name),
+        kind !== "replicated" && badge(kind),
+        !writable && badge("read-only"),
+        this.#total,
+        writable &&
+          button("New row", () => openRow(this.#store, null), { class: "button primary" }, "plus"),
+      ),
+      h(
+        "div",
+        { class: "toolbar" },
+        h("div", { class: "search" }, symbol("search"), this.#search),
+        button("Filter", addFilter, {}, "filter"),
+        this.#chips,
+        exportButtons(name, all),
+      ),
+    ];
+  }
+
+  update({ aside }: Table, fields: URLSearchParams): void {
+    this.#aside.hidden = aside === 0;
+    setText(this.#asideText, `${count(aside, "row stands", "rows stand")} aside after a conflict.`);
+    const selection = selectionOf(this.#table, fields);
+    if (JSON.stringify(selection) === JSON.stringify(this.#selection)) return;
+    this.#selection = selection;
+    this.#apply();
+  }
+
+  close(): void {
+    clearTimeout(this.#typing);
+    for (const work of [this.#reading, this.#counting, this.#describing]) work.abort();
+  }
+
+  #select(change: Partial<Selection>): void {
+    const link = linkTo("tables", this.#table.name, fieldsOf({ ...this.#selection, ...change }));
+    // Every key that is typed should not add to the history.
+    if (change.search === undefined) location.assign(link);
+    else location.replace(link);
+  }
+
+  #apply(): void {
+    const { search, filters, sort, descending } = this.#selection;
+    if (document.activeElement !== this.#search) this.#search.value = search;
+    const without = (i: number) => () => this.#select({ filters: filters.toSpliced(i, 1) });
+    replace(this.#chips, ...filters.map((filter, i) => filterChip(filter, without(i))));
+    for (const [i, heading] of this.#headings.entries()) {
+      const isSorted = this.#table.columns[i]?.name === sort;
+      heading.ariaSort = isSorted ? (descending ? "descending" : "ascending") : null;
+    }
+    setText(this.#total, "");
+    this.#go(firstPage);
+    void this.#count();
+  }
+
+  #heading({ name, type, key }: Column): HTMLElement {
+    const onclick = (): void => {
+      const { sort, descending } = this.#selection;
+      if (sort !== name) this.#select({ sort: name, descending: false });
+      else this.#select({ sort: descending ? null : name, descending: !descending });
+    };
+    const parts = [key > 0 && symbol("key"), name, h("small", {}, type), symbol("up")];
+    return h(
+      "th",
+      { scope: "col" },
+      h("button", { type: "button", title: `Sort by ${name}`, onclick }, ...parts),
+    );
+  }
+
+  /** @param isSamePage the page is read again after a write. */
+  #go(position: Position, isSamePage = false): void {
+    this.#reading.abort();
+    this.#reading = new AbortController();
+    this.#position = position;
+    this.#grid.root.ariaBusy = String(!isSamePage);
+    let isShown = isSamePage;
+    if (!isSamePage) {
+      this.#describing.abort();
+      const keys = this.#table.writable ? "Enter or a double click edits a cell. " : "";
+      replace(this.#about, h("span", { class: "keys" }, `${keys}Space opens the row.`));
+    }
+    void follow(this.#session.client, pageQuery(this.#table, this.#selection, position), {
+      signal: this.#reading.signal,
+      rows: (rows) => {
+        if (!isShown) this.#grid.root.scrollTop = 0;
+        this.#show(rows, isShown);
+        isShown = true;
+      },
+      failed: (error) => {
+        this.#grid.root.ariaBusy = "false";
+        if (isShown && this.#session.trouble !== null) return;
+        this.#grid.show([]);
+        replace(this.#message, failure(error));
+      },
+    });
+  }
+
+  #show(found: Rows, isUpdate: boolean): void {
+    const { backward, after, offset } = this.#position;
+    const hasMore = found.length > pageSize;
+    const hasSkipped = after !== null || offset > 0;
+    // Going back has reached the start, or the page's rows were deleted.
+    if (backward ? !hasMore : hasSkipped && found.length === 0)
+      return this.#go({ ...firstPage, backward: !backward && offset === 0 });
+    const rows = found.slice(0, pageSize).map((values, i) => rowOf(this.#table, values, i));
+    this.#rows = backward ? rows.reverse() : rows;
+    this.#grid.show(this.#rows, isUpdate);
+    this.#grid.root.ariaBusy = "false";
+    const { first, previous, next, last } = this.#pager;
+    first.disabled = previous.disabled = !(backward || hasSkipped);
+    next.disabled = last.disabled = !(backward ? hasSkipped : hasMore);
+    const { search, filters } = this.#selection;
+    const nothing =
+      search === "" && filters.length === 0
+        ? empty("No rows yet", "They appear here as soon as they are written.")
+        : empty("No matching rows", "Change the search or remove a filter.");
+    replace(this.#message, rows.length === 0 && nothing);
+  }
+
+  async #turn(backward: boolean): Promise<void> {
+    const edge = this.#rows.at(backward ? 0 : -1);
+    if (edge === undefined || this.#grid.root.ariaBusy === "true") return;
+    if (edge.key.length === 0) {
+      const offset = Math.max(0, this.#position.offset + (backward ? -pageSize : pageSize));
+      return this.#go({ ...firstPage, offset });
+    }
+    const { sort } = this.#selection;
+    const { signal } = this.#reading;
+    const cell = edge.cells[this.#table.columns.findIndex(({ name }) => name === sort)];
+    const after = [...edge.key];
+    if (sort !== null && cell !== undefined)
+      after.unshift(cell.size === undefined ? cell.value : await this.#store.value(edge, sort));
+    if (!signal.aborted) this.#go({ backward, after, offset: 0 });
+  }
+
+  /** Counts beside the page, which never waits for it, and uses at most a twentieth of a reader's time. */
+  async #count(): Promise<void> {
+    this.#counting.abort();
+    const { signal } = (this.#counting = new AbortController());
+    const statement = countQuery(this.#table, this.#selection);
+    while (!signal.aborted) {
+      const began = performance.now();
+      try {
+        const rows = document.hidden
+          ? []
+          : await this.#session.client.query(statement, { signal }).all();
+        for (const [total] of rows) setText(this.#total, count(Number(total), "row"));
+      } catch {
+        // The page's own query reports what is wrong.
+      }
+      await pause(Math.max(recountMs, 20 * (performance.now() - began)), signal);
+    }
+  }
+
+  #written(): void {
+    if (this.#reading.signal.aborted) return;
+    this.#go(this.#position, true);
+    void this.#count();
+  }
+
+  #open(row: TableRow, column = 0): void {
+    this.#store.whole(row).then((whole) => openRow(this.#store, whole, column), fail);
+  }
+
+  /** Edits in place what fits on a line, and the rest in the row's form. */
+  #edit(row: TableRow, i: number): void {
+    const { name, type, generated } = this.#table.columns[i] as Column;
+    const { value = null, size } = row.cells[i] ?? {};
+    const isBlob = value instanceof Uint8Array || (value === null && /BLOB/i.test(type));
+    const text = textOf(value);
+    if (!this.#table.writable || generated || isBlob || size !== undefined || /[\r\n]/.test(text))
+      return this.#open(row, i);
+    this.#grid.edit(name, text, async (typed) => {
+      await this.#store.update(row, new Map([[name, typedValue(typed, type, value)]]));
+    });
+  }
+
+  async #describe(row: TableRow, i: number): Promise<void> {
+    this.#describing.abort();
+    const { signal } = (this.#describing = new AbortController());
+    const { name, key, generated } = this.#table.columns[i] as Column;
+    const origin = h("span");
+    const type = storageClassOf(row.cells[i]?.value ?? null).toUpperCase();
+    replace(this.#about, h("strong", {}, name), badge(type), origin);
+    await pause(restMs, signal);
+    if (signal.aborted || this.#table.kind !== "replicated") return;
+    const otherwise =
+      key > 0 ? "Part of the primary key" : generated ? "Generated" : "The default; never written";
+    const text = await this.#store
+      .origins(row)
+      .then((origins) => origins.get(name) ?? otherwise, messageOf);
+    setText(origin, text);
+  }
+}

@@ -1,0 +1,73 @@
+/** SQLite's values as text to show and edit, and back. Nothing is rounded on the way. */
+import {
+  integerValue,
+  isInt64,
+  isReal,
+  realValue,
+  type StorageClass,
+  storageClassOf,
+  type Value,
+} from "../../core/crdt/value.ts";
+import { realText } from "../../runtime/service/value-text.ts";
+
+/** The complete value: a BLOB in hexadecimal, NULL as nothing. */
+export function textOf(value: Value): string {
+  if (value === null) return "";
+  if (value instanceof Uint8Array)
+    return Array.from(value, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  if (!isReal(value)) return String(value);
+  if (Number.isFinite(value.real)) return realText(value.real);
+  return value.real > 0 ? "Inf" : "-Inf";
+}
+
+const integerForm = /^[+-]?\d+$/;
+const realForm = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+
+/** @throws RangeError with a message for the user */
+export function parseValue(text: string, type: StorageClass): Value {
+  const word = text.trim();
+  switch (type) {
+    case "null":
+      return null;
+    case "text":
+      return text;
+    case "integer":
+      if (!integerForm.test(word)) throw new RangeError("Enter a whole number, such as 42.");
+      if (!isInt64(BigInt(word))) throw new RangeError("This number does not fit in 64 bits.");
+      return integerValue(BigInt(word));
+    case "real":
+      if (/^-?Inf$/.test(word)) return { real: Number(`${word}inity`) };
+      if (!realForm.test(word)) throw new RangeError("Enter a number, such as 1.5.");
+      return realValue(Number(word));
+    case "blob": {
+      const hex = word.replace(/\s/g, "");
+      if (hex.length % 2 === 1 || /[^\da-f]/i.test(hex))
+        throw new RangeError("Enter pairs of hexadecimal digits, such as 00ff.");
+      return Uint8Array.from(hex.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+    }
+  }
+}
+
+/** The type that a column is meant for, by the rules of SQLite's affinities; null if it takes any. */
+export function declaredClass(declared: string): StorageClass | null {
+  if (/INT/i.test(declared)) return "integer";
+  if (/CHAR|CLOB|TEXT/i.test(declared)) return "text";
+  if (/BLOB/i.test(declared)) return "blob";
+  return /REAL|FLOA|DOUB/i.test(declared) ? "real" : null;
+}
+
+/** A number if the text is one in its usual form, so that 007 stays text. */
+export function guessValue(text: string): Value {
+  if (!realForm.test(text) || /^(?:\+|-?0\d)/.test(text)) return text;
+  if (!integerForm.test(text)) return parseValue(text, "real");
+  return isInt64(BigInt(text)) ? parseValue(text, "integer") : text;
+}
+
+/** What text typed into a cell means, given the column's type and the value that it replaces. @throws RangeError */
+export function typedValue(text: string, declared: string, old: Value): Value {
+  const meant = declaredClass(declared);
+  if (meant === "text" || typeof old === "string") return text;
+  if (text.trim() === "") return null;
+  if (meant === null) return guessValue(text);
+  return parseValue(text, old === null ? meant : storageClassOf(old));
+}
