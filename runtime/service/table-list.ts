@@ -50,7 +50,7 @@ export async function listTables(
       const { inspection } = await inspections.inspect(sql, principal.name);
       if (inspection.type === "error" || inspection.type === "refused") continue;
       if (whyDenied(principal, inspection) !== null) continue;
-    } else if (!principal.admin && !holds(principal.read, foldCase(name))) continue;
+    } else if (!principal.admin && !holds(principal.read, name)) continue;
     visible.push({ name, type, withoutRowid });
   }
   const listed = visible.map(({ name }) => name);
@@ -65,7 +65,7 @@ export async function listTables(
     name,
     kind:
       type === "view" || type === "virtual" ? type : replicated.has(name) ? "replicated" : "local",
-    writable: type === "table" && (principal.admin || holds(principal.write, foldCase(name))),
+    writable: type === "table" && (principal.admin || holds(principal.write, name)),
     without_rowid: withoutRowid === 1,
     aside: aside.get(name) ?? 0,
     columns: (columns.get(name) ?? []).map(([, column, declared, notNull, usual, key, hidden]) => ({

@@ -38,6 +38,8 @@ describe("imports", () => {
     ["runtime/store/x.ts", 'import { a } from "../../sim/kernel.ts";'],
     ["runtime/cli/x.ts", 'import { a } from "../../test/arch/rules.ts";'],
     ["visualizer/x.ts", 'import { a } from "../runtime/store/a.ts";'],
+    ["visualizer/ui/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
+    ["visualizer/console/x.ts", 'import { a } from "../../runtime/client/connection.ts";'],
     ["experiments/01-x/run.ts", 'import { a } from "../../visualizer/a.ts";'],
     ["core/swim/x.ts", 'import "../../docs/x.ts";'],
   ])("in %s it finds %s", (path, text) => {
@@ -49,6 +51,7 @@ describe("imports", () => {
     ["sim/x.ts", 'import seedrandom from "seedrandom"; import { a } from "../core/base/ids.ts";'],
     ["runtime/cli/x.ts", 'await import("../../sim/kernel.ts");'],
     ["runtime/store/x.ts", 'import a from "better-sqlite3"; import "node:fs";'],
+    ["visualizer/console/x.ts", 'import { a } from "../../runtime/client/client.ts";'],
     ["test/unit/x.test.ts", 'import { a } from "../../runtime/store/a.ts";'],
     ["core/swim/x.ts", '// import { a } from "../../sim/kernel.ts"\nconst s = "../../sim/a.ts";'],
   ])("in %s it passes %s", (path, text) => {

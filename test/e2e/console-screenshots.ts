@@ -14,16 +14,16 @@ import { launch } from "./browser.ts";
 
 const schema = `
 CREATE TABLE machines (id INTEGER PRIMARY KEY, app TEXT NOT NULL, region TEXT NOT NULL, state TEXT NOT NULL DEFAULT 'created',
-  memory_mb INTEGER, load REAL, started_at TEXT, note TEXT);
+  memory_mb INTEGER, load REAL, started_at TEXT);
 CREATE TABLE apps (name TEXT NOT NULL PRIMARY KEY, domain TEXT, icon BLOB);
 CREATE TABLE volumes (machine INTEGER NOT NULL, path TEXT NOT NULL, size_gb INTEGER, PRIMARY KEY (machine, path));
 CREATE VIEW busy_machines AS SELECT id, app, load FROM machines WHERE load > 0.8;`;
 const machines = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2400)
-INSERT INTO machines SELECT i, '["web","api","worker","search","billing"]' ->> (i * i % 7 % 5), '["ams","iad","syd"]' ->> (i * 5 / 3 % 3),
+INSERT INTO machines SELECT i, '["web","api","worker","search","billing"]' ->> (i * i * 3 % 11 % 5), '["ams","iad","syd"]' ->> (i * 5 / 3 % 3),
   iif(i % 7 = 0, 'stopped', 'started'), 256 << (i * 3 % 4), iif(i % 7 = 0, NULL, (i * 37 % 100) / 100.0),
-  datetime(1772000000 + i * 4271, 'unixepoch'), iif(i % 5 = 2, 'moved from a drained host', NULL) FROM n`;
+  datetime(1772000000 + i * 4271, 'unixepoch') FROM n`;
 const regions = ["ams", "iad", "syd"];
-const laptop = { viewport: { width: 1180, height: 620 } };
+const laptop = { viewport: { width: 1280, height: 600 } };
 const phone = { viewport: { width: 390, height: 760 }, isMobile: true, hasTouch: true };
 
 async function typeSql(page: Page, sql: string): Promise<void> {

@@ -48,9 +48,16 @@ export async function follow(
         await new Promise(requestAnimationFrame);
       }
     } catch (error) {
-      maySubscribe = error instanceof PatinaError && error.code === "unreachable";
+      maySubscribe = isPassing(error);
     }
   }
+}
+
+/** Whether the error is about the node's state, not about the request. */
+export function isPassing(error: unknown): boolean {
+  return (
+    error instanceof PatinaError && /^(?:unreachable|shutting_down|overloaded)$/.test(error.code)
+  );
 }
 
 /** Resolves after the time, or as soon as the signal aborts. */

@@ -86,7 +86,7 @@ export class Shell {
   }
 
   #drawTop(node: NodeState, current: string): void {
-    const problems = problemsOf(node).length;
+    const problems = problemsOf(node);
     const links = pages
       .filter(({ id }) => id !== "services" || Boolean(node.status.catalog))
       .map(({ id, title, sign }) =>
@@ -95,7 +95,9 @@ export class Shell {
           { href: linkTo(id), "aria-current": id === current && "page" },
           symbol(sign),
           title,
-          id === "cluster" && problems > 0 && badge(String(problems), "bad"),
+          id === "cluster" &&
+            problems[0] !== undefined &&
+            badge(String(problems.length), problems[0].tone),
         ),
       );
     const trace = node.token.reads_all && h("a", { href: "trace" }, symbol("delivery"), "Trace");

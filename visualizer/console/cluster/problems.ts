@@ -68,10 +68,15 @@ export function problemsOf({ status, members, tables, subscriptions }: NodeState
       `Writes have taken up to ${duration(status.p99_lag)} to arrive in the last five minutes.`,
       "The list of members shows whose. That is normal after an outage.",
     );
-  for (const line of [...(status.schema_differences ?? []), ...(status.schema_trouble ?? [])])
+  for (const line of status.schema_differences ?? [])
     warn(
-      `The schema differs: ${line}.`,
-      "Give all nodes the same schema files, or run patina schema apply.",
+      `Schemas differ (${line}).`,
+      "That is normal during a change. If it lasts, give all nodes the same schema files.",
+    );
+  for (const line of status.schema_trouble ?? [])
+    warn(
+      `On ${name}, ${line}.`,
+      "Its schema files and the cluster's schema differ. patina schema plan compares them.",
     );
   if (db.quarantined > 0)
     warn(

@@ -8,6 +8,8 @@ import type { Table } from "../session.ts";
 import { declaredClass, guessValue, parseValue } from "../values.ts";
 
 export const pageSize = 100;
+/** A row's form shows values up to this size. Larger ones are for download. */
+export const wholeBytes = 2 ** 20;
 
 export const operators = [
   "=",
@@ -122,15 +124,20 @@ export function idOf(key: readonly Value[]): string {
 }
 
 /** Reads one row more than a page, to tell whether another follows. A backward page comes in reverse. */
-export function pageQuery(table: Table, selection: Selection, position: Position): Statement {
+export function pageQuery(
+  table: Table,
+  selection: Selection,
+  position: Position,
+  most = { rows: pageSize + 1, bytes: 400 },
+): Statement {
   const bound = new Bound();
   const conditions = conditionsOf(table, selection, bound);
   const keys = keyOf(table).map(column);
   const sorted = selection.sort === null ? [] : [column(selection.sort)];
   const isDown = selection.descending !== position.backward;
   const terms = [...new Set([...sorted, ...keys])].map((term) => (isDown ? `${term} DESC` : term));
-  const tail = `${terms.length === 0 ? "" : ` ORDER BY ${terms.join(", ")}`} LIMIT ${pageSize + 1}`;
-  const select = `SELECT ${[...cellsSql(table, 400), ...keys].join(", ")} ${from(table)}`;
+  const tail = `${terms.length === 0 ? "" : ` ORDER BY ${terms.join(", ")}`} LIMIT ${most.rows}`;
+  const select = `SELECT ${[...cellsSql(table, most.bytes), ...keys].join(", ")} ${from(table)}`;
   if (keys.length === 0)
     return [`${select}${where(conditions)}${tail} OFFSET ${position.offset}`, bound.values];
   const ranges =
@@ -194,9 +201,8 @@ export function keyCondition(table: Table): string {
     .join(" AND ");
 }
 
-/** One row, with values of up to a megabyte. */
 export function rowQuery(table: Table, key: readonly Value[]): Statement {
-  const results = [...cellsSql(table, 2 ** 20), ...keyOf(table).map(column)];
+  const results = [...cellsSql(table, wholeBytes), ...keyOf(table).map(column)];
   return [`SELECT ${results.join(", ")} ${from(table)} WHERE ${keyCondition(table)}`, key];
 }
 

@@ -7,7 +7,7 @@ import type { RowStore } from "./row-store.ts";
 import { ValueField } from "./value-field.ts";
 
 /** @param row null for a new row. @param focused the column to put the cursor in. */
-export function openRow(store: RowStore, row: TableRow | null, focused = 0): void {
+export function openRow(store: RowStore, row: TableRow | null, focused?: number): void {
   const { name, columns, writable } = store.table;
   const fields = columns.flatMap((column, i) => {
     if (row === null && column.generated) return [];
@@ -69,7 +69,8 @@ export function openRow(store: RowStore, row: TableRow | null, focused = 0): voi
     event.preventDefault();
   });
   // On a phone the keyboard would cover the row.
-  if (matchMedia("(pointer: fine)").matches) fields[focused]?.focus();
+  if (matchMedia("(pointer: fine)").matches)
+    fields[focused ?? (row === null ? 0 : columns.findIndex(({ key }) => key === 0))]?.focus();
   if (row === null) return;
   store.origins(row).then(
     (origins) => fields.forEach((field) => setText(field.note, origins.get(field.name) ?? "")),

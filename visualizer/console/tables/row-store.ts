@@ -107,7 +107,6 @@ function describeOrigins(origins: readonly ValueOrigin[]): string {
   const last = origins.reduce((a, b) => (b.written_at > a.written_at ? b : a));
   const time = new Date(last.written_at);
   const who = last.node ?? `actor ${last.actor_id.slice(0, 8)}`;
-  const version = last.version === null ? "" : `, version ${last.version}`;
   const verb = origins.length > 1 ? "Last changed" : "Written";
-  return `${verb} by ${who}, ${ago(time.getTime())} (${time.toLocaleString("sv")}${version})`;
+  return `${verb} by ${who}, ${ago(time.getTime())} (${time.toLocaleString("sv")})`;
 }

@@ -2,7 +2,7 @@
 import { storageClassOf } from "../../../core/crdt/value.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
 import { exportButtons } from "../export.ts";
-import { follow, pause, type Rows } from "../follow.ts";
+import { follow, isPassing, pause, type Rows } from "../follow.ts";
 import { count } from "../format.ts";
 import { Grid } from "../grid.ts";
 import { linkTo } from "../route.ts";
@@ -30,6 +30,7 @@ import {
   rowOf,
   type Selection,
   type TableRow,
+  wholeBytes,
 } from "./page-query.ts";
 import { openRow } from "./row-dialog.ts";
 import { RowStore } from "./row-store.ts";
@@ -219,7 +220,7 @@ export class TableView {
       },
       failed: (error) => {
         this.#grid.root.ariaBusy = "false";
-        if (isShown && this.#session.trouble !== null) return;
+        if (isShown && isPassing(error)) return;
         this.#grid.show([]);
         replace(this.#message, failure(error));
       },
@@ -289,8 +290,21 @@ export class TableView {
     void this.#count();
   }
 
-  #open(row: TableRow, column = 0): void {
-    this.#store.whole(row).then((whole) => openRow(this.#store, whole, column), fail);
+  #open(row: TableRow, column?: number): void {
+    this.#whole(row).then((whole) => openRow(this.#store, whole, column), fail);
+  }
+
+  /** A row of a view has no key, so it is found again by its position. */
+  async #whole(row: TableRow): Promise<TableRow> {
+    if (row.key.length > 0 || row.cells.every(({ size }) => size === undefined))
+      return await this.#store.whole(row);
+    const position = { ...firstPage, offset: this.#position.offset + Number(row.id) };
+    const statement = pageQuery(this.#table, this.#selection, position, {
+      rows: 1,
+      bytes: wholeBytes,
+    });
+    const [values] = await this.#session.client.query(statement, { exact: true }).all();
+    return values === undefined ? row : rowOf(this.#table, values);
   }
 
   /** Edits in place what fits on a line, and the rest in the row's form. */

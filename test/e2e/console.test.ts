@@ -1,0 +1,376 @@
+/** The console in a real browser, on one node with tokens that a proxy serves under a path. */
+import { appendFileSync, mkdtempSync, readFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { BrowserContextOptions, Locator, Page } from "playwright-core";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { PatinaClient } from "../../runtime/client/client.ts";
+import { type NodePlan, writeCluster } from "../../runtime/cluster/cluster-files.ts";
+import { ensureBundle } from "../../runtime/replay/bundle.ts";
+import { createToken } from "../../runtime/rights/token.ts";
+import { TestCluster } from "../support/node-process.ts";
+import { launch, whenOpen } from "./browser.ts";
+import { eventually } from "./case.ts";
+
+const markup = "<img src=x onerror=alert(1)>";
+const schema = `
+CREATE TABLE items (id INTEGER PRIMARY KEY, name TEXT, price REAL, hits INTEGER NOT NULL DEFAULT 0 /* patina: counter */);
+CREATE TABLE parts (shelf BLOB NOT NULL, n INTEGER NOT NULL, big INTEGER, note TEXT, data BLOB, twice AS (n * 2), PRIMARY KEY (n, shelf));
+CREATE TABLE people (id INTEGER PRIMARY KEY, mail TEXT);
+CREATE TABLE scratch /* patina: local */ (line TEXT);
+CREATE TABLE "${markup}/?" ("${markup}" TEXT NOT NULL PRIMARY KEY);
+CREATE VIEW cheap AS SELECT name, printf('%.500c', 'x') AS long FROM items WHERE id <= 150;
+CREATE VIEW mails AS SELECT mail FROM people;`;
+const [admin, clerk] = [createToken(), createToken()];
+
+await ensureBundle();
+const dir = mkdtempSync(join(tmpdir(), "patina-console-"));
+const settings = { "catalog.datacenter": "dc1", "gossip.region": "ams" };
+const [plan] = (await writeCluster({ dir, names: ["n0"], schema, settings })) as [NodePlan];
+appendFileSync(
+  plan.configFile,
+  `\n[[api.tokens]]\nname = "admin"\nhash = "${admin.hash}"\nadmin = true\n` +
+    `[[api.tokens]]\nname = "clerk"\nhash = "${clerk.hash}"\nread = ["items", "parts"]\nwrite = ["parts"]\n`,
+);
+const cluster = new TestCluster(dir, [plan]);
+const node = await cluster.start(0);
+const client = new PatinaClient({ address: node.api, token: admin.token });
+await client.execute(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250)
+  INSERT INTO items (id, name, price) SELECT i, 'item ' || i, nullif(i % 5, 0) FROM n`);
+
+/** Serves the node under /db/, and nothing else. */
+const { hostname: host, port } = new URL(node.api);
+const proxy = createServer((asked, answer) => {
+  if (asked.url?.startsWith("/db/") !== true) return void answer.writeHead(404).end();
+  const { method, headers } = asked;
+  const passed = request({ host, port, method, headers, path: asked.url.slice(3) }, (got) => {
+    got.pipe(answer.writeHead(got.statusCode ?? 502, got.headers));
+    got.on("error", () => answer.destroy());
+  });
+  asked.pipe(passed).on("error", () => answer.destroy());
+}).on("upgrade", ({ url = "", headers }, socket) => {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${String(value)}\r\n`);
+  const passed = connect(Number(port), host).on("error", () => socket.destroy());
+  passed.write(`GET ${url.slice(3)} HTTP/1.1\r\n${lines.join("")}\r\n`);
+  socket
+    .on("error", () => passed.destroy())
+    .pipe(passed)
+    .pipe(socket);
+});
+await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/db/ui/`;
+const browser = await launch();
+
+afterAll(async () => {
+  await browser.close();
+  client.close();
+  proxy.closeAllConnections();
+  proxy.close();
+  await cluster.dispose();
+});
+
+/** A page that has signed in. The test fails on an exception or a violation of the page's policy. */
+async function open(
+  link: string,
+  token = admin.token,
+  options: BrowserContextOptions = {},
+): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, ...options });
+  page.setDefaultTimeout(90_000);
+  const complaints: string[] = [];
+  page.on("pageerror", (error) => complaints.push(String(error.stack)));
+  page.on("console", (message) => {
+    const isOfNetwork = /^(?:Failed to load resource|WebSocket connection)/.test(message.text());
+    if (message.type() === "error" && !isOfNetwork) complaints.push(message.text());
+  });
+  onTestFinished(async () => {
+    await page.close();
+    expect(complaints).toEqual([]);
+  });
+  await page.goto(`${address}${link}`);
+  await page.locator("input[type=password]").fill(token);
+  await page.keyboard.press("Enter");
+  return page;
+}
+
+const cell = (page: Page, y: number, x: number): Locator =>
+  page.locator(`.grid tbody tr:nth-child(${y + 1}) td:nth-child(${x + 2})`);
+const shows = (locator: Locator) =>
+  eventually(async () => (await locator.allTextContents()).join("|"));
+const click = (page: Page, name: string): Promise<void> =>
+  page.getByRole("button", { name, exact: true }).last().click();
+const stored = (sql: string) => eventually(() => client.query(sql, [], { exact: true }).all());
+
+async function downloaded(page: Page, button: string): Promise<string> {
+  const [file] = await Promise.all([page.waitForEvent("download"), click(page, button)]);
+  return readFileSync(await file.path(), "utf8");
+}
+
+describe("tables", () => {
+  test("rows are paged, sorted and filtered, and the address restores them", async () => {
+    const page = await open("#/tables/items");
+    await shows(page.locator(".total")).toBe("250 rows");
+    await shows(cell(page, 0, 0)).toBe("1");
+    for (const [button, first] of Object.entries({
+      Next: "101",
+      Last: "151",
+      Previous: "51",
+      First: "1",
+    })) {
+      await click(page, `${button} page`);
+      await shows(cell(page, 0, 0)).toBe(first);
+    }
+    await page.getByTitle("Sort by price").click();
+    await shows(cell(page, 0, 2)).toBe("NULL");
+    await click(page, "Next page");
+    await shows(cell(page, 0, 2)).toBe("2.0");
+    await page.getByLabel("Search", { exact: true }).fill("M 24");
+    await shows(page.locator(".total")).toBe("11 rows");
+    await click(page, "Filter");
+    await page.getByLabel("Column").selectOption("price");
+    await page.getByLabel("Condition").selectOption("is NULL");
+    await click(page, "Apply");
+    await shows(page.locator(".chip")).toBe("price is NULL");
+    await page.reload();
+    await shows(page.locator(".grid td:nth-child(2)")).toBe("240|245");
+    expect(await downloaded(page, "Export as CSV")).toBe(
+      "\ufeffid,name,price,hits\r\n240,item 240,,0\r\n245,item 245,,0\r\n",
+    );
+  });
+
+  test("a cell changes live, is edited by keyboard, and says who wrote it", async () => {
+    const page = await open("#/tables/items");
+    await cell(page, 0, 0).focus();
+    await eventually(async () =>
+      (await client.subscriptions()).some(({ listeners }) => listeners > 0),
+    ).toBe(true);
+    await client.execute("UPDATE items SET name = 'changed' WHERE id = 2");
+    await shows(cell(page, 1, 1)).toBe("changed");
+    for (const key of ["ArrowDown", "ArrowRight", "ArrowRight"]) await page.keyboard.press(key);
+    await shows(page.locator(".about-cell")).toMatch(/^priceREALWritten by n0, .* \(\d{4}-/);
+    for (const key of ["Enter", "x", "Enter"]) await page.keyboard.press(key);
+    await shows(page.locator(".toasts")).toBe("Enter a number, such as 1.5.");
+    for (const key of ["Backspace", "7", "Enter"]) await page.keyboard.press(key);
+    await stored("SELECT name, price FROM items WHERE id = 2").toEqual([["changed", { real: 7 }]]);
+    await shows(page.locator("td:focus")).toBe("7.0");
+  });
+
+  test("a token sees its tables, and inserts, changes and deletes exact values", async () => {
+    const page = await open("#/tables/items", "wrong");
+    await page.getByText("The node does not know this token").waitFor();
+    await page.getByLabel("Token", { exact: true }).fill(clerk.token);
+    await click(page, "Connect");
+    await shows(page.locator("aside nav a")).toBe("items|parts|cheap");
+    await shows(page.locator(".table-view header .badge")).toBe("read-only");
+    await page.getByRole("link", { name: "parts" }).click();
+    await click(page, "New row");
+    const long = "é line\n".repeat(300);
+    const values = {
+      shelf: "00ff",
+      n: "9007199254740993",
+      big: "-9223372036854775808",
+      note: long,
+    };
+    for (const [name, text] of Object.entries(values))
+      await page.getByLabel(name, { exact: true }).fill(text);
+    await click(page, "Insert");
+    await stored("SELECT shelf, n, big, note, data FROM parts").toEqual([
+      [Uint8Array.of(0, 255), 2n ** 53n + 1n, -(2n ** 63n), long, null],
+    ]);
+    await shows(cell(page, 0, 1)).toBe(values.n);
+    await cell(page, 0, 3).dblclick();
+    expect(await page.getByLabel("note", { exact: true }).inputValue()).toBe(long);
+    await shows(page.locator(".field > .hint").nth(3)).toMatch(/^Written by n0/);
+    await page.getByLabel("Type of big").selectOption("null");
+    await page.getByLabel("note", { exact: true }).fill("");
+    await page
+      .locator("input[type=file]")
+      .nth(4)
+      .setInputFiles({ name: "a.bin", mimeType: "text/plain", buffer: Buffer.from("abc") });
+    await eventually(() => page.getByLabel("data", { exact: true }).inputValue()).toBe(
+      "a.bin · 3 bytes",
+    );
+    await click(page, "Save");
+    await stored("SELECT big, note, data FROM parts").toEqual([
+      [null, "", Uint8Array.of(97, 98, 99)],
+    ]);
+    await shows(cell(page, 0, 4)).toBe("x'616263' · 3 bytes");
+    await cell(page, 0, 0).press("Delete");
+    await click(page, "Delete");
+    await page.getByText("No rows yet").waitFor();
+  });
+
+  test("a view is read-only, a local table needs no key, and names and values stay text", async () => {
+    const page = await open("#/tables/cheap");
+    await shows(cell(page, 0, 0)).toBe("item 1");
+    await click(page, "Next page");
+    await shows(cell(page, 0, 0)).toBe("item 101");
+    await cell(page, 0, 0).press("Enter");
+    expect(await page.getByLabel("long", { exact: true }).inputValue()).toHaveLength(500);
+    await shows(page.locator("dialog footer")).toBe("Close");
+    await page.keyboard.press("Escape");
+    await client.transaction([
+      "INSERT INTO scratch VALUES ('a'), ('a')",
+      [`INSERT INTO "${markup}/?" VALUES (?)`, [markup]],
+    ]);
+    await page.getByRole("link", { name: "scratch" }).click();
+    await shows(cell(page, 1, 0)).toBe("a");
+    for (const key of ["Enter", "b", "Enter"])
+      await page.locator("tbody tr:nth-child(2) :is(td:last-child, input)").last().press(key);
+    await stored("SELECT line FROM scratch").toEqual([["a"], ["b"]]);
+    await page.getByRole("link", { name: markup }).click();
+    await shows(cell(page, 0, 0)).toBe(markup);
+    expect(await page.locator("img").count()).toBe(0);
+  });
+
+  test("a row that stands aside is explained, and returns when it is changed", async () => {
+    await client.execute("INSERT INTO people VALUES (1, 'a@example.org'), (2, 'a@example.org')");
+    const text = `${schema} CREATE UNIQUE INDEX people_mail ON people (mail);`;
+    await client.applySchema([{ name: "schema.sql", text }], { allowDestructive: true });
+    onTestFinished(
+      async () =>
+        void (await client.applySchema([{ name: "schema.sql", text: schema }], {
+          allowDestructive: true,
+        })),
+    );
+    const page = await open("#/cluster");
+    await shows(page.locator(".problems strong")).toContain("1 row stands aside in people.");
+    await page.getByRole("link", { name: "people" }).click();
+    await click(page, "Review");
+    await shows(page.locator(".aside-row > p")).toBe("The row with the key 1 has the same mail.");
+    await click(page, "Change its values");
+    await page.getByLabel("mail", { exact: true }).fill("b@example.org");
+    await page.keyboard.press("Control+Enter");
+    await shows(page.locator(".grid td:last-child")).toBe("a@example.org|b@example.org");
+    await shows(page.locator("dialog")).toBe("");
+  });
+});
+
+describe("the routes behind the tables", () => {
+  test("origins name the version of each column, and need the right to read the table", async () => {
+    const first = await client.execute("INSERT INTO items (id, name) VALUES (-1, 'a')");
+    const second = await client.execute(
+      "UPDATE items SET name = 'b', hits = hits + 1 WHERE id = -1",
+    );
+    const limited = new PatinaClient({ address: node.api, token: clerk.token });
+    const origins = await limited.origins("ITEMS", [-1]);
+    expect(origins.map(({ column, node, version }) => [column, node, version])).toEqual([
+      ["name", "n0", second.version],
+      ["price", "n0", first.version],
+      ["hits", "n0", first.version],
+      ["hits", "n0", second.version],
+    ]);
+    for (const table of ["people", "nope"])
+      await expect(limited.origins(table, [1])).rejects.toMatchObject({ code: "forbidden" });
+    await client.execute("DELETE FROM items WHERE id = -1");
+    for (const key of [
+      [-1],
+      [],
+      [1, 2],
+      [null],
+      ["x"],
+      [1.5],
+      [Uint8Array.of(1)],
+      [2n ** 63n - 1n],
+    ])
+      await expect(limited.origins("items", key)).rejects.toMatchObject({ code: "not_found" });
+    await expect(client.origins("scratch", [1])).rejects.toMatchObject({ code: "not_found" });
+    limited.close();
+  });
+});
+
+describe("SQL", () => {
+  test("it completes, reads, writes, exports, and shows errors at their place", async () => {
+    const page = await open("#/sql");
+    const editor = page.getByRole("textbox", { name: "SQL" });
+    const results = page.locator(".results");
+    const write = async (sql: string): Promise<void> => {
+      await editor.press("Control+a");
+      await editor.press("Backspace");
+      await page.keyboard.insertText(sql);
+    };
+    const run = async (sql: string): Promise<void> => {
+      await write(sql);
+      await editor.press("Control+Enter");
+    };
+    await write("SELECT 1 FROM items WHERE ");
+    await editor.pressSequentially("pric");
+    await shows(page.getByRole("option").first()).toBe("priceitems");
+    await run("SELECT 1;\nSELECT id, name,, price FROM items");
+    await shows(page.locator(".results [role=alert]")).toBe(
+      'Line 2, column 17: near ",": syntax error',
+    );
+    await shows(page.locator(".sql-error")).toBe(",");
+    await run("DELETE FROM items; INSERT INTO nope VALUES (1)");
+    await shows(results).toMatch(/^Line 1, column 32: no such table: nope.*Nothing was changed/);
+    await run("DELETE FROM items; DROP TABLE items");
+    await shows(results).toMatch(/patina sql.*patina schema apply.*Nothing was run/);
+    await run("BEGIN; UPDATE items SET hits = 1 WHERE id > 247 RETURNING id; COMMIT;");
+    await shows(results).toMatch(/^Committed: 3 rows changed\.3 rows/);
+    await run("SELECT '=1+1' AS a, 9007199254740993 AS a, -1.0 AS r, x'ff' AS b, NULL AS n");
+    await shows(cell(page, 0, 1)).toBe("9007199254740993");
+    expect(await downloaded(page, "Export as CSV")).toBe(
+      "\ufeffa,a,r,b,n\r\n'=1+1,9007199254740993,-1.0,ff,\r\n",
+    );
+    expect(await downloaded(page, "Export as JSON")).toBe(
+      '[\n{"a":"=1+1","a_2":9007199254740993,"r":-1.0,"b":[255],"n":null}\n]\n',
+    );
+    await run("SELECT a.id FROM items AS a, items AS b WHERE b.id <= 5");
+    await shows(results.getByRole("status")).toMatch(/^The first 1,000 rows/);
+    expect(JSON.parse(await downloaded(page, "Export as JSON"))).toHaveLength(1250);
+    await run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n");
+    await click(page, "Stop");
+    await shows(results).toBe("Stopped.");
+  });
+});
+
+describe("the frame", () => {
+  test("on a phone, services change live, and no page is wider than the screen", async () => {
+    const viewport = { width: 360, height: 700 };
+    const page = await open("#/services", admin.token, {
+      viewport,
+      hasTouch: true,
+      colorScheme: "dark",
+    });
+    await page.getByText("No services yet").waitFor();
+    await client.changeServices("register", {
+      service: { name: "web", port: 80, check: { ttl: "1h" } },
+    });
+    await shows(page.locator(".notice.bad")).toBe("web has no healthy instance.");
+    await client.changeServices("heartbeat", { id: "web", status: "passing" });
+    await shows(page.locator(".plain-table").last()).toMatch(/webpassingn0ams/);
+    expect(await page.locator("html").getAttribute("data-theme")).toBe("dark");
+    for (const [name, part] of Object.entries({
+      Tables: ".grid td",
+      SQL: ".editor",
+      Cluster: ".figures",
+    })) {
+      await page.locator(".top").getByRole("link", { name }).tap();
+      await page.locator(part).first().waitFor();
+      expect(await page.locator("main").evaluate((main) => main.scrollWidth)).toBe(viewport.width);
+    }
+  });
+
+  test("an old link to the trace opens the trace, which leads back", async () => {
+    const page = await open("#live=..%2Fv1%2Ftrace&view=members");
+    await whenOpen(page);
+    expect(page.url()).toContain("/db/ui/trace#");
+    await page.locator(".view-members").waitFor();
+    await click(page, "Console");
+    await page.getByText("This node needs a token").waitFor();
+  });
+
+  test("it says when the node is unreachable, keeps the rows, and recovers", async () => {
+    const page = await open("#/tables/items");
+    await shows(cell(page, 0, 1)).toBe("item 1");
+    await cluster.node(0).end("SIGKILL");
+    await shows(page.locator(".banner")).toMatch(/^n0 cannot be reached/);
+    expect(await cell(page, 0, 1).textContent()).toBe("item 1");
+    await cluster.start(0);
+    await client.execute("UPDATE items SET name = 'back' WHERE id = 1");
+    await shows(cell(page, 0, 1)).toBe("back");
+    await shows(page.locator(".banner")).toBe("");
+  });
+});

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { storageClassOf, type Value } from "../../../../core/crdt/value.ts";
+import { parseValue, textOf, typedValue } from "../../../../visualizer/console/values.ts";
+
+test("every value is read back from its text", () => {
+  const numbers = [0, -(2n ** 63n), 0.1, 1e-7, { real: 1 }, { real: 1e300 }, { real: -Infinity }];
+  for (const value of [null, "", " 1 ", Uint8Array.of(0, 255), new Uint8Array(), ...numbers])
+    expect(parseValue(textOf(value), storageClassOf(value))).toEqual(value);
+});
+
+test.each<[string, string, Value, Value]>([
+  ["007", "TEXT", null, "007"],
+  ["", "TEXT", "a", ""],
+  ["", "INTEGER", 1, null],
+  ["2", "REAL", 0.5, { real: 2 }],
+  ["007", "ANY", null, "007"],
+  ["7", "ANY", null, 7],
+  ["7", "ANY", "6", "7"],
+  ["2026-01-02", "DATE", null, "2026-01-02"],
+])("%j typed into a cell of the type %s", (text, type, old, value) => {
+  expect(typedValue(text, type, old)).toEqual(value);
+});
+
+test.each(["1,5", "1.5", "0x10", "9223372036854775808"])("%s is refused for an integer", (text) => {
+  expect(() => typedValue(text, "INTEGER", 1)).toThrow(RangeError);
+});
