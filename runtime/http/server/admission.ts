@@ -51,7 +51,7 @@ export function admit(
       },
     );
   }
-  // Any site may link to the visualizer.
+  // Any site may link to the console and the visualizer.
   if (access === "open" && headers.accept?.includes("text/html") === true) return null;
   const foreign = whyForeign(headers, ctx.config.corsOrigins, isStream && ctx.service.tokens.open);
   if (foreign !== null) return foreign;

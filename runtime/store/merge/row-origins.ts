@@ -1,7 +1,7 @@
 /** Which versions wrote the current values of a row. */
 import { decodeKey, encodeKeyText, keyBytes, normaliseKey } from "../../../core/crdt/key.ts";
 import type { Origin } from "../../../core/crdt/origin.ts";
-import { storageClassOf, type Value, valuesEqual } from "../../../core/crdt/value.ts";
+import { storageClassOf, type Value } from "../../../core/crdt/value.ts";
 import type { Engine } from "../engine/engine.ts";
 import { KeyRange } from "./key-range.ts";
 
@@ -28,9 +28,8 @@ export function rowOrigins(
   if (plan?.keyAffinities.length !== key.length || key.includes(null)) return null;
   const stored = plan.keyAffinities.map((affinity, i) => normaliseKey(key[i] as Value, affinity));
   const text = encodeKeyText(stored);
-  // Only keys that the table can hold have bytes of their own. Others could name another row, or start a scan.
-  const decoded = decodeKey(keyBytes(text), plan.keyAffinities);
-  if (!decoded?.every((value, i) => valuesEqual(value, stored[i] as Value))) return null;
+  // The range would scan for a key that it cannot decode, and find a fraction inside a span of integer keys.
+  if (decodeKey(keyBytes(text), plan.keyAffinities) === null) return null;
   if (plan.byInteger && storageClassOf(stored[0] as Value) !== "integer") return null;
   engine.foldNow();
   const [rows] = new KeyRange(engine, plan, keyBytes(text), keyBytes(`${text}\0`)).batches(false);
