@@ -5,6 +5,8 @@
  */
 
 const steps = 20;
+/** A shorter step would often expire late on a busy machine, which looks like progress. */
+const minStepMs = 500;
 
 /** A socket or an HTTP/2 stream. */
 interface Timed {
@@ -16,7 +18,7 @@ interface Timed {
 
 /** Replaces the timeout of `out`. @param stalled called when output has waited for `ms` and none of it was read. */
 export function watchForStall(out: Timed, ms: number, stalled: () => void): void {
-  const stepMs = Math.ceil(ms / steps);
+  const stepMs = Math.max(Math.ceil(ms / steps), Math.min(ms, minStepMs));
   let sinceMs = 0;
   let lastMs = -Infinity;
   let lastLength = 0;

@@ -175,7 +175,7 @@ test("--once writes each file once; a broken one keeps its old text, its rights 
   }
   expect(await once(`${good}:exit 3`)).toMatchObject({
     status: 1,
-    stderr: "patina: exit 3: it ended with 3\n",
+    stderr: "patina: exit 3: it exited with code 3\n",
   });
   for (const [spec, told] of [
     ["good", "is not SRC:DST or SRC:DST:COMMAND"],
