@@ -13,7 +13,7 @@ export async function missingObjects(
   for (const object of objects) {
     const sql = "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE";
     let exists = false;
-    for await (const _ of await client.query(sql, [object.name])) exists = true;
+    for await (const _ of await client.query(sql, [object.name]).catch(needsAdmin)) exists = true;
     if (!exists) missing.push(object);
   }
   return missing;
@@ -40,10 +40,12 @@ export async function createObjects(
     }
     return [...(await client.applySchema(files, { plan })), ...notes, ...nodes];
   } catch (error) {
-    if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
-    throw new CliError(
-      exitCodes.unauthorized,
-      "--create changes the cluster's schema, which needs an admin token",
-    );
+    return needsAdmin(error);
   }
+}
+
+function needsAdmin(error: unknown): never {
+  if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+  const message = "--create changes the cluster's schema, which needs an admin token";
+  throw new CliError(exitCodes.unauthorized, message);
 }

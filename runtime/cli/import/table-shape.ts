@@ -29,7 +29,12 @@ export async function describeTable(
     return await fromSchema(client, name);
   } catch (error) {
     if (!(error instanceof PatinaError) || error.code !== "forbidden") throw error;
+  }
+  try {
     return await fromStatements(client, name);
+  } catch (error) {
+    if (error instanceof PatinaError && error.message.startsWith("no such table")) return null;
+    throw error;
   }
 }
 

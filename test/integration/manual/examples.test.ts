@@ -57,9 +57,11 @@ describe("commands and programs", () => {
   const givenHost = ownHost();
   /** Of the page of the client, which writes the row that the page of the API shows. */
   const clientHost = ownHost();
+  /** Of the page that adds a table, which would upset the plans of the page on schema changes. */
+  const importHost = ownHost();
   let nodes: readonly NodeProcess[] = [];
   beforeAll(async () => {
-    const hosts = [...new Set([givenHost, clientHost])];
+    const hosts = [...new Set([givenHost, clientHost, importHost])];
     nodes = await Promise.all(
       hosts.map((host, i) => startNode(join(folder, `given-${i}`), host, givenTables)),
     );
@@ -75,7 +77,8 @@ describe("commands and programs", () => {
   for (const one of withDig) runner(`${one.page}: dig`, needs("dig"), () => run(one.page, [one]));
 
   async function run(page: string, examples: readonly Example[]): Promise<void> {
-    const shared = page === "docs/client.md" ? clientHost : givenHost;
+    const shared =
+      { "docs/client.md": clientHost, "docs/import.md": importHost }[page] ?? givenHost;
     const host = startsNodes(page) ? ownHost() : shared;
     const place = mkdtempSync(join(folder, "page-"));
     // Who reads that page is in a clone, where the sources run.

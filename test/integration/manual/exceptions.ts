@@ -42,6 +42,9 @@ INSERT INTO line VALUES (1, 'a', 1.0, 2), (9007199254740993, 'b', 7, NULL);
 END
 '${process.execPath}' given.ts`,
   "docs/http.md": `patina exec "DELETE FROM services WHERE name = 'web'"`,
+  "docs/import.md": `
+printf 'id,name\\n1,Ann\\n' > people.csv
+printf 'id,name\\n2,Bob\\n' | gzip > more.csv.gz`,
   "docs/promises.md": "patina exec 'INSERT INTO seat VALUES (7, NULL)'",
   "docs/schema-changes.md": "patina schema show > schema.sql",
 };
