@@ -4,6 +4,7 @@ import type { Rule } from "./rules.ts";
 /** These match messages of SQLite or of the JavaScript runtime, which have no code of their own. */
 const matchForeignMessages = [
   "runtime/cli/node/schema-refusals.ts",
+  "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
   "runtime/rights/sql-inspector.ts",
   "runtime/service/permissions.ts",

@@ -5,6 +5,7 @@ import { Command, CommanderError } from "commander";
 import { nearest } from "../../../core/base/nearest.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import { catalogSchema } from "../../catalog/schema.ts";
 import { shownLine } from "../../observe/terminal-escape.ts";
 import { ownPrefix, type SchemaObject, targetOf } from "../../store/sql/schema-source.ts";
 import { add as addImport } from "../commands/import.ts";
@@ -183,10 +184,13 @@ async function listed(
 ): Promise<Listed[]> {
   const [pattern = "%", extra] = words.filter((word) => word !== "--all");
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
-  const all: Listed[] = objectsOf((await client.schema()).join("\n;\n")).map((object) => ({
-    ...object,
-    table: targetOf(object),
-  }));
+  const hidesCatalog = words.length === 0 && Boolean((await client.status()).catalog);
+  const builtIn = new Set(
+    hidesCatalog ? objectsOf(catalogSchema.text).map(({ name }) => name) : [],
+  );
+  const all: Listed[] = objectsOf((await client.schema()).join("\n;\n"))
+    .filter(({ name }) => !builtIn.has(name))
+    .map((object) => ({ ...object, table: targetOf(object) }));
   if (words.includes("--all") || foldCase(pattern).startsWith(ownPrefix)) {
     const own = `SELECT type AS kind, name, tbl_name AS "table", sql FROM sqlite_schema
       WHERE name GLOB 'patina_*' AND type <> 'trigger' AND sql NOTNULL`;

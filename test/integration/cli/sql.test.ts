@@ -13,11 +13,12 @@ import { main, patina, temporaryFolder } from "../../support/patina-process.ts";
 const folder = temporaryFolder();
 const cwd = folder.path("");
 const run = (...args: string[]) => patina(args, { cwd });
-const start = (name: string) =>
+const start = (name: string, ...args: string[]) =>
   NodeProcess.start({
     name,
     configFile: folder.path(`${name}/patina.toml`),
     logFile: folder.path(`${name}/log`),
+    args,
   });
 let ports: string[] = [];
 let node: NodeProcess;
@@ -26,7 +27,7 @@ beforeAll(async () => {
   const [gossip, api] = await freePorts(2);
   ports = ["--gossip-port", `${gossip}`, "--api-port", `${api}`];
   expect((await run("init", ...ports)).stdout).toContain("\n  patina agent\n");
-  node = await start(".");
+  node = await start(".", "--set", "catalog.enabled=true", "--set", "api.workers=1");
 });
 afterAll(async () => {
   await node.end("SIGTERM");
@@ -83,6 +84,15 @@ SELECT 'not reached';`);
     stdout: "id\n1\n",
     stderr: expect.stringContaining("not both"),
   });
+});
+
+test(".import takes the options of patina import, and .tables hides Patina's own", async () => {
+  writeFileSync(folder.path("my notes.csv"), "id|body\n5|five\n");
+  const imported = await script(`.import "my notes.csv" notes --delimiter '|'
+SELECT body FROM notes WHERE id = 5;
+.tables`);
+  expect(imported.stdout).toMatch(/\nbody\nfive\nnotes\n$/);
+  expect((await script(".tables --all")).stdout).toMatch(/catalog_nodes[^]*patina_conflicts/);
 });
 
 test("schema changes keep the rows, and need --yes, or more if they destroy data", async () => {
