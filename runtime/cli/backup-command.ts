@@ -14,6 +14,7 @@ import { StoreOpenError } from "../store/engine/open-database.ts";
 import { runningConfigOf } from "./node/config-source.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "./exit-codes.ts";
 import { isAddressGiven, type NodeFlags, withNode } from "./node/find-node.ts";
+import { orOfDev } from "./project/files.ts";
 import type { Terminal } from "./terminal.ts";
 
 export interface BackupFlags extends NodeFlags {
@@ -24,9 +25,10 @@ export interface BackupFlags extends NodeFlags {
 /** @throws CliError */
 export async function backupCommand(
   file: string,
-  flags: BackupFlags,
+  given: BackupFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
+  const flags = orOfDev(given);
   if (isBackupTarget(file, flags)) {
     const { backupToTarget } = await import("./node/keep-backup.ts");
     return await backupToTarget(file, flags, terminal);

@@ -2,6 +2,7 @@
 import type { LoadedConfig } from "../../config/load-config.ts";
 import { whyTooLittleMemory } from "../../config/memory.ts";
 import type { ConfigFlags } from "../commands/shared.ts";
+import { orOfDev } from "../project/files.ts";
 import { runningConfigOf } from "./config-source.ts";
 import {
   checkCertificates,
@@ -37,7 +38,7 @@ const styles: Readonly<Record<Verdict, Style>> = { ok: "green", warning: "yellow
 
 /** @throws CliError (exit 3) for a configuration that cannot be read */
 export async function doctorCommand(flags: DoctorFlags, terminal: Terminal): Promise<ExitCode> {
-  const loaded = runningConfigOf(flags);
+  const loaded = runningConfigOf(orOfDev(flags));
   const findings: Finding[] = [];
   for await (const finding of findingsOf(loaded, flags.deep === true)) {
     findings.push(finding);

@@ -38,7 +38,7 @@ export async function startNodes(wanted: {
     const port = ports[i];
     if (i === 1 && wanted.port !== undefined) ports[i] = wanted.port;
     else if (port === undefined || port === wanted.port || !(await isFree(port)))
-      [ports[i] = 0] = await freePorts(1);
+      ports[i] = await portBesides([...ports, wanted.port]);
   }
   try {
     mkdirSync(devFolder, { recursive: true, mode: 0o700 });
@@ -77,6 +77,12 @@ export async function stopNodes(nodes: readonly NodeProcess[]): Promise<void> {
 
 export function logOf(name: string): string {
   return join(devFolder, `${name}.log`);
+}
+
+/** The ports of the other nodes are still free, too. */
+async function portBesides(taken: readonly (number | undefined)[]): Promise<number> {
+  const [port = 0] = await freePorts(1);
+  return taken.includes(port) ? await portBesides(taken) : port;
 }
 
 function readSaved(): Saved {

@@ -2,6 +2,7 @@
  * Runs the shell's statements on a node. The API has no open transactions, so the statements from BEGIN on are
  * collected here and sent together at COMMIT.
  */
+import { SchemaError } from "../../../core/crdt/sql-tokens.ts";
 import { type PatinaClient, PatinaError, type Value } from "../../client/client.ts";
 import { isWriteVerb } from "../../store/sql/refused-statements.ts";
 import { eachPart, firstWord } from "../../store/sql/sql-text.ts";
@@ -86,6 +87,8 @@ export class Session {
           exitCodes.interrupted,
           error instanceof CliError ? error.message : "interrupted",
         );
+      if (error instanceof SchemaError)
+        throw errorAt(statement, exitCodes.schemaRefused, error.message);
       if (!(error instanceof PatinaError)) throw error;
       throw errorAt(statement, exitCodeOf(error), messageOf(error));
     }

@@ -49,6 +49,7 @@ test("dev applies saves, keeps other tables and its data, and leaves no process 
   const row = '{"x":"x","y":null,"id":2}\n';
   await expect.poll(() => sql(query, "--api-addr", first.nodes[2]?.api ?? "")).toBe(row);
   expect((await patina(["dev"], { cwd })).stderr).toContain("already running");
+  expect((await patina(["doctor"], { cwd })).stdout).toContain("n1.db");
   first.child.kill("SIGINT");
   expect(await once(first.child, "exit")).toEqual([0, null]);
   expect(pids()).toEqual([]);
