@@ -13,6 +13,7 @@ import { assert } from "../../core/base/assert.ts";
 import { explain } from "../analysis/bytecode.ts";
 import { type Definition, OpenedTables, withoutExplain } from "../analysis/opened-tables.ts";
 import { addAsides, addConflicts, addCorrosionViews, namesAside, namesOwn } from "./own-tables.ts";
+import { addPgFunctions } from "../pg-values/functions.ts";
 import { quoteName } from "../store/sql/quoting.ts";
 import { leftOutTable, removesLeftOut } from "../store/sql/left-out-columns.ts";
 import { ownPrefix, splitSchema } from "../store/sql/schema-source.ts";
@@ -305,6 +306,7 @@ export class SqlInspector {
     this.#triggers = new VirtualTriggers(objects);
     this.#replacesJsonb = needsJsonbReplaced(copy, objects);
     addMissingFunctions(copy);
+    addPgFunctions(copy);
     for (const statement of this.#statements()) {
       if (!tryExec(copy, this.#spelled(statement))) this.#incomplete = true;
     }
@@ -366,6 +368,7 @@ export class SqlInspector {
 
   #openOtherBuild(): BetterSqlite.Database {
     const twin = new BetterSqlite(":memory:");
+    addPgFunctions(twin);
     for (const statement of this.#statements()) tryExec(twin, statement);
     return twin;
   }

@@ -11,7 +11,7 @@ export const floors: readonly (readonly string[])[] = [
   ["cli"],
   ["node", "client", "simulation"],
   ["workers"],
-  ["http", "consul", "dns", "admin", "replication"],
+  ["http", "consul", "dns", "postgres", "admin", "replication"],
   ["front"],
   ["live", "backup", "catalog"],
   ["observe", "readers", "writer"],
@@ -31,7 +31,7 @@ export const floors: readonly (readonly string[])[] = [
   ["store/log"],
   ["store/file"],
   ["store/sql"],
-  ["security", "process", "replay"],
+  ["security", "process", "replay", "pg-values"],
 ];
 
 /** A file directly in `store/` belongs to `store`, one in a folder there to that folder. */

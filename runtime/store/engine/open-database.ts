@@ -1,6 +1,7 @@
 /** Opens the file: checks that it is Patina's, sets its pragmas, and locks out other writers. */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
+import { addPgFunctions } from "../../pg-values/functions.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import type { Db } from "../file/db.ts";
 import { storeError } from "../file/store-error.ts";
@@ -81,6 +82,7 @@ export function openDatabase(options: DatabaseOptions): Db {
   }
   try {
     prepare(db, options);
+    addPgFunctions(db);
     return db;
   } catch (error) {
     db.close();

@@ -3,6 +3,7 @@
  * for writers nor block them.
  */
 import Database from "better-sqlite3";
+import { addPgFunctions } from "../../pg-values/functions.ts";
 import type { Db } from "../file/db.ts";
 import { addCorrosionViews } from "./corrosion-views.ts";
 import { checkRead } from "./local-statement.ts";
@@ -41,6 +42,7 @@ export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}
     checkLayout(db, path);
     // Triggers call these functions, so EXPLAIN of a write would fail without stubs.
     for (const name of ownFunctions) db.function(name, { varargs: true }, () => null);
+    addPgFunctions(db);
     // A sort may be larger than memory. Setting this drops TEMP views, so it comes before they are added.
     db.pragma("temp_store = FILE");
     addCorrosionViews(db);

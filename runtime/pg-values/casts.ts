@@ -1,0 +1,115 @@
+/** PostgreSQL's casts between stored values. SQLite's own CAST never fails, and knows only its storage classes. */
+import { arrayForm, elementsOf, storedArray } from "./arrays.ts";
+import { parseJson } from "./json.ts";
+import {
+  decimalOf,
+  parseFloating,
+  parseNumeric,
+  roundEven,
+  roundNumeric,
+  toNumeric,
+} from "./numbers.ts";
+import { PgError, quoted } from "./pg-error.ts";
+import {
+  booleanOf,
+  bytesOf,
+  floatOf,
+  instantOf,
+  numericOf,
+  type ScalarName,
+  type Stored,
+  type TextForm,
+  textForms,
+  textOf,
+} from "./text-forms.ts";
+import { clockText, day, floorTo, timestampText } from "./times.ts";
+
+const integerNames = { int2: "smallint", int4: "integer", int8: "bigint", oid: "oid" } as const;
+export const integerNameOf = (type: string) =>
+  Object.hasOwn(integerNames, type) ? integerNames[type as keyof typeof integerNames] : undefined;
+
+const isText = (type: string): boolean => /^(?:text|varchar|bpchar|name|char)$/.test(type);
+const isNumber = (type: string): boolean => /^(?:int\d|float\d|numeric|oid)$/.test(type);
+const isInstant = (type: string): boolean => /^(?:date|timestamp(?:tz)?)$/.test(type);
+
+function scalarName(type: string): ScalarName {
+  if (Object.hasOwn(textForms, type)) return type as ScalarName;
+  throw new PgError("42704", `type ${quoted(type)} does not exist`);
+}
+const elementOf = (type: string): ScalarName | null =>
+  type.endsWith("[]") ? scalarName(type.slice(0, -2)) : null;
+
+function formOf(type: string): TextForm {
+  const element = elementOf(type);
+  return element === null ? textForms[scalarName(type)] : arrayForm(element);
+}
+
+/** A cast to the same type checks the value and gives its usual stored form. */
+export function cast(value: Stored, from: string, to: string): Stored | null {
+  const [fromElement, toElement] = [elementOf(from), elementOf(to)];
+  if (fromElement !== null && toElement !== null) {
+    const elements = elementsOf(value, fromElement);
+    return storedArray(elements.map((v) => (v === null ? null : cast(v, fromElement, toElement))));
+  }
+  if (from === "bool" && isText(to)) return String(booleanOf(value));
+  if (from === "bool" && isNumber(to)) return booleanOf(value) ? 1n : 0n;
+  if (isNumber(from) && to === "bool") return booleanOf(value) ? 1n : 0n;
+  if (isNumber(from) && isNumber(to)) return castNumber(value, from, to);
+  if (from === "bytea" && to === "bytea") return bytesOf(value);
+  if (from === "jsonb" && (to === "bool" || isNumber(to))) return castJsonb(textOf(value), to);
+  if (isInstant(from) && (isInstant(to) || to === "time")) {
+    const instant = instantOf(value);
+    const midnight = floorTo(instant, day);
+    if (to === "time") return clockText(instant - midnight);
+    if (to === "date") return textForms.date.format(value);
+    return timestampText(from === "date" ? midnight : instant);
+  }
+  return formOf(to).parse(formOf(from).format(value));
+}
+
+function castNumber(value: Stored, from: string, to: string): Stored {
+  const n = from.startsWith("float") ? floatOf(value) : numericOf(value);
+  if (to === "float8") return Number(n);
+  if (to === "float4") return parseFloating(String(n), "real");
+  if (to === "numeric")
+    return numericResult(from === "float4" ? Number(Number(n).toPrecision(6)) : n);
+  if (typeof n === "bigint") return formOf(to).parse(String(n));
+  // A REAL in an integer expression this large is the result of an overflow.
+  const overflowed = integerNameOf(from) !== undefined && Math.abs(n) > Number.MAX_SAFE_INTEGER;
+  if (!Number.isFinite(n) || overflowed)
+    throw new PgError("22003", `${integerNameOf(to)} out of range`);
+  const whole = from.startsWith("float") ? roundEven(n) : parseNumeric(roundNumeric(n, 0));
+  return formOf(to).parse(String(BigInt(whole)));
+}
+
+/** The stored form of a computed `numeric`. */
+export function numericResult(n: bigint | number): bigint | number {
+  if (typeof n === "bigint") return n;
+  const rounded = toNumeric(n);
+  return Number.isSafeInteger(rounded) ? BigInt(rounded) : rounded;
+}
+
+function castJsonb(document: string, to: string): Stored | null {
+  const { text } = parseJson(document);
+  if (text === "null") return null;
+  if (to === "bool" && /^(?:true|false)$/.test(text)) return textForms.bool.parse(text);
+  if (to === "bool" || decimalOf(text) === null)
+    throw new PgError("22023", `cannot cast jsonb ${quoted(text)} to type ${to}`);
+  if (to.startsWith("float")) return formOf(to).parse(text);
+  return castNumber(parseNumeric(text), "numeric", to);
+}
+
+/** `to_json()`. */
+export function toJson(value: Stored | null, type: string): string {
+  if (value === null) return "null";
+  const element = elementOf(type);
+  if (element !== null) {
+    const items = elementsOf(value, element).map((item) => toJson(item, element));
+    return `[${items.join(",")}]`;
+  }
+  if (type === "bool") return String(booleanOf(value));
+  const text = formOf(type).format(value);
+  if (type.startsWith("json")) return text;
+  if (isNumber(type) && type !== "oid" && !text.endsWith("Infinity")) return text;
+  return JSON.stringify(isInstant(type) ? text.replace(" ", "T").replace("+00", "+00:00") : text);
+}

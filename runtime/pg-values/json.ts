@@ -1,0 +1,90 @@
+/** JSON documents, read without losing the digits of their numbers or the text of their parts. */
+import { decimalOf, decimalText } from "./numbers.ts";
+import { PgError, quoted } from "./pg-error.ts";
+
+export interface Json {
+  /** The text as it was written. */
+  readonly text: string;
+  readonly items?: readonly Json[];
+  /** Of a repeated key, the last value counts. */
+  readonly members?: ReadonlyMap<string, Json>;
+}
+
+const maxDepth = 1000;
+
+export function checkJson(text: string): string {
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    throw new PgError("22P02", "invalid input syntax for type json", {
+      detail: `The text is ${quoted(text)}.`,
+    });
+  }
+}
+
+export function parseJson(text: string): Json {
+  checkJson(text);
+  // The syntax is valid, so commas and colons can be skipped like white space.
+  const [separators, scalarEnd] = [/[\s,:]*/y, /[\s,\]}]|$/g];
+  let at = 0;
+  const peek = (): string | undefined => {
+    separators.lastIndex = at;
+    separators.test(text);
+    return text[(at = separators.lastIndex)];
+  };
+  const read = (depth: number): Json => {
+    if (depth > maxDepth)
+      throw new PgError("54001", `JSON is nested more than ${maxDepth} levels deep`);
+    const [first, start] = [peek(), at++];
+    if (first === "[") {
+      const items: Json[] = [];
+      while (peek() !== "]") items.push(read(depth + 1));
+      return { text: text.slice(start, ++at), items };
+    }
+    if (first === "{") {
+      const members = new Map<string, Json>();
+      while (peek() !== "}") members.set(JSON.parse(read(depth).text) as string, read(depth + 1));
+      return { text: text.slice(start, ++at), members };
+    }
+    if (first === '"') {
+      while (text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+      return { text: text.slice(start, ++at) };
+    }
+    scalarEnd.lastIndex = at;
+    at = (scalarEnd.exec(text) as RegExpExecArray).index;
+    return { text: text.slice(start, at) };
+  };
+  return read(0);
+}
+
+/** The text that `jsonb` has: keys sorted by length and then by bytes, numbers without exponents. */
+export function jsonbText(json: Json): string {
+  if (json.items) return `[${json.items.map((item) => jsonbText(item)).join(", ")}]`;
+  if (json.members) {
+    const members = Array.from(json.members, ([key, value]) => ({
+      bytes: Buffer.from(key),
+      text: `${JSON.stringify(storable(key))}: ${jsonbText(value)}`,
+    }));
+    members.sort((a, b) => a.bytes.length - b.bytes.length || a.bytes.compare(b.bytes));
+    return `{${members.map(({ text }) => text).join(", ")}}`;
+  }
+  if (json.text.startsWith('"')) return JSON.stringify(stringOf(json));
+  const decimal = decimalOf(json.text);
+  if (decimal === null) return json.text;
+  // Writing out an exponent must not make a small document huge.
+  if (Math.max(Math.abs(decimal.point), decimal.scale) > json.text.length + 400)
+    throw new PgError("22003", `number ${quoted(json.text)} is out of range for type jsonb`);
+  return decimalText(decimal);
+}
+
+/** The value of a JSON string; the text of any other JSON. */
+export function stringOf({ text }: Json): string {
+  return text.startsWith('"') ? storable(JSON.parse(text) as string) : text;
+}
+
+function storable(text: string): string {
+  if (text.includes("\0")) throw new PgError("22P05", "\\u0000 cannot be converted to text");
+  if (!text.isWellFormed()) throw new PgError("22P02", "invalid Unicode surrogate pair in JSON");
+  return text;
+}

@@ -1,0 +1,106 @@
+/**
+ * Dates and times, computed as microseconds since 1970 in UTC. They are stored as `YYYY-MM-DD HH:MM:SS[.ffffff]`, which
+ * sorts correctly for the years 1 to 9999; other years are refused.
+ */
+import { roundEven } from "./numbers.ts";
+import { notSupported, PgError, quoted, trimmed } from "./pg-error.ts";
+
+export const second = 1_000_000n;
+export const minute = 60n * second;
+export const hour = 60n * minute;
+export const day = 24n * hour;
+const [firstDay, dayBeyond] = [-719_162n, 2_932_897n];
+
+export const floorTo = (n: bigint, unit: bigint): bigint => n - (((n % unit) + unit) % unit);
+
+/** Months and days beyond their range carry over. */
+export function midnightOf(year: number, month: number, dayOfMonth: number): bigint {
+  const ms = new Date(0).setUTCFullYear(year, month - 1, dayOfMonth);
+  if (Number.isNaN(ms)) throw timestampOutOfRange();
+  return BigInt(ms) * 1000n;
+}
+
+export const daysInMonth = (year: number, month: number): number =>
+  Number((midnightOf(year, month + 1, 1) - midnightOf(year, month, 1)) / day);
+
+const timestampOutOfRange = (): PgError =>
+  new PgError("22008", "timestamp out of range", { hint: "the years 1 to 9999 are supported" });
+
+export function dateOf(micros: bigint): Date {
+  if (micros < firstDay * day || micros >= dayBeyond * day) throw timestampOutOfRange();
+  return new Date(Number(floorTo(micros, 1000n) / 1000n));
+}
+
+export const dateText = (micros: bigint): string => dateOf(micros).toISOString().slice(0, 10);
+
+export const timestampText = (micros: bigint): string =>
+  `${dateText(micros)} ${clockText(micros - floorTo(micros, day))}`;
+
+/** @param micros not negative; may be more than a day. */
+export function clockText(micros: bigint): string {
+  const two = (n: bigint): string => String(n).padStart(2, "0");
+  const whole = `${two(micros / hour)}:${two((micros / minute) % 60n)}:${two((micros / second) % 60n)}`;
+  const fraction = micros % second;
+  if (fraction === 0n) return whole;
+  return `${whole}.${String(fraction).padStart(6, "0").replace(/0+$/, "")}`;
+}
+
+const datePart = String.raw`(?<year>\d{4,6})[-/](?<month>\d\d?)[-/](?<date>\d\d?)`;
+const clockPart = String.raw`(?<h>\d\d?):(?<m>\d\d?)(?::(?<s>\d\d?)(?<fraction>\.\d*)?)?(?: ?(?<half>[ap])m)?`;
+const zonePart = String.raw`(?: ?(?:z|utc|gmt|(?<sign>[+-])(?<zh>\d\d?)(?::(?<zm>\d\d)(?::(?<zs>\d\d))?)?|(?<sign4>[+-])(?<zh4>\d\d)(?<zm4>\d\d)))?`;
+const timestampSyntax = new RegExp(`^${datePart}(?:(?:t| +)${clockPart})?${zonePart}$`, "i");
+const timeSyntax = new RegExp(`^(?:${datePart} +)?${clockPart}${zonePart}$`, "i");
+const specialValues = /^(?:[+-]?infinity|now|today|tomorrow|yesterday|epoch|allballs)$| bc$/i;
+
+export interface TimeParts {
+  readonly midnight: bigint;
+  readonly clock: bigint;
+  /** East of Greenwich. */
+  readonly offset: bigint;
+}
+
+/** Reads ISO 8601 and the variants of it that drivers send. */
+export function parseTime(text: string, type: string): TimeParts {
+  const bare = trimmed(text).replace(/^(\d{4})(\d\d)(\d\d)$/, "$1-$2-$3");
+  const found = (type === "time" ? timeSyntax : timestampSyntax).exec(bare)?.groups;
+  if (found === undefined) {
+    const hint = "write it as in 2024-01-31 23:59:59.5+01:00, or use now()";
+    if (specialValues.test(bare))
+      throw notSupported(`${type} ${quoted(text)} is not supported`, hint);
+    throw new PgError("22007", `invalid input syntax for type ${type}: ${quoted(text)}`, { hint });
+  }
+  const field = (name: string, absent = 0): number => Number(found[name] ?? absent);
+  const [year, month, date] = [field("year", 1970), field("month", 1), field("date", 1)];
+  const half = found["half"]?.toLowerCase();
+  const hours = half === undefined ? field("h") : (field("h") % 12) + (half === "p" ? 12 : 0);
+  const micros = roundEven(Number(`0${found["fraction"] ?? ""}`) * 1e6);
+  const clock = BigInt(((hours * 60 + field("m")) * 60 + field("s")) * 1e6 + micros);
+  const isDate = year >= 1 && month >= 1 && month <= 12 && date >= 1;
+  const isClock = field("m") < 60 && field("s") <= 60 && clock <= day;
+  const isHalf = half === undefined || field("h") <= 12;
+  if (!isDate || !isClock || !isHalf || (date > 28 && date > daysInMonth(year, month))) {
+    throw new PgError("22008", `date/time field value out of range: ${quoted(text)}`);
+  }
+  const [zh, zm, zs] = [field("zh") + field("zh4"), field("zm") + field("zm4"), field("zs")];
+  if (zh > 15 || zm > 59 || zs > 59) {
+    throw new PgError("22009", `time zone displacement out of range: ${quoted(text)}`);
+  }
+  const east = BigInt((zh * 60 + zm) * 60 + zs) * second;
+  const offset = (found["sign"] ?? found["sign4"]) === "-" ? -east : east;
+  return { midnight: midnightOf(year, month, date), clock, offset };
+}
+
+/**
+ * The instant in a column, whoever wrote it. A number is read as SQLite's modifier `auto` reads it: as a Julian day if
+ * it can be one, else as seconds since 1970.
+ */
+export function storedInstant(value: string | number | bigint): bigint {
+  if (typeof value === "string") {
+    const { midnight, clock, offset } = parseTime(value, "timestamp");
+    return midnight + clock - offset;
+  }
+  const n = Number(value);
+  if (!Number.isFinite(n)) throw timestampOutOfRange();
+  if (n < 0 || n >= 5_373_484.5) return BigInt(Math.round(n * 1e6));
+  return BigInt(Math.round((n - 2_440_587.5) * 86_400_000)) * 1000n;
+}

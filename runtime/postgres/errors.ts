@@ -1,0 +1,115 @@
+/** Gives every error the SQLSTATE, wording and fields that PostgreSQL has for it: programs branch on them. */
+import { PgError } from "../pg-values/pg-error.ts";
+import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
+
+export { type ErrorFields, notSupported, PgError } from "../pg-values/pg-error.ts";
+
+const ofService: Partial<Record<ServiceErrorCode, string>> = {
+  timeout: "57014",
+  version_timeout: "57014",
+  not_readonly: "25006",
+  no_statements: "42601",
+  unauthorized: "28P01",
+  forbidden: "42501",
+  bad_parameter: "22023",
+  refused: "0A000",
+  schema_changed: "40001",
+  not_found: "42P01",
+  overloaded: "53000",
+  slow_consumer: "53000",
+  disk_full: "53100",
+  store_failed: "58030",
+  shutting_down: "57P01",
+  body_too_large: "54000",
+};
+
+const ofSqlite: Readonly<Record<string, string>> = {
+  SQLITE_CONSTRAINT_PRIMARYKEY: "23505",
+  SQLITE_CONSTRAINT_UNIQUE: "23505",
+  SQLITE_CONSTRAINT_ROWID: "23505",
+  SQLITE_CONSTRAINT_NOTNULL: "23502",
+  SQLITE_CONSTRAINT_FOREIGNKEY: "23503",
+  SQLITE_CONSTRAINT_CHECK: "23514",
+  SQLITE_CONSTRAINT_TRIGGER: "P0001",
+  SQLITE_CONSTRAINT_DATATYPE: "42804",
+  SQLITE_MISMATCH: "42804",
+  SQLITE_TOOBIG: "54000",
+  SQLITE_RANGE: "08P01",
+};
+
+/** SQLite has one code for all of these. */
+const ofMessage: readonly (readonly [RegExp, string])[] = [
+  [/^no such table/, "42P01"],
+  [/^no such column|has no column named/, "42703"],
+  [/^no such function|^wrong number of arguments/, "42883"],
+  [/^no such savepoint/, "3B001"],
+  [/^ambiguous column name/, "42702"],
+  [/syntax error|^unrecognized token|^incomplete input|values for \d+ columns/, "42601"],
+  [/^misuse of (?:aliased )?(?:aggregate|window)|^aggregate functions are not allowed/, "42803"],
+  [/^ON CONFLICT clause does not match|term out of range/, "42P10"],
+  [/^cannot (?:INSERT into|UPDATE) generated column/, "428C9"],
+  [/^cannot modify .* because it is a view/, "55000"],
+  [/^integer overflow/, "22003"],
+  [/^malformed JSON/, "22P02"],
+  [/^too many |too (?:large|deep|complex)/, "54000"],
+];
+
+export function toPgError(error: unknown): PgError {
+  if (error instanceof PgError) return error;
+  if (!(error instanceof ServiceError)) {
+    return new PgError("XX000", error instanceof Error ? error.message : String(error));
+  }
+  const hint = error.hint === null ? {} : { hint: error.hint };
+  if (error.code !== "sql") {
+    const isFatal = error.code === "unauthorized" || error.code === "shutting_down";
+    const isLimit = error.code === "refused" && exceedsLimit.test(error.message);
+    const code = isLimit ? "54000" : (ofService[error.code] ?? "XX000");
+    return new PgError(code, error.message, isFatal ? { ...hint, severity: "FATAL" } : hint);
+  }
+  const { code, message, fields } = statementError(error);
+  return new PgError(code, message, { ...hint, ...fields });
+}
+
+/** The service has one code for what is not allowed and for what is too large. */
+const exceedsLimit = /\b(?:more|longer|larger) than \d|\btoo (?:large|long|many)\b|\bexceeds?\b/;
+
+function statementError({ message, sqlite }: ServiceError): PgError {
+  const known = ofSqlite[sqlite ?? ""];
+  if (known !== undefined) return constraintError(known, message, sqlite);
+  // Only the message of an error in a SQL function reaches this process (pg-values/functions.ts).
+  const own = /^(.*) \(SQLSTATE (\w{5})\)$/s.exec(message);
+  if (own !== null) return new PgError(own[2] as string, own[1] as string);
+  if (sqlite?.startsWith("SQLITE_CONSTRAINT")) return new PgError("23000", message);
+  return new PgError(ofMessage.find(([pattern]) => pattern.test(message))?.[1] ?? "42000", message);
+}
+
+/** The name that PostgreSQL gives a constraint that was declared without one. The catalog shows the same. */
+export function constraintName(table: string, columns: readonly string[], suffix: string): string {
+  return [table, ...columns, suffix].join("_");
+}
+
+function constraintError(code: string, message: string, sqlite: string | null): PgError {
+  const subject = /^(?:UNIQUE|NOT NULL|CHECK) constraint failed: (.*)$/s.exec(message)?.[1];
+  if (subject === undefined) return new PgError(code, message);
+  if (code === "23514") {
+    // SQLite gives the constraint's name or, if it has none, its expression.
+    const fields = /^\w+$/.test(subject) ? { constraint: subject } : {};
+    return new PgError(code, `new row violates check constraint "${subject}"`, fields);
+  }
+  const duplicate = "duplicate key value violates unique constraint";
+  const index = /^index '(.*)'$/s.exec(subject)?.[1];
+  if (index !== undefined)
+    return new PgError(code, `${duplicate} "${index}"`, { constraint: index });
+  const table = subject.slice(0, subject.indexOf("."));
+  const columns = subject.slice(table.length + 1).split(`, ${table}.`);
+  if (code === "23502") {
+    const column = columns[0] as string;
+    const what = `null value in column "${column}" of relation "${table}" violates not-null constraint`;
+    return new PgError(code, what, { schema: "public", table, column });
+  }
+  const constraint =
+    sqlite === "SQLITE_CONSTRAINT_UNIQUE" ? constraintName(table, columns, "key") : `${table}_pkey`;
+  const detail = `Key (${columns.join(", ")}) already exists.`;
+  const fields = { schema: "public", table, constraint, detail };
+  return new PgError(code, `${duplicate} "${constraint}"`, fields);
+}
