@@ -40,10 +40,11 @@ describe("--create", () => {
       CREATE TABLE tags (name TEXT COLLATE NOCASE PRIMARY KEY);
       CREATE TABLE users (mail TEXT COLLATE NOCASE PRIMARY KEY) WITHOUT ROWID;
       CREATE TABLE posts (id INTEGER PRIMARY KEY, mail TEXT REFERENCES users, hole REFERENCES holes,
-        v, CONSTRAINT bad FOREIGN KEY (v) REFERENCES loose (v) DEFERRABLE INITIALLY DEFERRED);
+        v, CONSTRAINT bad FOREIGN KEY (v) REFERENCES loose (v) DEFERRABLE INITIALLY DEFERRED CHECK (v > 0));
       CREATE INDEX only_x ON [a b] (size) WHERE kind = "x";
       CREATE VIEW outer_view AS SELECT * FROM inner_view;
       CREATE VIEW inner_view AS SELECT id, twice FROM [a b] WHERE kind = "y";
+      CREATE VIEW entries (what, at) AS SELECT * FROM log UNION ALL SELECT l.* FROM log l;
       CREATE VIEW broken AS SELECT own_function(1);
       CREATE TRIGGER logs AFTER INSERT ON [a b] BEGIN
         SELECT RAISE(ROLLBACK, 'negative') WHERE new.size < 0; INSERT INTO log VALUES ("added", new.size);
@@ -77,6 +78,7 @@ describe("--create", () => {
       path,
       ...["[a b]", "pairs", "loose", "tags", "posts"].map((t) => `SELECT * FROM ${t}`),
       "SELECT rowid, what, at FROM log",
+      "SELECT * FROM entries",
       "SELECT k, v FROM holes ORDER BY v",
       "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
     );

@@ -12,6 +12,7 @@ import { readVirtual } from "../../../store/sql/virtual-table.ts";
 import { VirtualTriggers } from "../../../store/sql/virtual-triggers.ts";
 import { CliError, exitCodes } from "../../exit-codes.ts";
 import {
+  allColumnsOf,
   columnsOf,
   type ForeignKey,
   foreignKeysOf,
@@ -28,6 +29,13 @@ export interface Copy {
   readonly from: string;
   readonly into: string;
 }
+
+const beforeStar = ["SELECT", "DISTINCT", "ALL", ",", "."];
+/** The keywords that may follow a table without an alias in a FROM clause. */
+const afterTable =
+  "WHERE GROUP HAVING WINDOW ORDER LIMIT UNION INTERSECT EXCEPT JOIN NATURAL LEFT RIGHT FULL INNER CROSS ON USING".split(
+    " ",
+  );
 
 export class SchemaRewrite {
   /** The objects that the cluster lacks. */
@@ -74,6 +82,11 @@ export class SchemaRewrite {
     return this.#model.prepare(sql).get(name) !== undefined;
   }
 
+  #hasAddedKey(table: string): boolean {
+    const isInSource = columnsOf(this.#source, table).length > 0;
+    return isInSource && keyOf(this.#model, table).includes(addedKeyOf(this.#source, table));
+  }
+
   /** Objects may depend on later ones, so those that fail are tried again as long as any succeeds. */
   #createAll(objects: readonly FoundObject[]): StatementEdit[] {
     const created: StatementEdit[] = [];
@@ -96,14 +109,30 @@ export class SchemaRewrite {
       edit.replace(at, at + 1, "ABORT");
       edit.note("replaced ROLLBACK with ABORT, which also fails the transaction");
     }
+    // A subquery has no rowid.
+    const hasStar =
+      edit.find(0, "ROWID") < 0 &&
+      edit.tokens.some(
+        (_, at) => edit.has(at + 1, "*") && beforeStar.some((word) => edit.has(at, word)),
+      );
     edit.backwards((at) => {
-      if (!edit.has(at, "INTO") || edit.has(at + 2, "(") || edit.has(at + 2, "DEFAULT")) return;
+      const isInsert =
+        edit.has(at, "INTO") && !edit.has(at + 2, "(") && !edit.has(at + 2, "DEFAULT");
+      const isRead =
+        hasStar && (edit.has(at, "JOIN") || edit.has(at, "FROM")) && !edit.has(at - 1, "DELETE");
       const table = edit.nameAt(at + 1);
-      const columns = columnsOf(this.#source, table).map((column) => quoteName(column.name));
-      if (columns.length === 0 || columns.length === columnsOf(this.#model, table).length) return;
-      if (!this.#exists(table)) return;
-      edit.replace(at + 2, at + 2, ` (${columns.join(", ")})`);
-      edit.note(`named the columns of its INSERT into ${table}`);
+      if (!(isInsert || isRead) || !this.#hasAddedKey(table)) return;
+      const list = (isInsert ? columnsOf : allColumnsOf)(this.#source, table)
+        .map((column) => quoteName(column.name))
+        .join(", ");
+      if (isInsert) edit.replace(at + 2, at + 2, ` (${list})`);
+      else {
+        const hasAlias =
+          edit.nameAt(at + 2) !== "" && !afterTable.some((word) => edit.has(at + 2, word));
+        const alias = hasAlias ? "" : ` AS ${quoteName(table)}`;
+        edit.replace(at + 1, at + 2, `(SELECT ${list} FROM ${quoteName(table)})${alias}`);
+      }
+      edit.note(`named the columns of ${table}, which has one more now`);
     });
     return edit;
   }
@@ -145,7 +174,7 @@ export class SchemaRewrite {
       if (why !== null) {
         removeForeignKey(edit, key.id);
         edit.note(`removed the foreign key (${key.from.join(", ")}), because ${why}`);
-      } else if (keyOf(this.#model, key.parent).includes(addedKeyOf(this.#source, key.parent))) {
+      } else if (this.#hasAddedKey(key.parent)) {
         nameParentColumns(edit, key.id, key.to);
       }
     }
@@ -183,9 +212,12 @@ export class SchemaRewrite {
     if (object === undefined) return isNew ? [found] : [];
     const { shows, content, module } = readVirtual(object);
     const feeds = new VirtualTriggers([object, ...triggers.flatMap(parse)]).feeds(foldCase(name));
-    if (shows || content !== null || feeds.length > 0) return isNew ? [found] : [];
+    const isKept = feeds.length > 0 || (content !== null && keyOf(this.#model, content).length > 0);
+    if (shows || isKept) return isNew ? [found] : [];
     if (/[(,]\s*content\s*=/i.test(sql)) {
-      this.omissions.push(`left out ${name}: it stores no text, and no trigger fills it`);
+      this.omissions.push(
+        `left out ${name}: no trigger fills it, and the cluster cannot follow its content= option`,
+      );
       return [];
     }
     this.copies.push({ from: name, into: object.local ? name : rows });

@@ -14,10 +14,10 @@ import { type Components, componentsOf } from "./components.ts";
 import { numberOf, numbersOf, parentOf, refersTo, type TableCopy } from "./table-copy.ts";
 
 /**
- * Beyond this many rows in a cycle, or in the tables (ordering takes some 50 bytes of memory for each), references that
+ * Beyond this many rows in a cycle, or in the tables (ordering them takes memory for each), references that
  * may be NULL are left out at first, and set by an UPDATE afterwards.
  */
-const [maxCycleRows, maxOrderedRows] = [1000, 1_000_000];
+const [maxCycleRows, maxOrderedRows] = [1000, 100_000];
 
 export class RowOrder {
   /** Whether rows that were read so far refer to later ones in their group. */

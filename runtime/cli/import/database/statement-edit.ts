@@ -68,7 +68,8 @@ export class StatementEdit {
   /** Like `replace` without text, for a constraint: its name goes too, and the comma before a table constraint. */
   removeConstraint(from: number, to: number): void {
     let start = this.has(from - 2, "CONSTRAINT") ? from - 2 : from;
-    if (this.has(start - 1, ",")) start--;
+    // Table constraints need no comma between them, so the next one may rely on this comma.
+    if (this.has(start - 1, ",") && (this.has(to, ",") || this.has(to, ")"))) start--;
     this.replace(start, to);
   }
 
