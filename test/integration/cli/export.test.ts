@@ -66,7 +66,7 @@ const blob = fc.uint8Array({ maxLength: 4 });
 const any = fc.oneof(text, real, integer, blob);
 const row = fc.tuple(...[any, text, real, integer, any].map((one) => fc.option<Value>(one)));
 
-test.each(["db", "sql.gz"])(
+test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
   "a round trip through a .%s file changes no value",
   async (extension) => {
     const all = "SELECT * FROM mixed ORDER BY id";

@@ -1,5 +1,7 @@
 /** SQL that nobody may send, and an API that asks nobody for a token. */
 import { describe, expect, test } from "vitest";
+import { PatinaClient, type PatinaError } from "../../../runtime/client/client.ts";
+import { createToken } from "../../../runtime/rights/token.ts";
 import { json, overHttp1, posted, server } from "./served.ts";
 
 const schema = [
@@ -122,6 +124,25 @@ describe("dangerous SQL", () => {
     ]) {
       expect((await overHttp1(served, posted("/v1/queries", sql))).status).toBe(200);
     }
+  });
+
+  test("any token may defer foreign keys, but only an admin may turn triggers off", async () => {
+    const served = await start();
+    const { token, hash } = createToken();
+    const run = async (admin: boolean, sql: string): Promise<number> => {
+      served.reloadTokens([{ name: "t", hash, read: ["*"], write: ["*"], admin }]);
+      const client = new PatinaClient({ address: served.address, token });
+      const answer = await client.transaction([sql]).then(
+        () => 200,
+        (error: PatinaError) => error.status,
+      );
+      client.close();
+      return answer;
+    };
+    expect(await run(false, "PRAGMA defer_foreign_keys = ON")).toBe(200);
+    expect(await run(false, "PRAGMA defer_foreign_keys = OFF")).toBe(400);
+    expect(await run(false, "pragma fire_triggers=0;")).toBe(403);
+    expect(await run(true, "pragma fire_triggers=0;")).toBe(200);
   });
 
   test("two statements in one text are an error", async () => {

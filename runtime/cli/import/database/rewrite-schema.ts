@@ -83,8 +83,10 @@ export class SchemaRewrite {
   }
 
   #hasAddedKey(table: string): boolean {
-    const isInSource = columnsOf(this.#source, table).length > 0;
-    return isInSource && keyOf(this.#model, table).includes(addedKeyOf(this.#source, table));
+    // The model is asked first: reading the columns of a view in the source may fail.
+    const [key] = keyOf(this.#model, table);
+    if (key === undefined || columnsOf(this.#source, table).length === 0) return false;
+    return key === addedKeyOf(this.#source, table);
   }
 
   /** Objects may depend on later ones, so those that fail are tried again as long as any succeeds. */
