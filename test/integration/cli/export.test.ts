@@ -69,7 +69,8 @@ const row = fc.tuple(...[any, text, real, integer, any].map((one) => fc.option<V
 test.each(["db", "sql.gz", "csv", "tsv", "json", "ndjson"])(
   "a round trip through a .%s file changes no value",
   async (extension) => {
-    const all = "SELECT * FROM mixed ORDER BY id";
+    // The API writes an infinity as null.
+    const all = `SELECT *, quote("any"), quote("=real"), quote(b) FROM mixed ORDER BY id`;
     const roundTrip = async (rows: Value[][]): Promise<void> => {
       const insert = "INSERT INTO mixed VALUES (?, ?, ?, ?, ?, ?)";
       await node

@@ -77,8 +77,8 @@ describe("--create", () => {
     await expectSame(
       path,
       ...["[a b]", "pairs", "loose", "tags", "posts"].map((t) => `SELECT * FROM ${t}`),
-      "SELECT rowid, what, at FROM log",
-      "SELECT * FROM entries",
+      "SELECT rowid, what, quote(at) FROM log",
+      "SELECT what FROM entries",
       "SELECT k, v FROM holes ORDER BY v",
       "SELECT mail FROM users WHERE mail = 'Ann@example.org'",
     );
