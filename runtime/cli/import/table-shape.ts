@@ -33,7 +33,7 @@ export async function describeTable(
   try {
     return await fromStatements(client, name);
   } catch (error) {
-    if (error instanceof PatinaError && error.message.startsWith("no such table")) return null;
+    if (error instanceof PatinaError && error.code === "sql") return null;
     throw error;
   }
 }
