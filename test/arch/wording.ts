@@ -3,6 +3,8 @@ import type { Rule } from "./rules.ts";
 
 /** These match messages of SQLite or of the JavaScript runtime, which have no code of their own. */
 const matchForeignMessages = [
+  "runtime/cli/import/database/rewrite-schema.ts",
+  "runtime/cli/import/database/run-sql-text.ts",
   "runtime/cli/node/schema-refusals.ts",
   "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
