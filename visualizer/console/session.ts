@@ -96,7 +96,8 @@ export class Session {
     if (before !== null && !withLists && before.status.schema.hash === status.schema.hash)
       return { ...before, status, members };
     const list = await client.tables();
-    const subscriptions = list.token.admin ? await client.subscriptions() : null;
+    // The rest of the console is needed most while the process for live queries is failing.
+    const subscriptions = list.token.admin ? await client.subscriptions().catch(() => []) : null;
     return { ...list, status, members, subscriptions };
   }
 }

@@ -137,7 +137,8 @@ export function pageQuery(
   const isDown = selection.descending !== position.backward;
   const terms = [...new Set([...sorted, ...keys])].map((term) => (isDown ? `${term} DESC` : term));
   const tail = `${terms.length === 0 ? "" : ` ORDER BY ${terms.join(", ")}`} LIMIT ${most.rows}`;
-  const select = `SELECT ${[...cellsSql(table, most.bytes), ...keys].join(", ")} ${from(table)}`;
+  // The comment identifies the query in lists of subscriptions.
+  const select = `/* a page in the console */ SELECT ${[...cellsSql(table, most.bytes), ...keys].join(", ")} ${from(table)}`;
   if (keys.length === 0)
     return [`${select}${where(conditions)}${tail} OFFSET ${position.offset}`, bound.values];
   const ranges =

@@ -8,12 +8,15 @@ import { ValueField } from "./value-field.ts";
 
 /** @param row null for a new row. @param focused the column to put the cursor in. */
 export function openRow(store: RowStore, row: TableRow | null, focused?: number): void {
-  const { name, columns, writable } = store.table;
+  const { name, columns, writable, without_rowid } = store.table;
+  const hasOneKey = !without_rowid && columns.every(({ key }) => key <= 1);
   const fields = columns.flatMap((column, i) => {
     if (row === null && column.generated) return [];
     const load = row === null || row.key.length === 0 ? null : () => store.value(row, column.name);
     const isEditable = writable && !column.generated;
-    return [new ValueField({ column, cell: row?.cells[i] ?? null, isEditable, load })];
+    const isRowid = hasOneKey && column.key === 1 && /^integer$/i.test(column.type);
+    const described = isRowid ? { ...column, default: "chosen by the node" } : column;
+    return [new ValueField({ column: described, cell: row?.cells[i] ?? null, isEditable, load })];
   });
   const problem = h("div", { class: "dialog-problem" });
   let isBusy = false;

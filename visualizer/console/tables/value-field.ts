@@ -159,10 +159,7 @@ export class ValueField {
   #draw(): void {
     const { column, isEditable } = this.#options;
     const choice = this.#type.value as Choice;
-    const isGenerated = Boolean(column.key) && /^integer$/i.test(column.type ?? "");
-    const usual =
-      column.default ??
-      (isGenerated ? "chosen by the node" : column.not_null === true ? "required" : "NULL");
+    const usual = column.default ?? (column.not_null === true ? "required" : "NULL");
     const hints: Partial<Record<Choice, string>> = {
       default: usual,
       null: "NULL",
