@@ -1,0 +1,266 @@
+/** Aggregate and window functions, and ORDER BY. */
+import type { FuncCall, Node, WindowDef } from "libpg-query";
+import { PgError } from "../errors.ts";
+import { argumentOf, isImplicit, settled, unified } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { noFunction } from "./functions.ts";
+import { jsonResult, member, objectKey } from "./json.ts";
+import { distinctKey, keyOf } from "./operators.ts";
+import type { Scope } from "./scope.ts";
+import { constantText, only, open, unsupported } from "./tree.ts";
+import { type Expr, elementOf, isInteger, list, numbers, texts, times } from "./typed.ts";
+
+export interface SortKey {
+  readonly sql: string;
+  readonly direction: string;
+}
+
+/** @param resolve finds the expression that an item of ORDER BY means */
+export function sortKeys(
+  items: readonly Node[] | undefined,
+  resolve: (node: Node) => Expr,
+): SortKey[] {
+  return (items ?? []).flatMap((item) => {
+    const sort = open(item, "SortBy", "node sortby_dir sortby_nulls");
+    const value = resolve(sort.node as Node);
+    const sql = keyOf(value, "order");
+    // SQLite would read a constant integer as the number of a column.
+    if (value.known !== undefined || /^[-(\d)]+$/.test(sql)) return [];
+    const descending = sort.sortby_dir === "SORTBY_DESC";
+    const nullsFirst =
+      sort.sortby_nulls === "SORTBY_NULLS_DEFAULT"
+        ? descending
+        : sort.sortby_nulls === "SORTBY_NULLS_FIRST";
+    // An order of NULLs that is not SQLite's own can keep it from using an index.
+    const nulls = value.notNull ? "" : ` NULLS ${nullsFirst ? "FIRST" : "LAST"}`;
+    return [{ sql, direction: `${descending ? " DESC" : ""}${nulls}` }];
+  });
+}
+
+export function orderBy(keys: readonly SortKey[]): string {
+  if (keys.length === 0) return "";
+  return ` ORDER BY ${keys.map(({ sql, direction }) => sql + direction).join(", ")}`;
+}
+
+/** Prints a call of SQLite's aggregate with the DISTINCT, ORDER BY, FILTER and OVER of the original. */
+type Apply = (name: string, args: string) => string;
+type Aggregate = (context: Context, apply: Apply, args: Expr[], name: string) => Expr | null;
+
+/** Sums of reals are rounded, as all arithmetic on numeric is. */
+const decimal = (sql: string): Expr => ({
+  sql: `pg_arith('+', 'numeric', ${sql}, 0)`,
+  type: "numeric",
+});
+
+const sumOrAverage: Aggregate = (_, apply, [value], name) => {
+  const { sql, type } = value as Expr;
+  if (type === "interval" || type === "float4") throw unsupported(`${name}() of this type`);
+  if (!numbers.includes(type)) return null;
+  const result = apply(name, sql);
+  if (type === "float8") return { sql: result, type };
+  if (name === "avg" || !isInteger(type)) return decimal(result);
+  return { sql: result, type: type === "int8" ? "numeric" : "int8" };
+};
+
+const extreme: Aggregate = (_, apply, [value], name) => {
+  const { sql, type } = value as Expr;
+  if (type === "interval" || type === "bytea" || elementOf(type) !== null) {
+    throw unsupported(`${name}() of this type`);
+  }
+  if (![...numbers, ...times, ...texts].includes(type)) return null;
+  return { sql: apply(name, sql), type: texts.includes(type) ? "text" : type };
+};
+
+const logical: Aggregate = (_, apply, [value], name) =>
+  value?.type === "bool"
+    ? { sql: apply(name === "bool_or" ? "max" : "min", value.sql), type: "bool" }
+    : null;
+
+const jsonArray: Aggregate = (context, apply, [value], name) => {
+  const { type } = value as Expr;
+  const separator = type === "record" || elementOf(type) !== null ? "', \n '" : "', '";
+  const members = apply("group_concat", `${member(context, value as Expr)}, ${separator}`);
+  return jsonResult(context, name, `('[' || ${members} || ']')`);
+};
+
+const jsonObject: Aggregate = (context, apply, [key, value], name) => {
+  const pair = `${objectKey(context, key as Expr)} || ' : ' || ${member(context, value as Expr)}`;
+  return jsonResult(context, name, `('{ ' || ${apply("group_concat", `${pair}, ', '`)} || ' }')`);
+};
+
+const arrayAggregate: Aggregate = (_, apply, [value]) => {
+  const { sql, type } = value as Expr;
+  if (/^(record|bytea)$|\]$/.test(type))
+    throw unsupported("array_agg() of this type", "Use json_agg().");
+  return { sql: `nullif(${apply("json_group_array", sql)}, '[]')`, type: `${type}[]` };
+};
+
+const stringAggregate: Aggregate = (_, apply, args) => {
+  if (args[0]?.type === "bytea") throw unsupported("string_agg() of bytea");
+  if (!args.every(({ type }) => isImplicit(type, "text"))) return null;
+  // With DISTINCT, SQLite allows only its default separator.
+  return {
+    sql: apply("group_concat", list(args[1]?.sql === "','" ? args.slice(0, 1) : args)),
+    type: "text",
+  };
+};
+
+const count: Aggregate = (_, apply, [value]) => ({
+  sql: apply("count", value?.sql ?? "*"),
+  type: "int8",
+  notNull: true,
+});
+
+/** Each with the number of its arguments. */
+const aggregates = new Map<string, readonly [number, Aggregate]>([
+  ["count", [1, count]],
+  ["sum", [1, sumOrAverage]],
+  ["avg", [1, sumOrAverage]],
+  ["min", [1, extreme]],
+  ["max", [1, extreme]],
+  ["bool_and", [1, logical]],
+  ["bool_or", [1, logical]],
+  ["every", [1, logical]],
+  ["string_agg", [2, stringAggregate]],
+  ["array_agg", [1, arrayAggregate]],
+  ["json_agg", [1, jsonArray]],
+  ["jsonb_agg", [1, jsonArray]],
+  ["json_object_agg", [2, jsonObject]],
+  ["jsonb_object_agg", [2, jsonObject]],
+]);
+
+const rankings = /^(row_number|rank|dense_rank|percent_rank|cume_dist)$/;
+const neighbors = /^(lag|lead|first_value|last_value)$/;
+
+export function isAggregate(name: string): boolean {
+  return aggregates.has(name) || rankings.test(name) || neighbors.test(name);
+}
+
+export function aggregate(scope: Scope, name: string, call: FuncCall): Expr {
+  const { context, clause, references } = scope;
+  const isWindow = call.over !== undefined;
+  const allowed = isWindow ? /^(SELECT|ORDER BY)$/ : /^(SELECT|ORDER BY|HAVING|window)/;
+  if (!allowed.test(clause)) {
+    const kind = isWindow ? "window" : "aggregate";
+    throw new PgError(
+      isWindow ? "42P20" : "42803",
+      `${kind} functions are not allowed in ${clause}`,
+    );
+  }
+  return scope.within(isWindow ? "window functions" : "aggregate functions", () => {
+    const before = { ...references };
+    const args = (call.args ?? []).map((node) => {
+      const value = scope.expr(node);
+      return value.type === "record" || neighbors.test(name) ? value : settled(context, value);
+    });
+    const over = call.over === undefined ? "" : ` OVER (${windowOf(scope, call.over)})`;
+    const found = aggregates.get(name);
+    if (found === undefined) {
+      if (!isWindow) throw new PgError("42809", `window function ${name} requires an OVER clause`);
+      only(call, "funcname args over funcformat");
+      return windowFunction(context, name, args, over);
+    }
+    if (args.length !== found[0] && !(name === "count" && call.agg_star))
+      throw noFunction(name, args);
+    const apply = applier(scope, name, call, args, over);
+    if (!isWindow && references.own === before.own && references.outer > before.outer) {
+      throw unsupported("an aggregate of only an outer query's columns");
+    }
+    scope.hasAggregate ||= !isWindow;
+    const result = found[1](context, apply, args, name);
+    if (result === null) throw noFunction(name, args);
+    return result;
+  });
+}
+
+function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over: string): Apply {
+  const { context } = scope;
+  let keys = sortKeys(call.agg_order, (node) => settled(context, scope.expr(node)));
+  if (over !== "" && (call.agg_distinct || call.agg_order)) {
+    throw unsupported("DISTINCT or ORDER BY in a window function's arguments");
+  }
+  if (call.agg_distinct) {
+    const sql = distinctKey(args[0] as Expr);
+    if (name.includes("json") || (args[1] !== undefined && args[1].sql !== "','")) {
+      throw unsupported(
+        `this form of ${name}(DISTINCT)`,
+        "Aggregate a subquery with SELECT DISTINCT.",
+      );
+    }
+    if (keys.some((key) => key.sql !== sql)) {
+      throw new PgError(
+        "42P10",
+        "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
+      );
+    }
+    // PostgreSQL finds the distinct values by sorting, and programs rely on that order.
+    if (keys.length === 0 && name.endsWith("_agg")) {
+      keys = [{ sql: keyOf(args[0] as Expr, "order"), direction: " NULLS LAST" }];
+    }
+  }
+  const condition =
+    call.agg_filter && argumentOf(context, "FILTER", scope.expr(call.agg_filter), "bool");
+  const rest = `${orderBy(keys)})${condition ? ` FILTER (WHERE ${condition.sql})` : ""}${over}`;
+  return (sqlName, sql) => `${sqlName}(${call.agg_distinct ? "DISTINCT " : ""}${sql}${rest}`;
+}
+
+function windowFunction(context: Context, name: string, args: readonly Expr[], over: string): Expr {
+  const [first, offset, otherwise] = args;
+  if (rankings.test(name)) {
+    if (first !== undefined) throw noFunction(name, args);
+    const type = /^(percent|cume)/.test(name) ? "float8" : "int8";
+    return { sql: `${name}()${over}`, type, notNull: true };
+  }
+  if (first === undefined || args.length > (name.endsWith("value") ? 1 : 3))
+    throw noFunction(name, args);
+  if (offset !== undefined && !/^\(\d{1,9}\)$/.test(offset.sql)) {
+    throw unsupported(`an offset of ${name}() that is not a constant of 0 or more`);
+  }
+  const [value, ...rest] = unified(context, name, otherwise ? [first, otherwise] : [first]) as [
+    Expr,
+  ];
+  const all = [value, ...(offset === undefined ? [] : [offset]), ...rest];
+  return { sql: `${name}(${list(all)})${over}`, type: value.type };
+}
+
+/** The bits of `frameOptions`, from PostgreSQL's parsenodes.h. */
+const frame = { given: 0x1, rows: 0x4, groups: 0x8, exclusions: 0x38000 };
+const starts = {
+  32: "UNBOUNDED PRECEDING",
+  512: "CURRENT ROW",
+  2048: "$ PRECEDING",
+  8192: "$ FOLLOWING",
+};
+const ends = {
+  256: "UNBOUNDED FOLLOWING",
+  1024: "CURRENT ROW",
+  4096: "$ PRECEDING",
+  16384: "$ FOLLOWING",
+};
+
+function windowOf(scope: Scope, over: WindowDef): string {
+  const named = (name: string | undefined): WindowDef | undefined => {
+    const found = name === undefined ? undefined : scope.windows.get(name);
+    if (name === undefined || (found !== undefined && found.refname === undefined)) return found;
+    if (found !== undefined) throw unsupported("a named window that refers to another");
+    throw new PgError("42704", `window "${name}" does not exist`);
+  };
+  const window = named(over.name) ?? { ...named(over.refname), ...over };
+  only(window, "name refname partitionClause orderClause frameOptions startOffset endOffset");
+  const value = (node: Node): Expr => settled(scope.context, scope.expr(node));
+  const partition = (window.partitionClause ?? []).map((node) => keyOf(value(node), "equality"));
+  const order = orderBy(sortKeys(window.orderClause, value));
+  const head = `${partition.length > 0 ? "PARTITION BY " : ""}${partition.join(", ")}${order}`;
+  const { frameOptions: options = 0 } = window;
+  if (!(options & frame.given)) return head;
+  const edge = (edges: Record<number, string>, offset: Node | undefined): string => {
+    const [, text = ""] = Object.entries(edges).find(([bit]) => options & Number(bit)) ?? [];
+    const rows = constantText(offset) ?? "";
+    const isPlain = offset === undefined || (options & frame.rows && /^\d{1,9}$/.test(rows));
+    if (!isPlain || options & (frame.groups | frame.exclusions))
+      throw unsupported("this window frame");
+    return text.replace("$", rows);
+  };
+  const between = `${edge(starts, window.startOffset)} AND ${edge(ends, window.endOffset)}`;
+  return `${head} ${options & frame.rows ? "ROWS" : "RANGE"} BETWEEN ${between}`;
+}

@@ -1,0 +1,110 @@
+/** The statements that a session carries out itself, and the reasons for refusing all others. */
+import type { Node } from "libpg-query";
+import type { PgError } from "../errors.ts";
+import type { Command, Isolation, TransactionModes } from "./statement.ts";
+import { constantText, type Fields, kindOf, only, open, unsupported } from "./tree.ts";
+
+/** @returns null for any other statement @throws PgError */
+export function commandOf(tree: Node): Command | null {
+  if ("TransactionStmt" in tree) return transactionCommand(tree.TransactionStmt);
+  if ("VariableSetStmt" in tree) return setCommand(tree.VariableSetStmt);
+  if ("VariableShowStmt" in tree) {
+    return { kind: "show", name: (tree.VariableShowStmt.name ?? "").toLowerCase() };
+  }
+  if ("DeallocateStmt" in tree) {
+    return { kind: "deallocate", name: tree.DeallocateStmt.name ?? null };
+  }
+  if ("ClosePortalStmt" in tree) {
+    return { kind: "close", name: tree.ClosePortalStmt.portalname ?? null };
+  }
+  if ("ListenStmt" in tree) return { kind: "listen", name: tree.ListenStmt.conditionname ?? "" };
+  if ("UnlistenStmt" in tree) {
+    return { kind: "unlisten", name: tree.UnlistenStmt.conditionname ?? null };
+  }
+  if ("NotifyStmt" in tree) {
+    const { conditionname: name = "", payload = "" } = tree.NotifyStmt;
+    return { kind: "notify", name, payload };
+  }
+  if (!("DiscardStmt" in tree)) return null;
+  const { target = "DISCARD_ALL" } = tree.DiscardStmt;
+  return { kind: "discard", all: target === "DISCARD_ALL", tag: target.replace("_", " ") };
+}
+
+function transactionCommand(statement: Fields<"TransactionStmt">): Command {
+  const { kind, options, savepoint_name: name = "", chain = false } = statement;
+  switch (kind) {
+    case "TRANS_STMT_BEGIN":
+      return { kind: "begin", tag: "BEGIN", modes: modesOf(options) };
+    case "TRANS_STMT_START":
+      return { kind: "begin", tag: "START TRANSACTION", modes: modesOf(options) };
+    case "TRANS_STMT_COMMIT":
+      return { kind: "commit", chain };
+    case "TRANS_STMT_ROLLBACK":
+      return { kind: "rollback", chain };
+    case "TRANS_STMT_SAVEPOINT":
+      return { kind: "savepoint", name };
+    case "TRANS_STMT_RELEASE":
+      return { kind: "release", name };
+    case "TRANS_STMT_ROLLBACK_TO":
+      return { kind: "rollbackTo", name };
+    default:
+      throw unsupported("two-phase commit", "Use COMMIT or ROLLBACK.");
+  }
+}
+
+/** DEFERRABLE changes no result, so it is accepted and ignored. */
+function modesOf(options: readonly Node[] = []): TransactionModes {
+  const modes: { isolation?: Isolation; readOnly?: boolean } = {};
+  for (const option of options) {
+    const { defname, arg } = open(option, "DefElem", "defname arg defaction");
+    const value = constantText(arg) ?? "";
+    if (defname === "transaction_read_only") modes.readOnly = value === "1";
+    if (defname !== "transaction_isolation") continue;
+    modes.isolation = value === "read uncommitted" ? "read committed" : (value as Isolation);
+  }
+  return modes;
+}
+
+function setCommand(statement: Fields<"VariableSetStmt">): Command {
+  const { kind, args = [], is_local: local = false } = statement;
+  const name = (only(statement, "kind name args is_local jumble_args").name ?? "").toLowerCase();
+  if (kind === "VAR_RESET_ALL") return { kind: "reset", name: null };
+  if (kind === "VAR_RESET") return { kind: "reset", name };
+  if (kind === "VAR_SET_DEFAULT") return { kind: "set", name, value: null, local };
+  if (kind === "VAR_SET_MULTI" && name !== "transaction snapshot") {
+    return { kind: "setTransaction", session: name !== "transaction", modes: modesOf(args) };
+  }
+  const values = args.map(constantText);
+  if (kind !== "VAR_SET_VALUE" || values.includes(undefined)) throw unsupported("this form of SET");
+  return { kind: "set", name, value: values.join(", "), local };
+}
+
+const cursorHint = "Use your driver's cursor or fetch size, which needs no DECLARE.";
+const prepareHint = "Use your driver's prepared statements.";
+const refusals: Readonly<Record<string, readonly [what: string, hint: string]>> = {
+  TruncateStmt: ["TRUNCATE", "Use DELETE FROM."],
+  MergeStmt: ["MERGE", "Use INSERT ... ON CONFLICT."],
+  ExplainStmt: ["EXPLAIN", "Run EXPLAIN QUERY PLAN in `patina query`."],
+  VacuumStmt: ["VACUUM or ANALYZE", "The node maintains its database itself."],
+  LockStmt: ["LOCK", "Use SELECT ... FOR UPDATE."],
+  DeclareCursorStmt: ["DECLARE", cursorHint],
+  FetchStmt: ["FETCH or MOVE", cursorHint],
+  PrepareStmt: ["PREPARE", prepareHint],
+  ExecuteStmt: ["EXECUTE", prepareHint],
+  DoStmt: ["DO", "Send the statements in a transaction."],
+  CallStmt: ["CALL", "Send the statements in a transaction."],
+};
+
+export function refusalOf(tree: Node): PgError {
+  const kind = kindOf(tree);
+  const known = refusals[kind];
+  if (known !== undefined) return unsupported(...known);
+  if (/Grant|Role/.test(kind)) {
+    return unsupported("managing roles and privileges", "Rights belong to tokens: see api.tokens.");
+  }
+  if (/^(Create|Alter|Drop|Rename|Index|View|Comment|Define|Rule|Composite)/.test(kind)) {
+    const hint = "Edit the schema files, then run `patina schema apply`.";
+    return unsupported("changing the schema over this connection", hint);
+  }
+  return unsupported(`this statement (${kind})`);
+}

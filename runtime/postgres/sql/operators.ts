@@ -1,0 +1,245 @@
+/** The operators, chosen by the types of their operands. */
+import { PgError } from "../errors.ts";
+import { applyBest, commonType, convert, type Overload, overload } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { unsupported } from "./tree.ts";
+import {
+  type Expr,
+  elementOf,
+  isInteger,
+  isJson,
+  numbers,
+  shown,
+  texts,
+  times,
+  type Type,
+} from "./typed.ts";
+
+export const comparisons = new Set(["=", "<>", "<", "<=", ">", ">="]);
+
+function noOperator(name: string, left: Expr | null, right: Expr): PgError {
+  const operation = `${left === null ? "" : `${shown(left.type)} `}${name} ${shown(right.type)}`;
+  return new PgError("42883", `operator does not exist: ${operation}`, {
+    hint: "You might need to add explicit type casts.",
+  });
+}
+
+function notUnique(name: string): PgError {
+  return new PgError("42725", `operator is not unique: ${name}`, {
+    hint: "You might need to add explicit type casts.",
+  });
+}
+
+/** SQL whose values are equal, or ordered, as PostgreSQL's are. */
+export function keyOf({ sql, type }: Expr, use: "equality" | "order"): string {
+  if (type === "interval") return `pg_interval_us(${sql})`;
+  if (type === "json") {
+    const what = use === "order" ? "ordering" : "equality";
+    throw new PgError("42883", `could not identify an ${what} operator for type json`);
+  }
+  if (type === "record" || elementOf(type) !== null || (type === "jsonb" && use === "order")) {
+    throw unsupported(
+      `${use === "order" ? "ordering" : "comparing"} values of type ${shown(type)}`,
+    );
+  }
+  return sql;
+}
+
+/** For DISTINCT and UNION, which compare the values themselves. */
+export function distinctKey(value: Expr): string {
+  if (keyOf(value, "equality") === value.sql) return value.sql;
+  throw unsupported(`DISTINCT on type ${shown(value.type)}`);
+}
+
+/** Converts values so that they can be compared with each other. */
+export function comparable(context: Context, name: string, values: readonly Expr[]): Expr[] {
+  const common = commonType(values);
+  const [first, last] = [values[0] as Expr, values.at(-1) as Expr];
+  if (common === null || common === "json") throw noOperator(name, first, last);
+  const type = texts.includes(common) ? "text" : common;
+  // SQLite compares integers with reals by value, and a converted column could not use its index.
+  const isReady = (value: Expr): boolean => isInteger(value.type) && numbers.includes(type);
+  const typeOf = (value: Expr): Type =>
+    type === "float4" && value.type === "numeric" ? "float8" : type;
+  return values.map((value) => (isReady(value) ? value : convert(context, value, typeOf(value))));
+}
+
+export function compare(context: Context, name: string, left: Expr, right: Expr): Expr {
+  const [a, b] = comparable(context, name, [left, right]) as [Expr, Expr];
+  const use = /^(=|<>|IS)/.test(name) ? "equality" : "order";
+  const tests = [`${keyOf(a, use)} ${name} ${keyOf(b, use)}`];
+  if (times.includes(a.type) && /^(=|[<>]=?)$/.test(name)) {
+    const flipped = name.replace(/[<>]/, (sign) => (sign === "<" ? ">" : "<"));
+    tests.unshift(...wideRange(context, left, name, b), ...wideRange(context, right, flipped, a));
+  }
+  return { sql: `(${tests.join(" AND ")})`, type: "bool" };
+}
+
+/**
+ * Conditions on a bare time column that the comparison implies, so that an index on it is used. However a time is
+ * spelled, it begins with a date that is at most a day from the one in UTC, or it is a number, which sorts before text.
+ */
+function wideRange(context: Context, { stored }: Expr, name: string, { known }: Expr): string[] {
+  if (stored === undefined || known === undefined) return [];
+  const day = (days: number, otherwise: string): string =>
+    context.bound("text", (execution) => {
+      const time = known(execution);
+      if (typeof time !== "string") return null;
+      const ms = Date.parse(time.slice(0, 10)) + days * 86_400_000;
+      const text = Number.isNaN(ms) ? "" : new Date(ms).toISOString().slice(0, 10);
+      return /^\d{4}-/.test(text) && /^\d{4}-/.test(time) ? text : otherwise;
+    }).sql;
+  return [
+    ...(name.startsWith("<")
+      ? []
+      : [`(${stored} >= ${day(-1, "")} OR likelihood(${stored} < '', 0.0))`]),
+    ...(name.startsWith(">") ? [] : [`likely(${stored} < ${day(2, "~")})`]),
+  ];
+}
+
+const timeAdd = (args: string, type: Type, sign: number): Overload => ({
+  args: args.split(" "),
+  make: (context, ...operands) => {
+    const [time, interval] = args.startsWith("interval") ? operands.reverse() : operands;
+    return context.call("pg_time_add", type, time as Expr, interval as Expr, sign);
+  },
+});
+
+const timeOperators: Readonly<Record<string, readonly Overload[]>> = {
+  "+": [
+    overload("date int4: date", ["pg_date_add"]),
+    overload("int4 date: date", "pg_date_add($2, $1)"),
+    overload("interval interval: interval", ["pg_interval", "+"]),
+    ...["timestamp", "timestamptz"].flatMap((type) => [
+      timeAdd(`${type} interval`, type, 1),
+      timeAdd(`interval ${type}`, type, 1),
+    ]),
+  ],
+  "-": [
+    overload("date date: int4", "((unixepoch($1) - unixepoch($2)) / 86400)"),
+    overload("date int4: date", "pg_date_add($1, -$2)"),
+    overload("interval interval: interval", ["pg_interval", "-"]),
+    ...["timestamp", "timestamptz"].flatMap((type) => [
+      overload(`${type} ${type}: interval`, ["pg_time_diff"]),
+      timeAdd(`${type} interval`, type, -1),
+    ]),
+  ],
+  "*": [
+    overload("interval float8: interval", ["pg_interval", "*"]),
+    overload("float8 interval: interval", "pg_interval('*', $2, $1)"),
+  ],
+  "/": [overload("interval float8: interval", ["pg_interval", "/"])],
+};
+
+function arithmetic(context: Context, name: string, left: Expr, right: Expr): Expr | null {
+  const types = [left.type, right.type];
+  const isOpen = types.includes("unknown");
+  if (left.type === "unknown" && right.type === "unknown")
+    throw notUnique(`unknown ${name} unknown`);
+  let type = commonType([left, right]);
+  if (type === null || !numbers.includes(type)) {
+    if (isOpen && type === "date" && name === "+") throw notUnique("date + unknown");
+    if (isOpen && (type === null || (type !== "interval" && !times.includes(type)))) return null;
+    return applyBest(context, timeOperators[name] ?? [], [left, right]);
+  }
+  if (name === "%" && type.startsWith("float")) return null;
+  if (type === "float4" && !isOpen && left.type !== right.type) type = "float8";
+  if (name === "^" && type !== "numeric") type = "float8";
+  const [a, b] = [convert(context, left, type), convert(context, right, type)];
+  if (type !== "float4") return context.call("pg_arith", type, name, type, a, b);
+  return convert(context, context.call("pg_arith", "float8", name, "float8", a, b), type);
+}
+
+function concatenate(context: Context, left: Expr, right: Expr): Expr | null {
+  const types = [left.type, right.type];
+  const type = commonType([left, right]);
+  if (type === "jsonb" || types.some((one) => elementOf(one) !== null)) {
+    throw unsupported("|| on jsonb or arrays");
+  }
+  if (type === "bytea") {
+    const [a, b] = [convert(context, left, type), convert(context, right, type)];
+    return {
+      sql: `unhex(iif(${a.sql} IS NULL OR ${b.sql} IS NULL, NULL, hex(${a.sql}) || hex(${b.sql})))`,
+      type,
+    };
+  }
+  if (!types.some((one) => one === "unknown" || texts.includes(one))) return null;
+  const [a, b] = [convert(context, left, "text"), convert(context, right, "text")];
+  return { sql: `(${a.sql} || ${b.sql})`, type: "text" };
+}
+
+/** LIKE becomes GLOB, which respects case and can use an index. */
+export function like(
+  context: Context,
+  name: string,
+  text: Expr,
+  pattern: Expr,
+  escape?: Expr,
+): Expr {
+  if (text.type === "bytea") throw unsupported("LIKE on bytea");
+  const operands = [text, pattern, escape ?? context.constant("text", "\\")];
+  if (commonType(operands) === null) throw noOperator(name, text, pattern);
+  const [a, b, c] = operands.map((one) => convert(context, one, "text")) as [Expr, Expr, Expr];
+  const folded = (one: Expr): Expr =>
+    name.endsWith("*") ? context.call("pg_lower", "text", one) : one;
+  const glob = folded(context.call("pg_glob", "text", b, c));
+  const not = name.startsWith("!") ? "NOT " : "";
+  return { sql: `(${folded(a).sql} ${not}GLOB ${glob.sql})`, type: "bool" };
+}
+
+function jsonStep(context: Context, name: string, document: Expr, step: Expr): Expr | null {
+  if (document.type === "unknown") throw notUnique(`unknown ${name} ${shown(step.type)}`);
+  if (!isJson(document.type)) return null;
+  const asText = name.endsWith(">>");
+  const source = document.type === "json" ? document.sql : (document.stored ?? document.sql);
+  const get = (path: string): string =>
+    `pg_json_get(${source}, '${document.type}', ${Number(asText)}, ${path})`;
+  const type = asText ? "text" : document.type;
+  const form = (argument: Type, sql: (step: string) => string): Overload => ({
+    args: [argument],
+    make: (_, value) => ({ sql: sql((value as Expr).sql), type }),
+  });
+  const forms = name.startsWith("#")
+    ? [form("text[]", (path) => get(`${path}, 1`))]
+    : ["text", "int4"].map((key) =>
+        form(key, (sql) => get(`nullif(json_array(${sql}), '[null]')`)),
+      );
+  return applyBest(context, forms, [step]);
+}
+
+function bitwise(context: Context, name: string, left: Expr, right: Expr): Expr | null {
+  const type = commonType([left, right]);
+  if (type === null || !isInteger(type)) return null;
+  const [a, b] = [convert(context, left, type), convert(context, right, type)];
+  return { sql: `(${a.sql} ${name} ${b.sql})`, type };
+}
+
+export function binary(context: Context, name: string, left: Expr, right: Expr): Expr {
+  if (comparisons.has(name)) return compare(context, name, left, right);
+  if (/^!?~~\*?$/.test(name)) return like(context, name, left, right);
+  let result: Expr | null;
+  if (/^[-+*/%^]$/.test(name) && left.type !== "jsonb") {
+    result = arithmetic(context, name, left, right);
+  } else if (name === "||") result = concatenate(context, left, right);
+  else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
+  else if (name === "&" || name === "|") result = bitwise(context, name, left, right);
+  else throw unsupported(`operator ${shown(left.type)} ${name} ${shown(right.type)}`);
+  if (result === null && [left.type, right.type].includes("time"))
+    throw unsupported(`${name} on type time`);
+  if (result === null) throw noOperator(name, left, right);
+  return result;
+}
+
+export function prefix(context: Context, name: string, operand: Expr): Expr {
+  if (name !== "-" && name !== "+") throw unsupported(`prefix operator ${name}`);
+  if (operand.type === "unknown") throw notUnique(`${name} unknown`);
+  const isInterval = operand.type === "interval" && name === "-";
+  if (!numbers.includes(operand.type) && !isInterval) throw noOperator(name, null, operand);
+  if (name === "+") return operand;
+  const minusOne = convert(
+    context,
+    context.constant("int2", -1),
+    isInterval ? "int2" : operand.type,
+  );
+  return binary(context, "*", operand, minusOne);
+}

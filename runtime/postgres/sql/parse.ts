@@ -1,0 +1,44 @@
+/** Splits a text into statements with PostgreSQL's own grammar. */
+import { hasSqlDetails, type ParseResult, parseSync } from "libpg-query";
+import { PgError } from "../errors.ts";
+import type { Parsed } from "./statement.ts";
+import { tooDeep, walk } from "./tree.ts";
+
+/** Parsing blocks the thread for about 0.2 ms for each kB. */
+const maxBytes = 1024 * 1024;
+
+/** The parser must have been loaded. @throws PgError */
+export function parse(text: string): Parsed[] {
+  if (Buffer.byteLength(text) > maxBytes) {
+    throw new PgError("54000", "the query text is longer than 1 MB", {
+      hint: "Send large values as parameters, and many rows with COPY or in several statements.",
+    });
+  }
+  if (/^[ \t\r\n;]*$/.test(text)) return [];
+  const bytes = Buffer.from(text);
+  let [offset, counted] = [0, 0];
+  return (treesOf(text).stmts ?? []).flatMap(({ stmt, stmt_location: at = 0, stmt_len: size }) => {
+    if (stmt === undefined) return [];
+    walk(stmt, () => {});
+    offset += characters(bytes.subarray(counted, at));
+    counted = at;
+    return [{ text: bytes.toString("utf8", at, size ? at + size : undefined), offset, tree: stmt }];
+  });
+}
+
+function characters(utf8: Uint8Array): number {
+  let count = 0;
+  for (const byte of utf8) if ((byte & 0xc0) !== 0x80) count++;
+  return count;
+}
+
+function treesOf(text: string): ParseResult {
+  try {
+    return parseSync(text);
+  } catch (error) {
+    if (!hasSqlDetails(error) || error.sqlDetails === undefined) throw error;
+    const { message, cursorPosition, fileName } = error.sqlDetails;
+    if (fileName === undefined || fileName === "stack_depth.c") throw tooDeep();
+    throw new PgError("42601", message.slice(0, 1000), { position: cursorPosition + 1 });
+  }
+}

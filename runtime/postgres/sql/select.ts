@@ -1,0 +1,474 @@
+/** Translates SELECT, VALUES, WITH and set operations. */
+import type { CommonTableExpr, Node, SelectStmt, WithClause } from "libpg-query";
+import { PgError } from "../errors.ts";
+import { orderBy, sortKeys } from "./aggregates.ts";
+import { argumentOf, settled, unified } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { condition, qualifierOf } from "./expressions.ts";
+import { derived, fromClause, renamed } from "./from.ts";
+import { keywordOf } from "./functions.ts";
+import { distinctKey, keyOf } from "./operators.ts";
+import { pick, type Rows, type Scope } from "./scope.ts";
+import {
+  as,
+  builtInName,
+  kindOf,
+  only,
+  open,
+  shapeOf,
+  strings,
+  unsupported,
+  unsupportedSyntax,
+  walk,
+} from "./tree.ts";
+import { type Expr, list, type Named, shown } from "./typed.ts";
+
+interface Target extends Named {
+  readonly node?: Node;
+}
+
+/** PostgreSQL's limit. */
+const maxColumns = 1664;
+
+const selectList = (expressions: readonly string[]): string =>
+  expressions.map((sql, i) => `${sql} AS c${i}`).join(", ") || "NULL";
+
+export function select(statement: SelectStmt, outer: Scope): Rows {
+  const common = "op sortClause limitCount limitOffset limitOption withClause";
+  const scope = outer.inner();
+  const prefix = withClause(scope, statement.withClause);
+  let rows: Rows;
+  if (statement.op !== "SETOP_NONE") {
+    rows = ordered(
+      scope,
+      statement,
+      setOperation(scope, only(statement, `${common} all larg rarg`)),
+    );
+  } else if (statement.valuesLists !== undefined) {
+    rows = ordered(scope, statement, values(scope, only(statement, `${common} valuesLists`)));
+  } else {
+    const clauses = "targetList fromClause whereClause groupClause havingClause windowClause";
+    rows = plain(
+      scope,
+      unnested(only(statement, `${common} ${clauses} distinctClause lockingClause`)),
+    );
+  }
+  if (prefix === "") return rows;
+  const { compound: _, ...rest } = rows;
+  return { ...rest, simple: false, print: (expressions) => prefix + rows.print(expressions) };
+}
+
+/** Adds the common table expressions to the scope. @returns their text, to stand before the statement */
+export function withClause(scope: Scope, clause: WithClause | undefined): string {
+  if (clause === undefined) return "";
+  const { context } = scope;
+  const definitions = (only(clause, "ctes recursive").ctes ?? []).map((node) => {
+    const table = open(node, "CommonTableExpr", "ctename aliascolnames ctematerialized ctequery");
+    const { ctename: name = "", ctequery } = table;
+    const query = as(ctequery, "SelectStmt");
+    if (query === undefined) throw unsupportedSyntax(kindOf(ctequery as Node));
+    if (scope.commonTables.has(name))
+      throw new PgError("42712", `WITH query name "${name}" specified more than once`);
+    const alias = context.alias();
+    const define = (columns: (alias: string) => Named[]): void => {
+      renamed(columns(alias), table.aliascolnames, name);
+      scope.commonTables.set(name, {
+        alias,
+        columns: (at) => renamed(columns(at), table.aliascolnames, name),
+      });
+    };
+    if (clause.recursive && mentions(query, name))
+      return `${alias} AS (${recursive(scope, table, query, define)})`;
+    const { sql, columns } = derived(context, scope.select(query));
+    define(columns);
+    // PostgreSQL evaluates a query with a volatile function once.
+    const once = table.ctematerialized === "CTEMaterializeAlways" || sql.includes("random");
+    return `${alias} AS ${once ? "MATERIALIZED " : ""}(${sql})`;
+  });
+  return `WITH ${clause.recursive ? "RECURSIVE " : ""}${definitions.join(", ")} `;
+}
+
+function mentions(query: SelectStmt, table: string): boolean {
+  let found = false;
+  walk(query, (key, value) => void (found ||= key === "relname" && value === table));
+  return found;
+}
+
+function recursive(
+  scope: Scope,
+  { ctename }: CommonTableExpr,
+  query: SelectStmt,
+  define: (columns: (alias: string) => Named[]) => void,
+): string {
+  const { context } = scope;
+  if (query.op !== "SETOP_UNION" || mentions(query.larg ?? {}, ctename ?? "")) {
+    const form = "non-recursive-term UNION [ALL] recursive-term";
+    throw new PgError("42P19", `recursive query "${ctename}" does not have the form ${form}`);
+  }
+  const { all, larg = {}, rarg = {} } = only(query, "op all larg rarg limitOption");
+  const start = scope.select(larg);
+  const first = start.columns.map(({ value }) => settled(context, value));
+  define((alias) =>
+    outputs(
+      alias,
+      start.columns,
+      first.map(({ sql, type }) => ({ sql, type })),
+    ));
+  const step = scope.select(rarg);
+  if (!step.simple) throw unsupported("this form of recursive query");
+  const next = matched(context, "UNION", first, step).map(([, value], i) => {
+    const { type } = first[i] as Expr;
+    if (value.type === type) return all ? value.sql : distinctKey(value);
+    const types = `${shown(type)} in non-recursive term but type ${shown(value.type)} overall`;
+    throw new PgError("42804", `recursive query "${ctename}" column ${i + 1} has type ${types}`);
+  });
+  return `${operand(start, first)} UNION ${all ? "ALL " : ""}${step.print(next)}`;
+}
+
+function outputs(alias: string, names: readonly Named[], values: readonly Expr[]): Named[] {
+  return values.map(({ type, notNull = false }, i) => ({
+    name: (names[i] as Named).name,
+    value: { sql: `${alias}.c${i}`, type, notNull },
+  }));
+}
+
+/** The rows of a finished query, whose columns have these names and types. */
+function wrapped(
+  context: Context,
+  sql: string,
+  names: readonly Named[],
+  types: readonly Expr[],
+): Rows {
+  const alias = context.alias();
+  context.count(sql);
+  const print = (expressions: readonly string[]): string =>
+    `SELECT ${selectList(expressions)} FROM (${sql}) AS ${alias}`;
+  return { columns: outputs(alias, names, types), print, simple: true };
+}
+
+function operand(rows: Rows, values: readonly Expr[]): string {
+  const sql = rows.print(values.map((value) => value.sql));
+  return rows.simple ? sql : `SELECT * FROM (${sql})`;
+}
+
+function matched(
+  context: Context,
+  name: string,
+  left: readonly Expr[],
+  right: Rows,
+): [Expr, Expr][] {
+  if (left.length !== right.columns.length) {
+    throw new PgError("42601", `each ${name} query must have the same number of columns`);
+  }
+  return right.columns.map(
+    ({ value }, i) => unified(context, name, [left[i] as Expr, value]) as [Expr, Expr],
+  );
+}
+
+function setOperation(
+  scope: Scope,
+  { op = "SETOP_UNION", all, larg = {}, rarg = {} }: SelectStmt,
+): Rows {
+  const { context } = scope;
+  const name = op.slice("SETOP_".length);
+  if (all && name !== "UNION") throw unsupported(`${name} ALL`);
+  const [left, right] = [scope.select(larg), scope.select(rarg)];
+  const pairs = matched(
+    context,
+    name,
+    left.columns.map(({ value }) => value),
+    right,
+  );
+  const [a, b] = [pairs.map(([value]) => value), pairs.map(([, value]) => value)];
+  if (!all) a.forEach(distinctKey);
+  const isUnchanged = a.every(({ sql }, i) => sql === left.columns[i]?.value.sql);
+  const head = (isUnchanged ? left.compound : undefined) ?? operand(left, a);
+  const compound = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;
+  const types = pairs.map(([x, y]) => ({
+    ...x,
+    notNull: x.notNull === true && y.notNull === true,
+  }));
+  return { ...wrapped(context, compound, left.columns, types), compound };
+}
+
+export function valuesLists({ valuesLists: lists = [] }: SelectStmt): Node[][] {
+  const rows = lists.map((row) => open(row, "List", "items").items ?? []);
+  if (rows.every((row) => row.length === rows[0]?.length)) return rows;
+  throw new PgError("42601", "VALUES lists must all be the same length");
+}
+
+function values(scope: Scope, statement: SelectStmt): Rows {
+  const { context } = scope;
+  scope.clause = "VALUES";
+  const rows = valuesLists(statement).map((row) => row.map((node) => scope.expr(node)));
+  const columns = (rows[0] ?? []).map((_, i) =>
+    unified(
+      context,
+      "VALUES",
+      rows.map((row) => row[i] as Expr),
+    ),
+  );
+  const text = rows
+    .map((_, r) => `(${list(columns.map((column) => column[r] as Expr))})`)
+    .join(", ");
+  const alias = context.alias();
+  return {
+    columns: columns.map((column, i) => {
+      const name = `column${i + 1}`;
+      const notNull = column.every((value) => value.notNull);
+      return { name, value: { sql: `${alias}.${name}`, type: (column[0] as Expr).type, notNull } };
+    }),
+    print: (expressions) => `SELECT ${selectList(expressions)} FROM (VALUES ${text}) AS ${alias}`,
+    simple: true,
+  };
+}
+
+/** `SELECT unnest(a), unnest(b)` without FROM means `SELECT * FROM unnest(a, b)`. */
+function unnested(statement: SelectStmt): SelectStmt {
+  if (statement.fromClause !== undefined) return statement;
+  const args: Node[] = [];
+  const names = new Set<string>();
+  const colnames: Node[] = [];
+  const targetList = (statement.targetList ?? []).map((node): Node => {
+    const target = as(node, "ResTarget");
+    const call = as(target?.val, "FuncCall");
+    const name = builtInName(call?.funcname);
+    const isArray = name === "unnest" && call?.args?.length === 1;
+    if (!isArray && (name !== "generate_series" || colnames.length > 0)) return node;
+    args.push(...(only(call ?? {}, "funcname args funcformat").args ?? []));
+    names.add(name);
+    const column = { String: { sval: `#${colnames.length}` } };
+    colnames.push(column);
+    return { ResTarget: { name: target?.name ?? name, val: { ColumnRef: { fields: [column] } } } };
+  });
+  if (names.size !== 1 || statement.whereClause || statement.groupClause) return statement;
+  const call = { FuncCall: { funcname: [...names].map((sval) => ({ String: { sval } })), args } };
+  const from = { functions: [{ List: { items: [call] } }], alias: { aliasname: "#", colnames } };
+  return { ...statement, targetList, fromClause: [{ RangeFunction: from }] };
+}
+
+/** The name that PostgreSQL gives a result column, and whether it is more than the name of a type or keyword. */
+function nameOf(node: Node | undefined): readonly [name: string, strong: boolean] | undefined {
+  if (node === undefined) return undefined;
+  if ("ColumnRef" in node)
+    return [strings(node.ColumnRef.fields?.filter((one) => "String" in one)).at(-1) ?? "", true];
+  if ("FuncCall" in node) return [strings(node.FuncCall.funcname).at(-1) ?? "", true];
+  if ("SQLValueFunction" in node) return [keywordOf(node.SQLValueFunction), true];
+  if ("CoalesceExpr" in node) return ["coalesce", true];
+  if ("A_ArrayExpr" in node) return ["array", true];
+  if ("MinMaxExpr" in node) return [node.MinMaxExpr.op === "IS_LEAST" ? "least" : "greatest", true];
+  if ("A_Expr" in node) return node.A_Expr.kind === "AEXPR_NULLIF" ? ["nullif", true] : undefined;
+  if ("SubLink" in node) {
+    const { subLinkType: kind = "EXPR_SUBLINK", subselect } = node.SubLink;
+    if (/^(EXISTS|ARRAY)/.test(kind)) return [kind.replace("_SUBLINK", "").toLowerCase(), true];
+    let query = as(subselect, "SelectStmt");
+    while (query?.larg !== undefined) query = query.larg;
+    const target = as(query?.targetList?.[0], "ResTarget");
+    if (kind !== "EXPR_SUBLINK") return undefined;
+    return [target?.name ?? (nameOf(target?.val)?.[0] || "?column?"), true];
+  }
+  const [cast, choice] = [as(node, "TypeCast"), as(node, "CaseExpr")];
+  const inner = nameOf(
+    (cast ?? as(node, "A_Indirection") ?? as(node, "CollateClause"))?.arg ?? choice?.defresult,
+  );
+  if (inner?.[1] || (cast === undefined && choice === undefined)) return inner;
+  return [strings(cast?.typeName?.names).at(-1) ?? "case", false];
+}
+
+/** A select list or RETURNING list, with each * expanded. */
+export function targetsOf(scope: Scope, items: readonly Node[] = []): Target[] {
+  const targets: Target[] = [];
+  for (const item of items) {
+    const { name, val: node } = open(item, "ResTarget", "name val");
+    const fields = as(node, "ColumnRef")?.fields ?? [];
+    if (as(fields.at(-1), "A_Star") === undefined) {
+      targets.push({
+        name: name ?? nameOf(node)?.[0] ?? "?column?",
+        value: scope.expr(node),
+        node: node as Node,
+      });
+    } else if (fields.length > 1) targets.push(...scope.range(qualifierOf(fields) ?? "").columns);
+    else if (scope.ranges.length > 0) targets.push(...scope.columns);
+    else throw new PgError("42601", "SELECT * with no tables specified is not valid");
+    if (targets.length > maxColumns)
+      throw new PgError("54011", `target lists can have at most ${maxColumns} entries`);
+  }
+  for (const { value } of targets) scope.context.count(value.sql);
+  return targets;
+}
+
+/** The result column that an item of ORDER BY or GROUP BY names, by its number or its name. */
+function targetNamed(targets: readonly Target[], node: Node, clause: string): Target | undefined {
+  const constant = as(node, "A_Const");
+  if (constant !== undefined) {
+    if (constant.ival === undefined)
+      throw new PgError("42601", `non-integer constant in ${clause}`);
+    const { ival: position = 0 } = constant.ival;
+    const target = targets[position - 1];
+    if (target === undefined)
+      throw new PgError("42P10", `${clause} position ${position} is not in select list`);
+    return target;
+  }
+  const name = bareName(node);
+  const [first, ...others] = targets.filter((target) => target.name === name);
+  if (others.every(({ value }) => value.sql === first?.value.sql)) return first;
+  throw new PgError("42702", `${clause} "${name}" is ambiguous`);
+}
+
+function bareName(node: Node): string | undefined {
+  const fields = as(node, "ColumnRef")?.fields;
+  return fields?.length === 1 ? as(fields[0], "String")?.sval : undefined;
+}
+
+function plain(scope: Scope, statement: SelectStmt): Rows {
+  const { context } = scope;
+  const { whereClause, groupClause = [], havingClause, distinctClause } = statement;
+  const from = fromClause(scope, statement.fromClause);
+  for (const node of statement.windowClause ?? []) {
+    const window = as(node, "WindowDef") ?? {};
+    scope.windows.set(window.name ?? "", window);
+  }
+  const targets = scope.within("SELECT", () => targetsOf(scope, statement.targetList));
+  const filter = (clause: string, node: Node | undefined): string =>
+    node === undefined
+      ? ""
+      : ` ${clause} ${scope.within(clause, () => condition(scope, clause, node))}`;
+  const where = filter("WHERE", whereClause);
+  const having = filter("HAVING", havingClause);
+  const groups = groupClause.map((node) => {
+    const name = bareName(node);
+    const isInput = name !== undefined && pick(scope.columns, name) !== undefined;
+    const target = isInput ? undefined : targetNamed(targets, node, "GROUP BY");
+    // A result column is translated again, to refuse aggregates in it.
+    const value =
+      target && !target.node
+        ? target.value
+        : scope.within("GROUP BY", () => scope.expr(target?.node ?? node));
+    const key = keyOf(settled(context, value), "equality");
+    return /^[-(\d)]+$/.test(key) ? "NULL" : key;
+  });
+  const grouping = groups.length === 0 ? "" : ` GROUP BY ${groups.join(", ")}`;
+  const body = `${from === null ? "" : ` FROM ${from}`}${where}${grouping}${having}`;
+  const inOrder = (node: Node): Expr => scope.within("ORDER BY", () => scope.expr(node));
+  const print = (expressions: readonly string[]): string =>
+    `SELECT ${selectList(expressions)}${body}`;
+  let rows: Rows;
+  if (distinctClause === undefined) {
+    rows = ordered(scope, statement, { columns: targets, print, simple: true }, inOrder);
+  } else {
+    if (Object.keys(distinctClause[0] ?? {}).length > 0) {
+      throw unsupported("DISTINCT ON", "Use row_number() OVER (PARTITION BY ...) in a subquery.");
+    }
+    const keys = targets.map(({ value }) => settled(context, value));
+    const unique = wrapped(
+      context,
+      `SELECT DISTINCT ${selectList(keys.map(distinctKey))}${body}`,
+      targets,
+      keys,
+    );
+    rows = ordered(scope, statement, unique, (node) => {
+      const [{ sql }, shape] = [inOrder(node), shapeOf(node)];
+      const found =
+        unique.columns[
+          targets.findIndex((one) => one.value.sql === sql || shapeOf(one.node) === shape)
+        ];
+      if (found !== undefined) return found.value;
+      throw new PgError(
+        "42P10",
+        "for SELECT DISTINCT, ORDER BY expressions must appear in select list",
+      );
+    });
+  }
+  lock(scope, statement);
+  if (groups.length > 0 || (from !== null && !scope.hasAggregate)) return rows;
+  const isCertain =
+    rows.limit === undefined &&
+    !statement.limitOffset &&
+    !havingClause &&
+    (scope.hasAggregate || !whereClause);
+  return { ...rows, size: isCertain ? "one" : "optional" };
+}
+
+function lock(scope: Scope, { lockingClause = [], groupClause, distinctClause }: SelectStmt): void {
+  for (const node of lockingClause) {
+    const { lockedRels, waitPolicy } = open(
+      node,
+      "LockingClause",
+      "lockedRels strength waitPolicy",
+    );
+    if (scope.hasAggregate || groupClause || distinctClause) {
+      throw unsupported(
+        "FOR UPDATE with aggregates, GROUP BY or DISTINCT",
+        "Lock the rows in a subquery.",
+      );
+    }
+    const ranges =
+      lockedRels?.map((name) => scope.range(as(name, "RangeVar")?.relname ?? "")) ?? scope.ranges;
+    for (const { table } of ranges) if (table !== undefined) scope.context.locks.add(table);
+    if (ranges.some(({ isSubquery }) => isSubquery)) {
+      throw unsupported(
+        "FOR UPDATE of a subquery",
+        "Put it inside the subquery, or use FOR UPDATE OF.",
+      );
+    }
+    scope.context.skipsLocked ||= waitPolicy === "LockWaitSkip";
+  }
+}
+
+/** Adds ORDER BY, LIMIT and OFFSET. @param other translates a sort key that names no result column */
+function ordered(
+  scope: Scope,
+  statement: SelectStmt,
+  rows: Rows,
+  other?: (node: Node) => Expr,
+): Rows {
+  const { sortClause, limitCount, limitOffset, limitOption } = statement;
+  if (!sortClause && !limitCount && !limitOffset) return rows;
+  if (limitOption === "LIMIT_OPTION_WITH_TIES") throw unsupported("WITH TIES");
+  const keys = sortKeys(sortClause, (node) => {
+    const value = targetNamed(rows.columns, node, "ORDER BY")?.value ?? other?.(node);
+    if (value !== undefined) return settled(scope.context, value);
+    const name = bareName(node);
+    if (name !== undefined) throw new PgError("42703", `column "${name}" does not exist`);
+    throw unsupported("an expression in ORDER BY of UNION or VALUES", "Name a result column.");
+  });
+  const offset = limitOffset && rowCount(scope, "OFFSET", limitOffset);
+  const limit = limitCount && rowCount(scope, "LIMIT", limitCount);
+  const range = offset
+    ? ` LIMIT ${limit?.sql ?? -1} OFFSET ${offset.sql}`
+    : limit
+      ? ` LIMIT ${limit.sql}`
+      : "";
+  const print = (expressions: readonly string[]): string => {
+    // By number where possible, so that a key such as random() is the value that the result shows.
+    const numbered = keys.map((key) => ({
+      ...key,
+      sql: String(expressions.indexOf(key.sql) + 1 || key.sql),
+    }));
+    return rows.print(expressions) + orderBy(numbered) + range;
+  };
+  const size = limit?.sql === "(1)" ? ({ size: "optional" } as const) : {};
+  return { columns: rows.columns, print, simple: false, ...size, ...(limit && { limit }) };
+}
+
+function rowCount(scope: Scope, clause: "LIMIT" | "OFFSET", node: Node): Expr {
+  const { context } = scope;
+  const { conditional } = context;
+  context.conditional = 0;
+  const value = argumentOf(
+    context,
+    clause,
+    scope.within(clause, () => scope.expr(node)),
+    "int8",
+  );
+  context.conditional = conditional;
+  const { known } = value;
+  if (known === undefined)
+    throw unsupported(`this expression in ${clause}`, "Use a constant or a parameter.");
+  if (/^\(\d+\)$/.test(value.sql)) return value;
+  return context.bound("int8", (execution) => {
+    const count = known(execution) as number | bigint | null;
+    if (count === null || count >= 0) return count ?? (clause === "LIMIT" ? -1 : 0);
+    throw new PgError(clause === "LIMIT" ? "2201W" : "2201X", `${clause} must not be negative`);
+  });
+}
