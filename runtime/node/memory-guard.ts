@@ -39,7 +39,7 @@ const bytesPerMs = mib;
 const soonestMs = 20;
 const latestMs = 10_000;
 /** These processes may be serving clients at any time. API workers get requests without this process knowing. */
-const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers"]);
+const neverCalm: ReadonlySet<string> = new Set(["readers", "live", "workers", "postgres"]);
 /** These processes are asked to release memory even if they are small, because they can stop their idle readers. */
 const ownsReaders: ReadonlySet<string> = new Set(["live", "workers"]);
 /** An idle node's memory changes by less than this between polls. */
@@ -202,7 +202,7 @@ export class MemoryGuard {
 function minBytesToKill(part: PartMemory["part"], isCritical: boolean): number {
   if (part === "writer") return writerWorthEnding;
   if (part === "live" && !isCritical) return liveWorthEnding;
-  return part === "readers" || part === "live" ? worthEnding : Infinity;
+  return part === "readers" || part === "live" || part === "postgres" ? worthEnding : Infinity;
 }
 
 function inMegabytes(bytes: number): number {

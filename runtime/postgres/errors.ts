@@ -1,6 +1,8 @@
 /** Gives every error the SQLSTATE, wording and fields that PostgreSQL has for it: programs branch on them. */
+import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { PgError } from "../pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
+import { type Constraint, constraintsOf, objectsOf } from "./constraints.ts";
 
 export { type ErrorFields, notSupported, PgError } from "../pg-values/pg-error.ts";
 
@@ -54,7 +56,8 @@ const ofMessage: readonly (readonly [RegExp, string])[] = [
   [/^too many |too (?:large|deep|complex)/, "54000"],
 ];
 
-export function toPgError(error: unknown): PgError {
+/** @param schema the node's statements, which are needed to name a violated constraint */
+export function toPgError(error: unknown, schema: readonly string[] = []): PgError {
   if (error instanceof PgError) return error;
   if (!(error instanceof ServiceError)) {
     return new PgError("XX000", error instanceof Error ? error.message : String(error));
@@ -66,16 +69,16 @@ export function toPgError(error: unknown): PgError {
     const code = isLimit ? "54000" : (ofService[error.code] ?? "XX000");
     return new PgError(code, error.message, isFatal ? { ...hint, severity: "FATAL" } : hint);
   }
-  const { code, message, fields } = statementError(error);
+  const { code, message, fields } = statementError(error, schema);
   return new PgError(code, message, { ...hint, ...fields });
 }
 
 /** The service has one code for what is not allowed and for what is too large. */
 const exceedsLimit = /\b(?:more|longer|larger) than \d|\btoo (?:large|long|many)\b|\bexceeds?\b/;
 
-function statementError({ message, sqlite }: ServiceError): PgError {
+function statementError({ message, sqlite }: ServiceError, schema: readonly string[]): PgError {
   const known = ofSqlite[sqlite ?? ""];
-  if (known !== undefined) return constraintError(known, message, sqlite);
+  if (known !== undefined) return constraintError(known, message, schema);
   // Only the message of an error in a SQL function reaches this process (pg-values/functions.ts).
   const own = /^(.*) \(SQLSTATE (\w{5})\)$/s.exec(message);
   if (own !== null) return new PgError(own[2] as string, own[1] as string);
@@ -83,23 +86,12 @@ function statementError({ message, sqlite }: ServiceError): PgError {
   return new PgError(ofMessage.find(([pattern]) => pattern.test(message))?.[1] ?? "42000", message);
 }
 
-/** The name that PostgreSQL gives a constraint that was declared without one. The catalog shows the same. */
-export function constraintName(table: string, columns: readonly string[], suffix: string): string {
-  return [table, ...columns, suffix].join("_");
-}
+const parsed = new WeakMap<readonly string[], readonly Constraint[]>();
 
-function constraintError(code: string, message: string, sqlite: string | null): PgError {
+/** SQLite names the table and columns of a key, the name or expression of a check, and nothing of a foreign key. */
+function constraintError(code: string, message: string, schema: readonly string[]): PgError {
   const subject = /^(?:UNIQUE|NOT NULL|CHECK) constraint failed: (.*)$/s.exec(message)?.[1];
   if (subject === undefined) return new PgError(code, message);
-  if (code === "23514") {
-    // SQLite gives the constraint's name or, if it has none, its expression.
-    const fields = /^\w+$/.test(subject) ? { constraint: subject } : {};
-    return new PgError(code, `new row violates check constraint "${subject}"`, fields);
-  }
-  const duplicate = "duplicate key value violates unique constraint";
-  const index = /^index '(.*)'$/s.exec(subject)?.[1];
-  if (index !== undefined)
-    return new PgError(code, `${duplicate} "${index}"`, { constraint: index });
   const table = subject.slice(0, subject.indexOf("."));
   const columns = subject.slice(table.length + 1).split(`, ${table}.`);
   if (code === "23502") {
@@ -107,9 +99,28 @@ function constraintError(code: string, message: string, sqlite: string | null): 
     const what = `null value in column "${column}" of relation "${table}" violates not-null constraint`;
     return new PgError(code, what, { schema: "public", table, column });
   }
-  const constraint =
-    sqlite === "SQLITE_CONSTRAINT_UNIQUE" ? constraintName(table, columns, "key") : `${table}_pkey`;
-  const detail = `Key (${columns.join(", ")}) already exists.`;
-  const fields = { schema: "public", table, constraint, detail };
-  return new PgError(code, `${duplicate} "${constraint}"`, fields);
+  const all = parsed.get(schema) ?? constraintsOf(objectsOf(schema));
+  parsed.set(schema, all);
+  const found = all.filter((one) => {
+    if (one.kind === "check")
+      return code === "23514" && [one.name, one.expression].includes(subject);
+    const isKey = one.kind === "pkey" || one.kind === "key" || (one.kind === "index" && one.unique);
+    const key = one.columns.map((column) => `${one.table}.${column}`).join(", ");
+    return isKey && (foldCase(key) === foldCase(subject) || subject === `index '${one.name}'`);
+  });
+  // Two tables may have the same check.
+  const [one] = found;
+  if (one === undefined || (code === "23514" && found.length > 1))
+    return new PgError(code, message);
+  const fields = { schema: "public", table: one.table, constraint: one.name };
+  if (code === "23514") {
+    const what = `new row for relation "${one.table}" violates check constraint "${one.name}"`;
+    return new PgError(code, what, fields);
+  }
+  const what = `duplicate key value violates unique constraint "${one.name}"`;
+  if (one.columns.includes(null)) return new PgError(code, what, fields);
+  return new PgError(code, what, {
+    ...fields,
+    detail: `Key (${columns.join(", ")}) already exists.`,
+  });
 }

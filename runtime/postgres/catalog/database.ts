@@ -1,0 +1,164 @@
+/**
+ * The catalog's database. Its files are in WebAssembly's memory, so no statement can reach those of the machine.
+ * Clients' statements run without privileges, in a read-only transaction that is rolled back.
+ */
+import { mkdirSync, openAsBlob, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { PGlite } from "@electric-sql/pglite";
+import { withLengths } from "../types/binary-forms.ts";
+import type { CatalogAnswer, CatalogFailure, CatalogQuestion, Who } from "./messages.ts";
+import { mirrorOf, sqliteFunction } from "./mirror.ts";
+
+const settings = ["shared_buffers=1MB", "wal_buffers=64kB", "TimeZone=UTC", "temp_file_limit=16MB"];
+const options = {
+  startParams: [...PGlite.defaultStartParams, ...settings.flatMap((setting) => ["-c", setting])],
+};
+const maxAnswerBytes = 32 * 2 ** 20;
+
+/** Whoever owns the schema `public` is the client's role, whatever its name is at the moment. */
+const clientRole = "(SELECT nspowner FROM pg_namespace WHERE nspname = 'public')";
+
+export async function createImage(image: string): Promise<void> {
+  const initDbStartParams = ["--wal-segsize=1", ...settings.map((setting) => `--set=${setting}`)];
+  const db = await PGlite.create({ ...options, initDbStartParams });
+  await db.exec(`CREATE ROLE patina LOGIN;
+    ALTER SCHEMA public OWNER TO patina;
+    ALTER DATABASE postgres OWNER TO patina;
+    GRANT pg_read_all_settings TO patina;
+    -- With it, a SELECT could become the superuser again.
+    REVOKE EXECUTE ON FUNCTION set_config FROM PUBLIC;
+    ${sqliteFunction};
+    UPDATE pg_authid SET rolname = 'patina_system' WHERE rolsuper;
+    DELETE FROM pg_database WHERE datistemplate`);
+  await db.exec("CHECKPOINT");
+  // The templates are two thirds of the files.
+  const { FS } = db.Module;
+  for (const folder of ["1", "4"].map((oid) => `${PGlite.paths.PGDATA}/base/${oid}`)) {
+    for (const name of FS.readdir(folder))
+      if (!name.startsWith(".")) FS.unlink(`${folder}/${name}`);
+  }
+  const bytes = await (await db.dumpDataDir("gzip")).bytes();
+  rmSync(dirname(image), { recursive: true, force: true });
+  mkdirSync(dirname(image), { recursive: true });
+  writeFileSync(`${image}.new`, bytes, { flush: true });
+  renameSync(`${image}.new`, image);
+}
+
+export class CatalogDatabase {
+  readonly #db: PGlite;
+  #who: Who | null = null;
+
+  private constructor(db: PGlite) {
+    this.#db = db;
+  }
+
+  static async open(image: string, statements: readonly string[]): Promise<CatalogDatabase> {
+    const loadDataDir = await openAsBlob(image, { type: "application/gzip" });
+    const db = await PGlite.create({ ...options, loadDataDir });
+    await db.exec("SET ROLE patina");
+    for (const step of mirrorOf(statements)) {
+      for (const sql of step) {
+        const refusal = await db.query(sql).then(
+          () => null,
+          (error: unknown) => error,
+        );
+        if (refusal === null) break;
+      }
+    }
+    await db.exec("RESET ROLE");
+    return new CatalogDatabase(db);
+  }
+
+  async ask(question: CatalogQuestion, who: Who): Promise<CatalogAnswer | CatalogFailure> {
+    await this.#rename(who);
+    await this.#db.exec(`BEGIN READ ONLY;
+      SELECT set_config('role', pg_get_userbyid(${clientRole}), true)`);
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    await this.#db.execProtocolRawStream(messagesOf(question), {
+      onRawData(data) {
+        if ((bytes += data.length) <= maxAnswerBytes) chunks.push(Buffer.from(data));
+      },
+    });
+    await this.#db.exec("ROLLBACK");
+    if (bytes <= maxAnswerBytes) return answerOf(Buffer.concat(chunks));
+    const message = `the result of a catalog query is larger than ${maxAnswerBytes} bytes`;
+    return { code: "54000", message, fields: { hint: "select fewer rows" } };
+  }
+
+  /** Gives the role and the database the client's names. ALTER cannot rename the current database. */
+  async #rename(who: Who): Promise<void> {
+    if (who.user === this.#who?.user && who.database === this.#who.database) return;
+    await this.#db.query(
+      `WITH renamed AS (UPDATE pg_database SET datname = $2::text::name)
+      UPDATE pg_authid SET rolname = $1::text::name
+      WHERE oid = ${clientRole} AND $1::text::name NOT IN (SELECT rolname FROM pg_authid)
+        -- Setting the role to "none" would leave the superuser in charge.
+        AND $1 NOT IN ('', 'none')`,
+      [who.user, who.database],
+    );
+    this.#who = who;
+  }
+}
+
+const int16s = (words: readonly number[]): Buffer =>
+  Buffer.from(Uint16Array.from(words).buffer).swap16();
+const int32s = (words: readonly number[]): Buffer =>
+  Buffer.from(Uint32Array.from(words).buffer).swap32();
+
+function message(type: string, ...parts: (string | Buffer)[]): Buffer {
+  const body = Buffer.concat(parts.map((part) => Buffer.from(part)));
+  return Buffer.concat([Buffer.from(type), int32s([body.length + 4]), body]);
+}
+
+/** Parse, Describe and perhaps Bind and Execute, of the unnamed statement and portal; then Sync. */
+function messagesOf(question: CatalogQuestion): Buffer {
+  const { sql, parameterOids: oids } = question;
+  const all = [
+    message("P", `\0${sql}\0`, int16s([oids.length]), int32s(oids)),
+    message("D", "S\0"),
+  ];
+  if ("values" in question) {
+    const { parameterFormats: formats, values, resultFormats } = question;
+    const counts = int16s([formats.length, ...formats, values.length]);
+    const results = int16s([resultFormats.length, ...resultFormats]);
+    all.push(message("B", "\0\0", counts, Buffer.concat(withLengths(values)), results));
+    all.push(message("E", "\0", int32s([0])));
+  }
+  return Buffer.concat([...all, message("S")]);
+}
+
+function answerOf(bytes: Buffer): CatalogAnswer | CatalogFailure {
+  const answer: CatalogAnswer = { parameters: [], fields: [], rows: [], tag: "" };
+  let at = 0;
+  const int = (length: number): number => bytes.readIntBE((at += length) - length, length);
+  const text = (): string => bytes.toString("utf8", at, (at = bytes.indexOf(0, at) + 1) - 1);
+  const list = <Item>(read: () => Item): Item[] => Array.from({ length: int(2) & 0xffff }, read);
+  const value = (length = int(4)): Buffer | null =>
+    length < 0 ? null : bytes.subarray(at, (at += length));
+  while (at < bytes.length) {
+    const type = String.fromCharCode(int(1));
+    const end = at + int(4);
+    if (type === "t") answer.parameters = list(() => int(4));
+    else if (type === "D") answer.rows.push(list(() => value()));
+    else if (type === "C") answer.tag = text();
+    else if (type === "T") {
+      answer.fields = list(() => {
+        const [name, , , oid, length, modifier] = [text(), ...[4, 2, 4, 2, 4, 2].map(int)];
+        return { name, oid: oid!, length: length!, modifier: modifier! };
+      });
+    } else if (type === "E") {
+      const said = new Map<string, string>();
+      for (let key = int(1); key !== 0; key = int(1)) said.set(String.fromCharCode(key), text());
+      const [detail, hint, position] = ["D", "H", "P"].map((key) => said.get(key));
+      const fields = {
+        ...(detail && { detail }),
+        ...(hint && { hint }),
+        ...(position && { position: Number(position) }),
+      };
+      return { code: said.get("C") ?? "XX000", message: said.get("M") ?? "", fields };
+    }
+    at = end;
+  }
+  return answer;
+}

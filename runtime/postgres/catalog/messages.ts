@@ -1,0 +1,49 @@
+/** What the front end and the catalog's process say to each other. */
+import type { ErrorFields } from "../errors.ts";
+
+/** The names that the client gave when it connected. */
+export interface Who {
+  readonly user: string;
+  readonly database: string;
+}
+
+export interface CatalogField {
+  readonly name: string;
+  readonly oid: number;
+  readonly length: number;
+  readonly modifier: number;
+}
+
+/** A Parse and a Bind message. */
+export interface CatalogRequest {
+  readonly sql: string;
+  readonly parameterOids: readonly number[];
+  readonly parameterFormats: readonly number[];
+  readonly values: readonly (Buffer | null)[];
+  readonly resultFormats: readonly number[];
+}
+
+export type CatalogQuestion = CatalogRequest | Pick<CatalogRequest, "sql" | "parameterOids">;
+
+export interface CatalogAnswer {
+  parameters: number[];
+  fields: CatalogField[];
+  /** In the formats that were asked for. */
+  rows: (Buffer | null)[][];
+  tag: string;
+}
+
+export interface CatalogFailure {
+  readonly code: string;
+  readonly message: string;
+  readonly fields: ErrorFields;
+}
+
+export interface CatalogCalls {
+  /** Writes an empty database to the file. @returns why that failed; null if it did not */
+  create(image: string): Promise<string | null>;
+  /** Loads the empty database, and creates the schema in it. @returns why that failed; null if it did not */
+  open(image: string, statements: readonly string[]): Promise<string | null>;
+  /** Describes the statement and, if there are values, runs it. */
+  ask(question: CatalogQuestion, who: Who): Promise<CatalogAnswer | CatalogFailure>;
+}
