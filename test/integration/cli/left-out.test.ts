@@ -49,7 +49,9 @@ test("CT13: status and a metric count them, and patina left-out shows them and w
   expect(await run("left-out", "apply", "1", "77")).toMatchObject({ status: 6 });
   expect(await run("left-out", "apply", "--all")).toMatchObject({
     status: 1,
-    stdout: expect.stringMatching(/^entry 9 stays: .*UNIQUE.*\n8 entries applied\n$/),
+    stdout: expect.stringMatching(
+      /^entry 9 was not applied and remains in the list: .*UNIQUE.*\n8 entries applied\n$/,
+    ),
   });
   expect((await node.rows(all)).slice(0, -1)).toEqual(expected);
   expect(JSON.parse((await run("left-out", "--json")).stdout)).toMatchObject({

@@ -44,11 +44,17 @@ test("is looked at, given certificates, backed up and restored from a shell that
     });
     return [status, stdout + stderr];
   };
-  expect(await run("doctor")).toEqual([0, expect.stringContaining(`process ${node.pid} runs`)]);
+  expect(await run("doctor")).toEqual([
+    0,
+    expect.stringContaining(`in use by process ${node.pid}`),
+  ]);
   const rotated = await run("tls", "rotate", "--dir", at(""), "--name", "n0");
   expect(rotated).toEqual([0, expect.stringContaining("has loaded the new files")]);
   expect((await run("backup", at("copy.db")))[0]).toBe(0);
-  expect(await run("backup", at("none/copy.db"))).toEqual([1, expect.stringContaining("make it")]);
+  expect(await run("backup", at("none/copy.db"))).toEqual([
+    1,
+    expect.stringContaining("create it"),
+  ]);
   expect(await run("restore", at("copy.db"))).toEqual([1, expect.stringContaining("stop it")]);
   await node.end("SIGTERM");
   for (const suffix of ["", "-lock", "-progress"]) rmSync(at(`var/state.db${suffix}`));
