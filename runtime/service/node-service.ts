@@ -126,7 +126,7 @@ export class Withdrawal {
   /** Why the transaction was withdrawn; null if it was not. */
   why: ServiceError | null = null;
   /** Whether the transaction also ends if it has started, as it would at its timeout. */
-  interrupts = false;
+  interrupts?: boolean;
   /** Called once, when the transaction is withdrawn. */
   withdrawn: () => void = () => {};
 

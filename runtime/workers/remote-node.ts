@@ -168,7 +168,7 @@ export class RemoteNode implements NodeService {
     const answered = this.#calls.call("transact", request, ticket);
     if (withdrawal !== undefined) {
       withdrawal.withdrawn = () =>
-        this.#send({ type: "withdraw", ticket, interrupts: withdrawal.interrupts });
+        this.#send({ type: "withdraw", ticket, interrupts: withdrawal.interrupts === true });
       if (withdrawal.why !== null) withdrawal.withdrawn();
     }
     const { result, actorId } = await answered;
