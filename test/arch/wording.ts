@@ -8,6 +8,7 @@ const matchForeignMessages = [
   "runtime/cli/node/schema-refusals.ts",
   "runtime/cli/shell/error-place.ts",
   "runtime/client/unreachable.ts",
+  "runtime/postgres/errors.ts",
   "runtime/rights/sql-inspector.ts",
   "runtime/service/permissions.ts",
   "runtime/store/file/db.ts",

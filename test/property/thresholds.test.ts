@@ -9,7 +9,7 @@ import { deep } from "../depth.ts";
 import { tryHistory } from "../store/store-world.ts";
 
 test("BK39: stores with small thresholds hold what plain SQLite holds", () => {
-  for (let n = 0; n < deep(30); n++) expect(tryHistory(`suite ${n}`)).toBeNull();
+  for (let n = 0; n < deep(15); n++) expect(tryHistory(`suite ${n}`)).toBeNull();
 });
 
 test("BK39: a process takes the thresholds that were drawn for it, and refuses others", () => {

@@ -98,7 +98,8 @@ test("garbage brings no node down, and nothing in another's name is taken or pas
   const honest = write(own.actor, 1, "own");
   const push = encodePush({ ...honest, seal: signer.seal(honest) }, 1);
   const shows = async (): Promise<unknown> => {
-    // What it sends is not looked at for a while after what it did: it says it again.
+    // It is ignored for a while after its forgeries, and its credential may have been lost amid the garbage.
+    send("host", encodeCredentials([own.bytes]));
     send("gossip", push);
     return await a.rows("SELECT count(*) FROM kv WHERE k = 'own'");
   };
