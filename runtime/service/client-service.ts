@@ -30,6 +30,7 @@ import {
   type WholeResult,
   Withdrawal,
 } from "./node-service.ts";
+import { type BeginOptions, OpenTransaction, type TransactionHost } from "./open-transaction.ts";
 import { ParameterBinder } from "./parameter-binder.ts";
 import {
   type Access,
@@ -42,6 +43,8 @@ import { type ListedTable, listTables } from "./table-list.ts";
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
+import { TableTurns } from "./table-turns.ts";
+import { type TransactionLimits, transactionLimits } from "./transaction-log.ts";
 import { TimeSlice } from "../process/time-slice.ts";
 
 /** Default timeouts, in ms. */
@@ -65,6 +68,8 @@ export interface ClientServiceOptions {
   readonly mayBeOpen: boolean;
   /** Called when a statement is refused for lack of permission. */
   readonly denied: () => void;
+  /** Overrides the limits of transactions over several round trips. */
+  readonly limits?: Partial<TransactionLimits>;
 }
 
 export interface WriteRequest {
@@ -134,9 +139,10 @@ export class ClientService {
   readonly #inspections: Inspections;
   readonly #binder = new ParameterBinder();
   readonly #held = new HeldRights();
+  readonly #host: TransactionHost;
   readonly #forgetSchema: () => void;
 
-  constructor({ node, config, mayBeOpen, denied }: ClientServiceOptions) {
+  constructor({ node, config, mayBeOpen, denied, limits }: ClientServiceOptions) {
     this.node = node;
     this.mayBeOpen = mayBeOpen;
     this.tokens = new Authenticator(config.tokens, mayBeOpen);
@@ -146,6 +152,17 @@ export class ClientService {
     this.permissions = new Permissions(this.tokens, this.#inspections, denied);
     const { permissions } = this;
     this.live = new LiveService({ node, permissions, binder: this.#binder, held: this.#held });
+    const room = { limits: { ...transactionLimits, ...limits }, bytes: 0 };
+    this.#host = {
+      node,
+      permissions,
+      binder: this.#binder,
+      held: this.#held,
+      running: this.running,
+      turns: new TableTurns(room.limits.turnMs),
+      room,
+      permit: (caller, statement, writes) => this.#permitWrite(caller, statement, writes),
+    };
     this.#forgetSchema = node.onSchema(() => {
       this.#inspections.forget();
       void this.#held.review();
@@ -166,6 +183,11 @@ export class ClientService {
   /** For long-running requests: the returned signal aborts when the caller loses this access. */
   hold(caller: Caller, access: Access): HeldRight {
     return this.#held.hold(() => this.permissions.access(caller, access));
+  }
+
+  /** Begins a transaction over several round trips. The caller must end it. */
+  begin(caller: Caller, options: BeginOptions): OpenTransaction {
+    return new OpenTransaction(this.#host, caller, options);
   }
 
   /** Runs the statements in one transaction. @throws ServiceError if no transaction was begun */
@@ -219,7 +241,7 @@ export class ClientService {
         refused = i;
         const bound = (statements[i] ??= this.#binder.bind(statement));
         const permitted = this.#permitWrite(caller, bound, writes);
-        if (permitted !== undefined) await permitted;
+        if (permitted instanceof Promise) await permitted;
         refused = null;
         if (slice.isOver) await slice.next();
       }
@@ -252,14 +274,14 @@ export class ClientService {
     }
   }
 
-  /** @param writes receives the tables that the statement writes. */
-  #permitWrite(caller: Caller, statement: Statement, writes: Set<string>): void | Promise<void> {
+  /** @param writes receives the tables that the statement writes. @returns whether it only reads */
+  #permitWrite(caller: Caller, statement: Statement, writes: Set<string>): boolean | Promise<boolean> {
     const pragma = transactionPragma(statement.sql);
     // Triggers may enforce rules, or keep an audit log.
     if (pragma === "fire_triggers") this.permissions.access(caller, "admin");
-    if (pragma !== null) return;
+    if (pragma !== null) return false;
     return afterwards(this.permissions.statement(caller, statement), ({ inspection }) => {
-      if (inspection.type !== "statement") return;
+      if (inspection.type !== "statement") return inspection.readonly;
       for (const table of inspection.writes) writes.add(table);
       if (inspection.reads[0] === "sqlite_schema") refusePragma(statement);
       if (inspection.reads.some(isForQueries)) {
@@ -267,6 +289,7 @@ export class ClientService {
           hint: hints.useQuery,
         });
       }
+      return inspection.readonly && !inspection.savepoint;
     });
   }
 

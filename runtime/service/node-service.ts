@@ -6,6 +6,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
+import type { GeneratedKeys } from "../store/tables/key-runs.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
@@ -116,6 +117,42 @@ export interface TransactRequest {
   readonly mustChange?: boolean;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
+  readonly replay?: Replay;
+}
+
+/** What it takes to run a statement again as it ran before, and to tell whether it did. */
+export interface StatementRecord {
+  /** Determines its random values. */
+  readonly seed: string;
+  readonly keys: GeneratedKeys;
+  /** A digest of its result. */
+  readonly digest: string;
+}
+
+export type LoggedStatement = Statement & StatementRecord;
+
+/** The earlier round trips of a transaction (`open-transaction.ts`). They run before the request's statements. */
+export interface Replay {
+  readonly log: readonly LoggedStatement[];
+  /** False for a rehearsal, which is rolled back. Its result is therefore `failed`, with a report. */
+  readonly commits: boolean;
+  /** What SQL's time functions return, in ms since 1970. */
+  readonly timeMs: number;
+  /** Determines the random values of the request's statements. */
+  readonly seed: string;
+}
+
+/** How far a request with `replay` got before it was rolled back. */
+export interface ReplayReport {
+  /** `conflict`: a logged statement failed or gave another result. `failed`: see the result's error. */
+  readonly end: "rehearsed" | "conflict" | "failed";
+  /** For each of the request's statements that succeeded. Only a rehearsal has `records`. */
+  readonly results: readonly StatementResult[];
+  readonly records: readonly StatementRecord[];
+  /** The logged statements that took more keys than before, by position, with all their keys. */
+  readonly moreKeys: readonly (readonly [position: number, keys: GeneratedKeys])[];
+  /** How long the log took. */
+  readonly replayMs: number;
 }
 
 /**
@@ -161,6 +198,8 @@ export type TransactResult =
       readonly statement: number;
       readonly error: ServiceError;
       readonly seconds: number;
+      /** Present if the request has `replay` and began to run. */
+      readonly replay?: ReplayReport;
     };
 
 export interface QueryRequest extends Statement {

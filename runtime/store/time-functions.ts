@@ -8,3 +8,25 @@ export const timeFunctions: Readonly<Record<string, readonly number[]>> = {
   strftime: [1],
   timediff: [0, 1],
 };
+
+/** The keywords that read the clock, each with the function that gives the same result. */
+export const timeKeywords: Readonly<Record<string, string>> = {
+  current_date: "date",
+  current_time: "time",
+  current_timestamp: "datetime",
+};
+
+/** The arguments of a time function, with `nowMs` wherever they mean now. */
+export function withNow(name: string, given: readonly unknown[], nowMs: number): unknown[] {
+  const now = (): string => new Date(nowMs).toISOString();
+  const args = [...given];
+  for (const at of timeFunctions[name] ?? []) {
+    const arg = args[at];
+    if (typeof arg === "string" && /^now$/i.test(arg)) args[at] = now();
+    // An omitted time means now, and so does a lone "subsec" modifier.
+    const isLeftOut =
+      args.length === at || (typeof arg === "string" && /^subsec(ond)?$/i.test(arg));
+    if (isLeftOut && name !== "timediff") args.splice(at, 0, now());
+  }
+  return args;
+}

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import Database from "better-sqlite3";
 import type { Db } from "./file/db.ts";
-import { timeFunctions } from "./time-functions.ts";
+import { timeFunctions, timeKeywords, withNow } from "./time-functions.ts";
 
 export class VirtualFunctions {
   readonly #seed: string;
@@ -23,12 +23,11 @@ export class VirtualFunctions {
 
   install(db: Db): void {
     const options = { varargs: true, safeIntegers: true, deterministic: true };
-    for (const [name, times] of Object.entries(timeFunctions)) {
-      db.function(name, options, (...args: unknown[]) => this.#callTimeFunction(name, times, args));
+    for (const name of Object.keys(timeFunctions)) {
+      db.function(name, options, (...args: unknown[]) => this.#callTimeFunction(name, args));
     }
-    for (const name of ["date", "time", "timestamp"]) {
-      const functionName = name === "timestamp" ? "datetime" : name;
-      db.function(`current_${name}`, () => this.#callTimeFunction(functionName, [0], []));
+    for (const [keyword, name] of Object.entries(timeKeywords)) {
+      db.function(keyword, () => this.#callTimeFunction(name, []));
     }
     db.function("random", () => this.#randomBytes(8).readBigInt64LE());
     db.function("randomblob", (length: unknown) =>
@@ -36,17 +35,8 @@ export class VirtualFunctions {
     );
   }
 
-  #callTimeFunction(name: string, times: readonly number[], given: readonly unknown[]): unknown {
-    const now = new Date(this.wallMs).toISOString();
-    const args = [...given];
-    for (const at of times) {
-      const arg = args[at];
-      if (typeof arg === "string" && /^now$/i.test(arg)) args[at] = now;
-      // An omitted time means now, and so does a lone "subsec" modifier.
-      const isLeftOut =
-        args.length === at || (typeof arg === "string" && /^subsec(ond)?$/i.test(arg));
-      if (isLeftOut && name !== "timediff") args.splice(at, 0, now);
-    }
+  #callTimeFunction(name: string, given: readonly unknown[]): unknown {
+    const args = withNow(name, given, this.wallMs);
     const places = args.map(() => "?").join(", ");
     return this.#scratchDb
       .prepare(`SELECT ${name}(${places})`)

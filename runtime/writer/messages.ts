@@ -15,7 +15,7 @@ import type { ListenOrder, TableChanges, Versions } from "./change-listeners.ts"
 import type { UpgradeCopy } from "../store/engine/upgrade-copy.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { SigningKey } from "./signing-key.ts";
-import type { CanaryInfo, SchemaPlan } from "../service/node-service.ts";
+import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
 
@@ -62,6 +62,7 @@ export interface GroupTransaction {
   readonly schemaVersion?: number | undefined;
   /** If a statement changes no row, the transaction is rolled back. */
   readonly mustChange?: boolean | undefined;
+  readonly replay?: Replay | undefined;
 }
 
 export type StoreCommand =

@@ -43,6 +43,34 @@ interface Run {
   saved: number;
 }
 
+/** Generated keys, by table, in the order in which a statement took them. */
+export type GeneratedKeys = readonly (readonly [table: string, keys: readonly number[]])[];
+
+/** Records the keys of a statement, and hands out the same ones when it runs again. */
+export class KeyTape {
+  readonly #tables = new Map<string, { readonly keys: number[]; used: number }>();
+  /** Whether the statement took more keys than the tape had. */
+  hasGrown = false;
+
+  constructor(recorded: GeneratedKeys) {
+    for (const [table, keys] of recorded) this.#tables.set(table, { keys: [...keys], used: 0 });
+  }
+
+  get keys(): GeneratedKeys {
+    return [...this.#tables].map(([table, { keys }]) => [table, keys]);
+  }
+
+  next(table: string, generate: () => number): number {
+    const track = this.#tables.get(table) ?? { keys: [], used: 0 };
+    this.#tables.set(table, track);
+    if (track.used === track.keys.length) {
+      track.keys.push(generate());
+      this.hasGrown = true;
+    }
+    return track.keys[track.used++] as number;
+  }
+}
+
 export class KeyRuns {
   readonly #statements: StatementCache;
   /** The random seed, which is different each time the file is opened. */
@@ -51,6 +79,10 @@ export class KeyRuns {
   readonly #runs = new Map<string, Run>();
   /** Runs saved in a transaction that has not committed yet. */
   readonly #uncommitted = new Set<Run>();
+  /** For each table, a key above all that tapes hold. Their transactions are open, so the file may not show them. */
+  readonly #taped = new Map<string, number>();
+  /** The tape of the running statement; null if its keys need not repeat. */
+  tape: KeyTape | null = null;
 
   constructor(db: Db, statements: StatementCache, seed: string) {
     this.#statements = statements;
@@ -115,6 +147,16 @@ export class KeyRuns {
   }
 
   #next(run: Run): number {
+    if (this.tape === null) return this.#generate(run);
+    const table = foldCase(run.plan.schema.name);
+    return this.tape.next(table, () => {
+      const key = this.#generate(run);
+      this.#taped.set(table, run.next);
+      return key;
+    });
+  }
+
+  #generate(run: Run): number {
     // A statement that takes over 65,536 keys may reach existing rows, and the table cannot be queried while it runs.
     if (run.next >= run.end) {
       run.next = this.#skipAhead(run.plan, run.end);
@@ -125,7 +167,8 @@ export class KeyRuns {
 
   #begin(plan: TablePlan): number {
     const saved = this.#statements.pluck("SELECT next FROM patina_key WHERE n = ?").get(plan.n);
-    if (saved !== undefined) return this.#skipAhead(plan, saved as number);
+    const used = Math.max(Number(saved ?? 0), this.#taped.get(foldCase(plan.schema.name)) ?? 0);
+    if (used > 0) return this.#skipAhead(plan, used);
     return minKey + this.#random(plan, 0, firstRoom);
   }
 

@@ -9,11 +9,13 @@ import { failedResult, type PlainResult, withoutSigns } from "../../service/resu
 import { changedNothing, sqlFailure } from "../../service/sql-failure.ts";
 import type { LocalTransaction, TakeRows } from "../../store/local/local-transaction.ts";
 import type { MemberOutcome } from "../../store/local/local-writer.ts";
+import { RepeatableFunctions } from "../../store/repeatable-functions.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { CommittedGroup, CommittedVersion, GroupTransaction } from "../messages.ts";
 import type { Heads, OutcomeTable } from "./outcome-table.ts";
 import { keptSeconds } from "./packed-result.ts";
 import { refusals } from "../recovery.ts";
+import { ReplayRun } from "./replay-run.ts";
 import { requestFingerprint } from "./request-fingerprint.ts";
 
 export interface GroupAnswer {
@@ -31,10 +33,13 @@ interface Attempt {
   result: PlainResult | null;
   /** Whether the body did nothing: it was answered from an earlier run, or never started. */
   idle: boolean;
+  /** Set if the transaction has a log, or is rehearsed. */
+  replay?: ReplayRun;
 }
 
 /** All clients share one connection, where these functions would reveal another token's writes. */
 const asksConnection = /\b(?:last_insert_rowid|changes)\b/i;
+const asksCounts = ({ sql }: Statement): boolean => asksConnection.test(sql);
 /** Resets those functions to 0, as on a new connection. */
 const resetCounts = `CREATE TEMP TABLE IF NOT EXISTS patina_reset (id INTEGER PRIMARY KEY);
 REPLACE INTO temp.patina_reset VALUES (0);
@@ -45,6 +50,8 @@ export class GroupRunner {
   readonly #outcomes: OutcomeTable;
   readonly #begins: (group: number, member: number) => void;
   #lastGroup = 0;
+  /** Null until a statement has to repeat. */
+  #functions: RepeatableFunctions | null = null;
   /** Withdrawn members, by group. These groups are queued or about to arrive. */
   readonly #withdrawn = new Map<number, Set<number>>();
 
@@ -62,6 +69,11 @@ export class GroupRunner {
   /** The results of the last groups, for a parent that got no answer. */
   committed(): CommittedGroup[] {
     return this.#outcomes.committed(this.#heads);
+  }
+
+  /** See `RepeatableFunctions.isOutdated`. */
+  get needsNewConnection(): boolean {
+    return this.#functions?.isOutdated === true;
   }
 
   /** Cancels a member, unless its group has already run. */
@@ -124,7 +136,7 @@ export class GroupRunner {
       return;
     }
     const heads = this.#heads;
-    if (statements.some(({ sql }) => asksConnection.test(sql)))
+    if (statements.some(asksCounts) || member.replay?.log.some(asksCounts) === true)
       this.#store.engine.db.exec(resetCounts);
     const results = this.#runStatements(statements, attempt, transaction);
     const seconds = keptSeconds(machineMs() - now);
@@ -149,17 +161,33 @@ export class GroupRunner {
     attempt: Attempt,
     transaction: LocalTransaction,
   ): StatementResult[] {
-    return statements.map(({ sql, parameters }, i) => {
-      attempt.statement = i;
+    const { replay, mustChange } = attempt.member;
+    const execute = ({ sql, parameters }: Statement): StatementResult => {
       const from = machineMs();
       let answer: StatementResult["answer"];
-      const rowsAffected = runBound(transaction, sql, parameters, (rows) => {
-        answer = rows;
+      try {
+        const rowsAffected = runBound(transaction, sql, parameters, (rows) => {
+          answer = rows;
+        });
+        if (rowsAffected === 0 && mustChange === true) throw changedNothing();
+        const result = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
+        return answer === undefined ? result : { ...result, answer };
+      } finally {
+        this.#functions?.begin(null);
+      }
+    };
+    if (replay === undefined) {
+      return statements.map((statement, i) => {
+        attempt.statement = i;
+        return execute(statement);
       });
-      if (rowsAffected === 0 && attempt.member.mustChange === true) throw changedNothing();
-      const result = { rowsAffected, seconds: keptSeconds(machineMs() - from) };
-      return answer === undefined ? result : { ...result, answer };
-    });
+    }
+    const { db, keys } = this.#store.engine;
+    const repeats = replay.log.length > 0 || !replay.commits;
+    const functions = repeats ? (this.#functions ??= new RepeatableFunctions(db)) : null;
+    functions?.prepare([...replay.log, ...statements]);
+    attempt.replay = new ReplayRun(replay, keys);
+    return attempt.replay.run(statements, functions, execute);
   }
 
   #resultOf(attempt: Attempt, outcome: MemberOutcome): PlainResult {
@@ -168,7 +196,9 @@ export class GroupRunner {
     if (outcome.type === "failed") {
       const { code, error: message, hint = null } = outcome;
       const error = sqlFailure({ code, message, hint });
-      return failedResult(statement, error, seconds);
+      const replay = attempt.replay?.report(code, error.code === "sql");
+      if (replay === undefined) return failedResult(statement, error, seconds);
+      return { type: "failed", statement: replay.results.length, error, seconds, replay };
     }
     if (outcome.type === "threw") {
       const message = outcome.error instanceof Error ? outcome.error.message : "";

@@ -25,7 +25,7 @@ const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
     if (versions.length > 0) pipe.send({ type: "committed", versions });
     // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
     if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
-    if (command.type === "close") pipe.flush(() => process.exit(0));
+    if (command.type === "close" || server.needsRestart) pipe.flush(() => process.exit(0));
   }),
 );
 

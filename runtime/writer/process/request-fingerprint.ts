@@ -23,7 +23,8 @@ function statementText(sql: string, parameters: Statement["parameters"]): string
   return `${JSON.stringify([sql, { named }])}\n`;
 }
 
-function plainValue(value: Value): unknown {
+/** A form of the value whose JSON differs from that of every other value. */
+export function plainValue(value: Value): unknown {
   if (typeof value === "bigint") return { int: String(value) };
   if (value instanceof Uint8Array) return { blob: Buffer.from(value).toString("hex") };
   return isReal(value) ? { real: String(value.real) } : value;

@@ -104,6 +104,11 @@ export class StoreServer {
     return failed(storeError(this.#path, error) ?? error);
   }
 
+  /** Whether the process must be replaced, after a schema change. */
+  get needsRestart(): boolean {
+    return this.#store?.groups.needsNewConnection === true;
+  }
+
   withdraw(group: number, member: number): void {
     this.#opened().groups.withdraw(group, member);
   }
