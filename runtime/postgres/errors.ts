@@ -2,6 +2,7 @@
 import { foldCase } from "../../core/crdt/parse-schema.ts";
 import { PgError } from "../pg-values/pg-error.ts";
 import { ServiceError, type ServiceErrorCode } from "../service/node-service.ts";
+import { TransactionError } from "../service/transaction-error.ts";
 import { type Constraint, constraintsOf, objectsOf } from "./constraints.ts";
 
 export { type ErrorFields, notSupported, PgError } from "../pg-values/pg-error.ts";
@@ -24,6 +25,8 @@ const ofService: Partial<Record<ServiceErrorCode, string>> = {
   shutting_down: "57P01",
   body_too_large: "54000",
 };
+
+const ofTransaction = { conflict: "40001", too_large: "54000", cancelled: "57014" };
 
 const ofSqlite: Readonly<Record<string, string>> = {
   SQLITE_CONSTRAINT_PRIMARYKEY: "23505",
@@ -63,6 +66,9 @@ export function toPgError(error: unknown, schema: readonly string[] = []): PgErr
     return new PgError("XX000", error instanceof Error ? error.message : String(error));
   }
   const hint = error.hint === null ? {} : { hint: error.hint };
+  if (error instanceof TransactionError) {
+    return new PgError(ofTransaction[error.reason], error.message, hint);
+  }
   if (error.code !== "sql") {
     const isFatal = error.code === "unauthorized" || error.code === "shutting_down";
     const isLimit = error.code === "refused" && exceedsLimit.test(error.message);

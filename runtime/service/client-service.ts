@@ -275,7 +275,11 @@ export class ClientService {
   }
 
   /** @param writes receives the tables that the statement writes. @returns whether it only reads */
-  #permitWrite(caller: Caller, statement: Statement, writes: Set<string>): boolean | Promise<boolean> {
+  #permitWrite(
+    caller: Caller,
+    statement: Statement,
+    writes: Set<string>,
+  ): boolean | Promise<boolean> {
     const pragma = transactionPragma(statement.sql);
     // Triggers may enforce rules, or keep an audit log.
     if (pragma === "fire_triggers") this.permissions.access(caller, "admin");

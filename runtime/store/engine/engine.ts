@@ -271,6 +271,7 @@ export class Engine {
   beginMember(): void {
     assert(this.db.inTransaction, "a member belongs to the group commit in progress");
     this.statements.get("SAVEPOINT patina_member").run();
+    this.changes.beginMember();
     this.#beginChanges();
   }
 
@@ -286,7 +287,10 @@ export class Engine {
   undoMember(changedMemory: boolean): void {
     this.statements.get("ROLLBACK TO patina_member").run();
     this.statements.get("RELEASE patina_member").run();
-    if (!changedMemory) return;
+    if (!changedMemory) {
+      this.changes.undoMember();
+      return;
+    }
     this.usable = false;
     this.reload();
     this.usable = true;

@@ -46,6 +46,7 @@ export class ChangeFeed {
   #rows: ChangedRow[] = [];
   /** Tables in which any row may have changed. */
   #tables = new Set<string>();
+  #tablesBefore = 0;
   /** Tables for which every changed row is reported, in lower case. */
   #wantedExactly: ReadonlySet<string> = new Set();
   readonly #exact: ExactRows;
@@ -184,6 +185,17 @@ export class ChangeFeed {
     for (const [plan, count] of counts)
       if (count > this.#maxKeys) this.#tables.add(plan.schema.name);
     this.#rows = this.#rows.filter(({ plan }) => !this.#tables.has(plan.schema.name));
+  }
+
+  /** Call before a member of a group, which may be rolled back alone. */
+  beginMember(): void {
+    this.#tablesBefore = this.#tables.size;
+  }
+
+  /** Forgets the local tables that only the member wrote. Call only if it was rolled back before any row was added. */
+  undoMember(): void {
+    if (this.#tables.size === this.#tablesBefore) return;
+    this.#tables = new Set([...this.#tables].slice(0, this.#tablesBefore));
   }
 
   /** Discards the collected changes. */
