@@ -60,7 +60,11 @@ export interface TransactionHost {
   readonly turns: TableTurns;
   readonly room: LogRoom;
   /** @param writes receives the tables written @returns whether the statement only reads @throws ServiceError */
-  permit(caller: Caller, statement: Statement, writes: Set<string>): boolean | Promise<boolean>;
+  readonly permit: (
+    caller: Caller,
+    statement: Statement,
+    writes: Set<string>,
+  ) => boolean | Promise<boolean>;
 }
 
 /** One call of `run` or `commit`. */

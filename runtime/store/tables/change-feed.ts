@@ -190,10 +190,12 @@ export class ChangeFeed {
   /** Call before a member of a group, which may be rolled back alone. */
   beginMember(): void {
     this.#tablesBefore = this.#tables.size;
+    this.#exact.beginMember();
   }
 
-  /** Forgets the local tables that only the member wrote. Call only if it was rolled back before any row was added. */
+  /** Forgets the member's changes of local tables. Call only if it was rolled back before it changed any clock. */
   undoMember(): void {
+    this.#exact.undoMember();
     if (this.#tables.size === this.#tablesBefore) return;
     this.#tables = new Set([...this.#tables].slice(0, this.#tablesBefore));
   }

@@ -27,6 +27,8 @@ export class ExactRows {
   readonly #db: Db;
   #before: Db | null = null;
   readonly #rows = new Map<string, Map<string, Row>>();
+  /** How many rows each table had in `#rows` when the current member of a group began. */
+  readonly #sizesBefore = new Map<string, number>();
   /** A lookup by key for each table. */
   #lookups = new Map<string, { readonly before: Statement; readonly now: Statement }>();
   #keys = new Map<string, readonly string[]>();
@@ -68,6 +70,18 @@ export class ExactRows {
       ? JSON.stringify(key.map((value) => (value === null ? null : encodeKeyText([value]))))
       : encodeKeyText(key);
     if (!rows.has(text)) rows.set(text, { key, wasThere: false });
+  }
+
+  beginMember(): void {
+    if (this.#sizesBefore.size > 0) this.#sizesBefore.clear();
+    for (const [table, rows] of this.#rows) this.#sizesBefore.set(table, rows.size);
+  }
+
+  /** Forgets the rows that only the member changed. */
+  undoMember(): void {
+    for (const [table, rows] of this.#rows) {
+      for (const text of rows.keys().drop(this.#sizesBefore.get(table) ?? 0)) rows.delete(text);
+    }
   }
 
   drop(table: string): void {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
+import { operator } from "../../../runtime/service/permissions.ts";
 import { ServiceError, Withdrawal } from "../../../runtime/service/node-service.ts";
 import type { StoreAnswer } from "../../../runtime/writer/messages.ts";
 import {
@@ -13,6 +14,13 @@ import {
 } from "../../../runtime/writer/client/store-client.ts";
 import { TransactionClient } from "../../../runtime/writer/client/transaction-client.ts";
 import { needsUnix } from "../../support/needs.ts";
+import {
+  commit,
+  endOf,
+  serviceOf,
+  shown,
+  statementsOf,
+} from "../../unit/runtime/service/writer-in-process.ts";
 
 interface Opened {
   readonly client: StoreClient;
@@ -21,7 +29,9 @@ interface Opened {
   readonly committed: () => number;
 }
 
-async function open(): Promise<Opened> {
+const kv = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY)";
+
+async function open(mayRestart = false): Promise<Opened> {
   const folder = mkdtempSync(join(tmpdir(), "patina-closing-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const path = join(folder, "a.db");
@@ -31,7 +41,8 @@ async function open(): Promise<Opened> {
     progressPath: progressPathOf(path),
     answering: () => {},
     restart: (why) => {
-      throw new Error(why);
+      if (!mayRestart) throw new Error(why);
+      client.restart(why);
     },
     ended: (end) => ends.push(end),
   });
@@ -46,7 +57,7 @@ async function open(): Promise<Opened> {
       pagesKiB: 8192,
       scrubHours: 0,
       idempotencyHours: 24,
-      schema: [{ name: "s.sql", text: "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY);" }],
+      schema: [{ name: "s.sql", text: kv }],
       freshActor: "ab".repeat(16) as ActorId,
       freshNode: "cd".repeat(16) as NodeId,
       signing: null,
@@ -148,4 +159,28 @@ test("a change of the schema that a writer process was at when it ended is not m
   });
   client.restart("for this test");
   expect(await undone).toMatchObject({ type: "failed", code: "schema" });
+});
+
+test("an open transaction outlives the restarts that its timeout and its cancel cause", async () => {
+  const opened = await open(true);
+  const { client, transactions } = opened;
+  const service = serviceOf({
+    transact: ({ schemaVersion: _, ...request }) => transactions.transact(request),
+    schema: () => ({ statements: [kv], hash: "", tables: ["kv"], version: 0 }),
+  });
+  onTestFinished(() => service.close());
+  const begun = service.begin(operator, { isolation: "read committed", readOnly: false });
+  const rows = await shown(begun, "INSERT INTO kv VALUES (hex(randomblob(8))) RETURNING k");
+  expect(await outcome(opened, 1)).toBe("committed");
+  const endless = statementsOf([
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n",
+  ]);
+  expect(endOf(await begun.run(endless, { timeoutMs: 200 }))).toBe("timeout");
+  const signal = AbortSignal.timeout(200);
+  expect(endOf(await begun.run(endless, { timeoutMs: null, signal }))).toBe("cancelled");
+  expect(await commit(begun)).toBe("ok");
+  const reading = service.begin(operator, { isolation: "read committed", readOnly: true });
+  expect(await shown(reading, "SELECT k FROM kv WHERE k <> 'k1'")).toEqual(rows);
+  await client.close(60_000);
+  expect(opened.ends).toEqual([]);
 });
