@@ -19,6 +19,9 @@ import type { CanaryInfo, Replay, SchemaPlan } from "../service/node-service.ts"
 import type { OperatorCommand } from "../service/operator-command.ts";
 import type { PlainResult, PlainStatement } from "../service/result.ts";
 
+/** The exit code with which the writer process asks for a successor. */
+export const restartExitCode = 75;
+
 export interface OpenStore {
   readonly path: string;
   /** The node's name. */

@@ -9,7 +9,13 @@ import type { Chunk, StoreSummary } from "../../../core/node/store.ts";
 import { Child } from "../../process/child.ts";
 import { machineMs } from "../../process/clock.ts";
 import type { SocketKey } from "../../process/private-socket.ts";
-import type { FailedAnswer, OpenStore, StoreAnswer, StoreCommand } from "../messages.ts";
+import {
+  restartExitCode,
+  type FailedAnswer,
+  type OpenStore,
+  type StoreAnswer,
+  type StoreCommand,
+} from "../messages.ts";
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
 import { beginProgress, readProgress } from "../progress.ts";
 
@@ -309,7 +315,11 @@ export class StoreClient {
       starting({ type: "failed", why, code: "bug" });
       return;
     }
-    if (!this.#killed) {
+    if (code === restartExitCode) {
+      this.#options.log("warn", "the writer process is being restarted", {
+        why: "a schema change",
+      });
+    } else if (!this.#killed) {
       this.#options.log("error", "the writer process exited unexpectedly and is being restarted", {
         code,
         signal,

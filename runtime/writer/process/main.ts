@@ -7,7 +7,13 @@ import { ParentPipe } from "../../process/parent-pipe.ts";
 import { freeWhenIdle } from "../../process/idle-gc.ts";
 import { FramePipe } from "../../process/frame-pipe.ts";
 import { type SocketKey, connectPrivateSocket } from "../../process/private-socket.ts";
-import type { StoreAnswer, StoreCommand, TransactAnswer, TransactCommand } from "../messages.ts";
+import {
+  restartExitCode,
+  type StoreAnswer,
+  type StoreCommand,
+  type TransactAnswer,
+  type TransactCommand,
+} from "../messages.ts";
 import { StoreServer } from "./store-server.ts";
 import { Scheduler } from "./scheduler.ts";
 
@@ -25,7 +31,8 @@ const pipe: ParentPipe<StoreCommand> = new ParentPipe((command) =>
     if (versions.length > 0) pipe.send({ type: "committed", versions });
     // `admit` can arrive twice: the parent may resend one that was meant for the previous process.
     if (command.type === "admit" && !isOpenToClients) admitClients(command.clientSocket);
-    if (command.type === "close" || server.needsRestart) pipe.flush(() => process.exit(0));
+    if (command.type === "close") pipe.flush(() => process.exit(0));
+    else if (server.needsRestart) pipe.flush(() => process.exit(restartExitCode));
   }),
 );
 

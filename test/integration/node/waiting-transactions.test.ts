@@ -165,7 +165,7 @@ test("an open transaction outlives the restarts that its timeout and its cancel 
   const opened = await open(true);
   const { client, transactions } = opened;
   const service = serviceOf({
-    transact: ({ schemaVersion: _, ...request }) => transactions.transact(request),
+    transact: ({ schemaVersion: _unknown, ...request }) => transactions.transact(request),
     schema: () => ({ statements: [kv], hash: "", tables: ["kv"], version: 0 }),
   });
   onTestFinished(() => service.close());
