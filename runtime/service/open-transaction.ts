@@ -233,6 +233,8 @@ export class OpenTransaction {
         timeoutMs = Math.min(timeoutMs ?? Infinity, this.#host.room.limits.readMs);
       }
     }
+    // The client's timeout is for its new statements.
+    if (timeoutMs !== null) timeoutMs += this.#log.ms;
     if (withdrawal.why !== null) throw withdrawal.why;
     const log = this.#log.entries.map(({ logged }) => logged);
     const replay = { log, commits, timeMs: this.#timeMs, seed: randomUUID() };

@@ -50,6 +50,11 @@ export class TransactionLog {
     this.#room = room;
   }
 
+  /** How long the statements took when they first ran. */
+  get ms(): number {
+    return this.#ms;
+  }
+
   /** Call before each rehearsal. @throws TransactionError if it would exceed a limit */
   admit(statements: readonly Statement[]): void {
     const { limits, bytes: allBytes } = this.#room;
@@ -63,10 +68,12 @@ export class TransactionLog {
     }
     if (this.#ms > limits.replayMs) {
       const limit = limits.replayMs / 1000;
-      throw tooLarge(`a transaction whose statements took over ${limit} s can only be committed`);
+      throw tooLarge(
+        `the earlier statements of the transaction took over ${limit} s, so no more can follow`,
+      );
     }
     if (this.#replayedMs > limits.allReplaysMs) {
-      throw tooLarge("the transaction has too many round trips and can only be committed");
+      throw tooLarge("the transaction has too many round trips");
     }
   }
 

@@ -3,9 +3,9 @@
  * has no hook for its clock, so the functions are replaced on the connection. That cannot be undone, and a call into
  * JavaScript is slower, so each is replaced only once a repeatable statement may call it.
  */
-import { createHash } from "node:crypto";
+import { createHash, randomFillSync } from "node:crypto";
 import Database from "better-sqlite3";
-import { type Db, StatementCache } from "./file/db.ts";
+import type { Db, Statement } from "./file/db.ts";
 import { tokenize } from "../../core/crdt/sql-tokens.ts";
 import { isPunctuation, isWord } from "./sql/quoting.ts";
 import { timeFunctions, timeKeywords, withNow } from "./time-functions.ts";
@@ -21,10 +21,17 @@ const timeCall = new RegExp(`\\b(?:${Object.keys(timeFunctions).join("|")})(?=\\
 /** A time function reads the clock only if its time is "now" or left out. */
 const mayMeanNow = /'now'|'subsec|\(\s*\)|strftime\s*\(\s*(?:'[^']*'|[^,()]*)\s*\)/i;
 
+const poolBytes = 4096;
+
 export class RepeatableFunctions {
   readonly #db: Db;
   /** An empty database, which computes the original functions. */
-  readonly #originals = new StatementCache(new Database(":memory:"));
+  readonly #originals: Db = new Database(":memory:").defaultSafeIntegers();
+  /** Its statements, by function and number of arguments. */
+  readonly #calls = new Map<string, Statement[]>();
+  /** Random bytes, fetched in bulk. The first `#pooled` are unused. */
+  readonly #pool = Buffer.alloc(poolBytes);
+  #pooled = 0;
   readonly #replaced = new Set<string>();
   /** See `#readSchema`. */
   #schema = { version: -1, varying: new Set<string>(), pure: new Set<string>() };
@@ -32,6 +39,7 @@ export class RepeatableFunctions {
   #drawn = 0;
   /** The time of a statement that is not fixed. As in SQLite, it is read once. */
   #nowMs: number | null = null;
+  #isResetDue = false;
 
   constructor(db: Db) {
     this.#db = db;
@@ -83,14 +91,21 @@ export class RepeatableFunctions {
       this.#db.function(name, { safeIntegers: true, ...options }, call as () => unknown);
     const keyword = timeKeywords[name];
     if (name === "random") {
-      define({}, () => this.#draw(8)?.readBigInt64LE() ?? this.#original(name, []));
+      define({}, () => this.#draw(8).readBigInt64LE());
     } else if (name === "randomblob") {
       define({}, (length: unknown) => {
-        const blob = this.#original(name, [length]) as Buffer;
-        return this.#draw(blob.length) ?? blob;
+        const isPlain = typeof length === "bigint" && length > 0 && length <= poolBytes;
+        return this.#draw(
+          isPlain ? Number(length) : (this.#original(name, [length]) as Buffer).length,
+        );
       });
     } else if (keyword !== undefined) {
-      define({}, () => this.#time(keyword, []));
+      let last = { second: Number.NaN, text: null as unknown };
+      define({}, () => {
+        const second = Math.floor(this.#now() / 1000);
+        if (second !== last.second) last = { second, text: this.#time(keyword, []) };
+        return last.text;
+      });
     } else if (name === "timediff") {
       define({ deterministic: true }, (a: unknown, b: unknown) => this.#time(name, [a, b]));
     } else {
@@ -100,30 +115,41 @@ export class RepeatableFunctions {
   }
 
   #time(name: string, args: readonly unknown[]): unknown {
-    return this.#original(name, withNow(name, args, this.#fixed?.timeMs ?? this.#now()));
+    return this.#original(name, withNow(name, args, this.#now()));
   }
 
   #now(): number {
-    if (this.#nowMs === null) {
-      this.#nowMs = Date.now();
+    if (this.#fixed !== null) return this.#fixed.timeMs;
+    if (!this.#isResetDue) {
+      this.#isResetDue = true;
       // Merges and schema changes do not call `begin`. Each runs without yielding.
-      queueMicrotask(() => this.begin(null));
+      queueMicrotask(() => {
+        this.#isResetDue = false;
+        this.#nowMs = null;
+      });
     }
-    return this.#nowMs;
+    return (this.#nowMs ??= Date.now());
   }
 
-  #draw(length: number): Buffer | null {
-    if (this.#fixed === null) return null;
-    const hash = createHash("shake256", { outputLength: length });
-    return hash.update(`${this.#fixed.seed} ${this.#drawn++}`).digest();
+  /** @returns bytes that are valid only until the next call */
+  #draw(length: number): Buffer {
+    if (this.#fixed !== null) {
+      const hash = createHash("shake256", { outputLength: length });
+      return hash.update(`${this.#fixed.seed} ${this.#drawn++}`).digest();
+    }
+    if (length > poolBytes) return randomFillSync(Buffer.allocUnsafe(length));
+    if (length > this.#pooled) this.#pooled = randomFillSync(this.#pool).length;
+    this.#pooled -= length;
+    return this.#pool.subarray(this.#pooled, this.#pooled + length);
   }
 
   #original(name: string, args: readonly unknown[]): unknown {
-    const sql = `SELECT ${name}(${args.map(() => "?").join(", ")})`;
-    return this.#originals
-      .pluck(sql)
-      .safeIntegers()
-      .get(...args);
+    let calls = this.#calls.get(name);
+    if (calls === undefined) this.#calls.set(name, (calls = []));
+    const call = (calls[args.length] ??= this.#originals
+      .prepare(`SELECT ${name}(${args.map(() => "?").join(", ")})`)
+      .pluck() as Statement);
+    return call.get(...args);
   }
 }
 

@@ -237,6 +237,18 @@ describe("what must repeat", () => {
     ).toEqual([[4]]);
   });
 
+  test("the replaced functions give SQLite's results to every transaction", async () => {
+    const writer = writerOf(varying);
+    const query = `SELECT length(randomblob(0)), length(randomblob('3')), length(randomblob(5000)), length(randomblob(NULL)),
+      typeof(random()), typeof(julianday('now')), typeof(unixepoch()), date(NULL), date('no'), date(2460000.5), timediff('now', 'NOW'),
+      datetime(86400, 'unixepoch', '+1 month'), strftime('%j', '2024-03-01'), current_timestamp = datetime('now'),
+      current_date = date(), current_time = time(), length(time('subsec'))`;
+    const expected = new Database(":memory:").prepare(query).raw().all();
+    expect(await shown(writer.begin(), query)).toEqual(expected);
+    const { results } = await writer.begin().commit(statementsOf([query]), { timeoutMs: null });
+    expect(results[0]?.answer?.rows).toEqual(expected);
+  });
+
   test("a key is given to one transaction only, across schema changes and restarts", async () => {
     const writer = writerOf(notes);
     const keys: unknown[] = [];
