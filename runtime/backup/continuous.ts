@@ -120,7 +120,7 @@ export class ContinuousBackup {
       counts.backup_failing = 1;
       const ms = Math.min(this.#intervalMs, againMs * 2 ** Math.min(this.#failed - 1, 20));
       const { why } = answer;
-      log.warn({ why, againSeconds: Math.round(ms / 1000) }, "backup failed");
+      log.warn({ why, againSeconds: Math.round(ms / 1000) }, "no backup could be made");
       this.#schedule(ms);
       return;
     }
@@ -133,7 +133,7 @@ export class ContinuousBackup {
       counts.backup_duration_seconds = seconds;
       counts.backup_stored_bytes_total += storedBytes;
       counts.backups_total++;
-      log.info({ name, bytes, readBytes, storedBytes, seconds }, "backup completed");
+      log.info({ name, bytes, readBytes, storedBytes, seconds }, "a backup was made");
       counts.backup_damaged_packs_total += packs.length;
       if (packs.length > 0) {
         log.warn({ packs }, "earlier backups have damaged packs; the new backup does not use them");

@@ -151,7 +151,7 @@ test(
     mkdirSync(kept);
     const node = await cluster.start(0, ["--set", `backup.target=${kept}`]);
     await node.transact(["INSERT INTO kv VALUES ('large', hex(randomblob(2000000)))"]);
-    await expect.poll(() => cluster.log(0), { timeout: 60_000 }).toContain("backup completed");
+    await expect.poll(() => cluster.log(0), { timeout: 60_000 }).toContain("a backup was made");
     const file = join(cluster.dir, "copy.db");
     expect((await node.post("/v1/backup", { path: file })).status).toBe(200);
     await node.end("SIGTERM");
@@ -167,7 +167,7 @@ test(
     const full = await cluster.start(0, ["--set", `backup.target=${disk.path}`]);
     await expect
       .poll(() => cluster.log(0), { timeout: 60_000 })
-      .toMatch(/backup failed.*the disk is full; free some space/);
+      .toMatch(/no backup could be made.*the disk is full; free some space/);
     await full.end("SIGTERM");
     disk.makeRoom();
     expect((await restore(kept)).status).toBe(0);
