@@ -100,22 +100,28 @@ export class RepeatableFunctions {
         );
       });
     } else if (keyword !== undefined) {
-      let last = { second: Number.NaN, text: null as unknown };
-      define({}, () => {
-        const second = Math.floor(this.#now() / 1000);
-        if (second !== last.second) last = { second, text: this.#time(keyword, []) };
-        return last.text;
-      });
+      const call = this.#timeFunction(keyword);
+      define({}, () => call());
     } else if (name === "timediff") {
-      define({ deterministic: true }, (a: unknown, b: unknown) => this.#time(name, [a, b]));
+      const call = this.#timeFunction(name);
+      define({ deterministic: true }, (a: unknown, b: unknown) => call(a, b));
     } else {
-      const call = (...args: unknown[]): unknown => this.#time(name, args);
-      define({ deterministic: true, varargs: true }, call);
+      define({ deterministic: true, varargs: true }, this.#timeFunction(name));
     }
   }
 
-  #time(name: string, args: readonly unknown[]): unknown {
-    return this.#original(name, withNow(name, args, this.#now()));
+  /** Remembers its last result: a default is computed many times within a millisecond. */
+  #timeFunction(name: string): (...args: unknown[]) => unknown {
+    let last = { nowMs: Number.NaN, args: [] as unknown[], result: null as unknown };
+    return (...args) => {
+      const nowMs = this.#now();
+      const isSame =
+        args.length === last.args.length && args.every((arg, i) => arg === last.args[i]);
+      if (nowMs !== last.nowMs || !isSame) {
+        last = { nowMs, args, result: this.#original(name, withNow(name, args, nowMs)) };
+      }
+      return last.result;
+    };
   }
 
   #now(): number {
