@@ -14,8 +14,9 @@ import { fitClients, memoryOf } from "./memory.ts";
 import { ConfigErrors, ConfigError } from "./config-error.ts";
 import type { NodeConfig, TlsFiles } from "./node-config.ts";
 import { NotTextError, readText } from "./read-text.ts";
-import { type Setting, settings } from "./settings.ts";
+import { type PgSetting, type Setting, settings } from "./settings.ts";
 import { fromEnvironment, fromFile, fromFlags, type Given } from "./sources.ts";
+import { mergePgKeys, pgConfigOf, pgKeysAt } from "./pg-listeners.ts";
 import { crossCheck } from "./cross-checks.ts";
 
 export interface ConfigSources {
@@ -99,7 +100,7 @@ export function gatherConfig(sources: ConfigSources, complaints: ConfigErrors): 
     complaints,
   );
   const given = [...layers.toReversed().flatMap((layer) => layer.given), ...environment, ...flags];
-  const last = new Map<string, Given>(given.map((one) => [one.key, one]));
+  const last = new Map<string, Given>(mergePgKeys(given).map((one) => [one.key, one]));
   const ofCatalog = given.find(({ key }) => key.startsWith("catalog."));
   if (ofCatalog !== undefined && !last.has("catalog.enabled"))
     last.set("catalog.enabled", { ...ofCatalog, key: "catalog.enabled", value: true });
@@ -180,7 +181,10 @@ function complaint(key: string, origin: string, issue: BaseIssue<unknown>): stri
   const inner = path.map((part) => (typeof part === "number" ? `[${part}]` : `.${String(part)}`));
   const where = `${key}${inner.join("")}`;
   if (issue.expected === "never") {
-    const known = ["name", "hash", "hash_file", "read", "write", "admin"];
+    const known =
+      key === "api.pg"
+        ? pgKeysAt(path.at(-2))
+        : ["name", "hash", "hash_file", "scram", "read", "write", "admin"];
     const near = nearest(String(path.at(-1)), known);
     const remedy = near === null ? `valid keys are ${known.join(", ")}` : `did you mean ${near}?`;
     return `${origin}: unknown setting ${where}; ${remedy}`;
@@ -256,6 +260,7 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
         maxStreams: get("api.max_streams"),
         corsOrigins: get("api.cors_origins"),
         workers: get("api.workers"),
+        pg: (get("api.pg") as readonly PgSetting[]).map(pgConfigOf),
       },
       memoryBytes,
     ),

@@ -121,12 +121,29 @@ export interface ApiConfig {
   readonly corsOrigins: readonly string[];
   /** Processes that serve requests besides the main one. `auto` scales with the cores and the load. */
   readonly workers: number | "auto";
+  /** The listeners for PostgreSQL clients. */
+  readonly pg?: readonly PgConfig[];
+}
+
+export interface PgConfig {
+  readonly addr: string;
+  readonly readonly: boolean;
+  /** `sqlite` passes statements through untranslated. */
+  readonly dialect: "postgres" | "sqlite";
+  readonly tls: {
+    readonly certFile: string;
+    readonly keyFile: string;
+    /** If set, clients must present a certificate of this authority. */
+    readonly clientCaFile?: string;
+  } | null;
 }
 
 export interface TokenConfig {
   readonly name: string;
   /** The token's hash, as `patina token create` prints it. */
   readonly hash: string;
+  /** The token's SCRAM verifier, for PostgreSQL clients. */
+  readonly scram?: string;
   /** The tables that the token may read; "*" means all. */
   readonly read: readonly string[];
   readonly write: readonly string[];

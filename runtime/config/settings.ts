@@ -77,13 +77,42 @@ function isOrigin(text: string): boolean {
 
 const urlForm = "must be a URL, such as http://127.0.0.1:4318/v1/traces";
 const hashForm = "must be sha256: and 64 hex digits, as printed by `patina token create`";
+const scramForm = "must be the verifier that `patina token create` prints";
+const scram = /^scram-sha-256:[0-9a-f]{8}:[\w-]{43}:[\w-]{43}$/;
 const token = v.strictObject({
   name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
+  scram: v.optional(v.pipe(v.string(scramForm), v.regex(scram, scramForm))),
   read: v.optional(names, []),
   write: v.optional(names, []),
   admin: v.optional(flag, false),
 });
+
+const pgTls = v.pipe(
+  v.strictObject(
+    {
+      cert_file: filePath,
+      key_file: filePath,
+      ca_file: v.optional(filePath),
+      verify_client: v.optional(flag, false),
+    },
+    "must be a table with cert_file and key_file",
+  ),
+  v.check(
+    (tls) => !tls.verify_client || tls.ca_file !== undefined,
+    "needs ca_file for verify_client",
+  ),
+);
+const pgListener = v.strictObject(
+  {
+    addr: hostPort,
+    readonly: v.optional(flag, false),
+    dialect: v.optional(choice("postgres", "sqlite"), "postgres"),
+    tls: v.optional(pgTls),
+  },
+  'must be a table, such as { addr = "127.0.0.1:5432" }',
+);
+export type PgSetting = v.InferOutput<typeof pgListener>;
 
 const sizeForm = `must be "auto" or a size of at least ${minMemoryBytes / 2 ** 20} MB, such as "512MB" or "2GB"`;
 const units: Readonly<Record<string, number>> = { k: 2 ** 10, m: 2 ** 20, g: 2 ** 30, t: 2 ** 40 };
@@ -307,7 +336,13 @@ export const settings: Readonly<Record<string, Setting>> = {
     form: "tables",
     schema: v.array(token, "must be a list of [[api.tokens]]"),
     initial: [],
-    about: "API tokens and their rights: name, hash (or hash_file), read, write, admin",
+    about: "API tokens and their rights: name, hash (or hash_file), scram, read, write, admin",
+  },
+  "api.pg": {
+    form: "tables",
+    schema: oneOrMore(pgListener, v.array(pgListener)),
+    initial: [],
+    about: "listeners for PostgreSQL clients, one table or a list: addr, readonly, dialect, tls",
   },
   "admin.path": {
     form: "text",

@@ -97,10 +97,17 @@ export function fromFlags(
 }
 
 function settingOf(key: string, origin: string, complaints: ConfigErrors): Setting | null {
-  const setting = ownValue(settings, key);
+  const setting = ownValue(settings, key) ?? pgKeySetting(key);
   if (setting !== undefined) return setting;
   complaints.add(unknown(key, origin, false), sectionOf(key));
   return null;
+}
+
+/** A single key of `api.pg`, which `mergePgKeys` puts into the table. */
+function pgKeySetting(key: string): Setting | undefined {
+  if (!/^api\.pg\.(tls\.)?[a-z_]+$/.test(key)) return undefined;
+  const form = /\.(readonly|verify_client)$/.test(key) ? "flag" : "text";
+  return { ...(settings["api.pg"] as Setting), form };
 }
 
 /** The section of an unknown key. The key may be a typo of any setting there, so cross-checks skip the section. */
@@ -149,7 +156,7 @@ function nearestByLastPart(key: string): string | null {
   return near === null ? null : (known[lasts.indexOf(near)] ?? null);
 }
 
-function isTable(value: unknown): value is Record<string, unknown> {
+export function isTable(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

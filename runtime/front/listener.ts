@@ -27,6 +27,8 @@ export interface ListenerTls {
   readonly setting: string;
   readonly certFile: string;
   readonly keyFile: string;
+  /** If set, `ServerTls` admits only clients with a certificate of this authority. */
+  readonly clientCaFile?: string;
 }
 
 /** A front end cannot listen as configured. The message is one line that says what to change. */

@@ -8,18 +8,20 @@ import { ignore } from "./tcp-listener.ts";
 export interface TlsPem {
   readonly cert: string;
   readonly key: string;
+  /** The authority of the clients' certificates, if they need one. */
+  readonly ca?: string;
 }
 
 export const minTlsVersion = "TLSv1.2";
 
 /** Reads the files and checks that the key belongs to the certificate. @throws ListenError */
-export function readPem({ setting, certFile, keyFile }: ListenerTls): TlsPem {
+export function readPem({ setting, certFile, keyFile, clientCaFile }: ListenerTls): TlsPem {
   try {
     const pem = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
     // OpenSSL takes an empty text for no certificate, and would then fail every handshake.
     if (pem.cert === "" || pem.key === "") throw new Error("a file is empty");
     createSecureContext(pem);
-    return pem;
+    return clientCaFile === undefined ? pem : { ...pem, ca: readFileSync(clientCaFile, "utf8") };
   } catch (error) {
     const what = `could not load certificate "${certFile}" with key "${keyFile}"`;
     throw new ListenError("certificate", `${setting}: ${what}: ${(error as Error).message}`);
@@ -28,6 +30,7 @@ export function readPem({ setting, certFile, keyFile }: ListenerTls): TlsPem {
 
 export class ServerTls {
   #context!: SecureContext;
+  #verifiesClients = false;
 
   constructor(pem: TlsPem) {
     this.reload(pem);
@@ -35,7 +38,10 @@ export class ServerTls {
 
   /** New handshakes use this certificate. */
   reload(pem: TlsPem): void {
-    this.#context = createSecureContext({ ...pem, minVersion: minTlsVersion });
+    // Without a session context, OpenSSL fails a client that resumes a session with a certificate.
+    const options = { ...pem, minVersion: minTlsVersion, sessionIdContext: "patina" } as const;
+    this.#context = createSecureContext(options);
+    this.#verifiesClients = pem.ca !== undefined;
   }
 
   /**
@@ -46,8 +52,10 @@ export class ServerTls {
   secure(socket: Socket, timeoutMs: number, protocols?: string[]): Promise<TLSSocket | null> {
     if (socket.destroyed) return Promise.resolve(null);
     const alpn = protocols === undefined ? {} : { ALPNProtocols: protocols };
+    const requestCert = this.#verifiesClients;
     const secured = new TLSSocket(socket, {
       isServer: true,
+      requestCert,
       secureContext: this.#context,
       ...alpn,
     });
@@ -55,7 +63,17 @@ export class ServerTls {
     // Node.js leaves it to the owner of the socket to close it after a TLS error.
     secured.on("error", ignore).on("_tlsError", () => secured.destroy());
     return new Promise<TLSSocket | null>((resolve) => {
-      secured.once("secure", () => resolve(secured)).once("close", () => resolve(null));
+      secured.once("close", () => resolve(null));
+      secured.once("secure", () => {
+        if (requestCert && !isVerified(secured)) secured.destroy();
+        else resolve(secured);
+      });
     }).finally(() => clearTimeout(timer));
   }
+}
+
+/** Node.js sets `authorized` only on the sockets of a `tls.Server`, from this same call. */
+function isVerified(socket: TLSSocket): boolean {
+  const { ssl } = socket as unknown as { ssl: { verifyError(): Error | null } };
+  return socket.getPeerX509Certificate() !== undefined && !ssl.verifyError();
 }

@@ -132,7 +132,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const reload = (): Promise<readonly string[]> => recordReload(reloading.run(), config.db.path);
   const arrivals = new EventEmitter();
   const snapshots = on(arrivals, "snapshot") as AsyncIterable<[PeerSnapshot]>;
-  const fronts = new FrontEnds(frontEndKinds, config, options.bound);
+  const fronts = new FrontEnds(frontEndKinds(config), config, options.bound);
   const { node, started } = await startNode(options, fronts, {
     rebuilds,
     reload,

@@ -3,6 +3,7 @@
  * front end's server code is imported only when it starts.
  */
 import type { Catalog } from "../catalog/catalog.ts";
+import type { NodeConfig, PgConfig } from "../config/node-config.ts";
 import type { FrontEndKind } from "../front/front-end.ts";
 import { apiListener, metricsListener } from "../http/server/listeners.ts";
 import type { ApiFront } from "../workers/api-front.ts";
@@ -50,4 +51,30 @@ export const consulApi: FrontEndKind = {
   },
 };
 
-export const frontEndKinds: readonly FrontEndKind[] = [httpApi, consulApi, prometheus, dns];
+/** One kind for each entry of `api.pg`. They are kept, because a restart finds its ports by kind. */
+const postgresKinds: FrontEndKind[] = [];
+
+export function postgres(i: number): FrontEndKind {
+  return (postgresKinds[i] ??= {
+    listener: ({ api }) => {
+      const pg = api.pg?.[i];
+      if (pg === undefined) return null;
+      return {
+        name: "the PostgreSQL listener",
+        setting: "api.pg",
+        addresses: [pg.addr],
+        protocols: ["tcp"],
+        access: { by: "tokens" },
+        tls: pg.tls && { setting: "api.pg.tls", ...pg.tls },
+      };
+    },
+    start: async (listener, context) => {
+      const { startPostgres } = await import("../postgres/server/server.ts");
+      return startPostgres(listener, context.config.api.pg?.[i] as PgConfig, context);
+    },
+  });
+}
+
+export function frontEndKinds({ api }: NodeConfig): readonly FrontEndKind[] {
+  return [httpApi, consulApi, prometheus, dns, ...(api.pg ?? []).map((_, i) => postgres(i))];
+}

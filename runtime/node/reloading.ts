@@ -78,7 +78,9 @@ export class Reloading {
     const { config } = loaded;
     const next = inForce(before, loaded);
     const schema = configuredSchema(next.config);
-    const certificates = certificatesOf(config, fronts);
+    // A list of listeners may have been reordered, so theirs are the certificates in force.
+    const served = { ...config, api: { ...config.api, pg: next.config.api.pg ?? [] } };
+    const certificates = certificatesOf(served, fronts);
     const changes: string[] = [];
     const otherTokens = !isDeepStrictEqual(config.api.tokens, before.config.api.tokens);
     // Tokens first: the store may be busy for a long time, and a revocation must not wait for it.
@@ -93,7 +95,7 @@ export class Reloading {
     if (catalog !== null && next.config.catalog)
       changes.push(...(await reloadServices(catalog, next.config.catalog)));
     if (certificates !== this.#certificates) {
-      const why = await reloadCertificates(config, before.config, node, fronts);
+      const why = await reloadCertificates(served, before.config, node, fronts);
       // Refused certificates are tried again by the next reload.
       if (why === null) this.#certificates = certificates;
       changes.push(why === null ? "certificates" : `certificates: refused: ${why}`);
@@ -176,7 +178,15 @@ function inForce(before: LoadedConfig, after: LoadedConfig): LoadedConfig {
       ...old,
       db: { ...old.db, schemaPaths: next.db.schemaPaths },
       gossip: { ...old.gossip, tls: filesOf(old.gossip.tls, next.gossip.tls) },
-      api: { ...old.api, tokens: next.api.tokens, tls: filesOf(old.api.tls, next.api.tls) },
+      api: {
+        ...old.api,
+        tokens: next.api.tokens,
+        tls: filesOf(old.api.tls, next.api.tls),
+        pg: (old.api.pg ?? []).map((was, i) => {
+          const is = next.api.pg?.[i];
+          return is?.addr === was.addr ? { ...was, tls: filesOf(was.tls, is.tls) } : was;
+        }),
+      },
       catalog: old.catalog
         ? { ...old.catalog, definitionPaths: (next.catalog ?? old.catalog).definitionPaths }
         : null,

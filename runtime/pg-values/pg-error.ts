@@ -12,6 +12,8 @@ export interface ErrorFields {
   readonly table?: string;
   readonly column?: string;
   readonly constraint?: string;
+  /** PostgreSQL's function that raises the error, where drivers depend on it. */
+  readonly routine?: string;
 }
 
 export class PgError extends Error {

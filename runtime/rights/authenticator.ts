@@ -33,6 +33,7 @@ export class Authenticator {
   #known = new Map<string, Known>();
   /** The principals in `#known`. */
   #current: ReadonlySet<Principal> = new Set();
+  #configured: readonly TokenConfig[] = [];
   readonly #mayBeOpen: boolean;
 
   /** @param mayBeOpen if there are no tokens: true allows everything to everybody, false allows nothing. */
@@ -45,8 +46,14 @@ export class Authenticator {
     return this.#mayBeOpen && this.#known.size === 0;
   }
 
+  /** The tokens in force. */
+  get configured(): readonly TokenConfig[] {
+    return this.#configured;
+  }
+
   /** Replaces the tokens. Any token that is not listed is revoked. */
   reload(tokens: readonly TokenConfig[]): void {
+    this.#configured = tokens;
     this.#known = new Map(
       Array.from(
         Map.groupBy(tokens, ({ hash }) => hash),
@@ -63,6 +70,11 @@ export class Authenticator {
   isCurrent(principal: Principal): boolean {
     if (principal === operator) return true;
     return this.open ? principal === anyone : this.#current.has(principal);
+  }
+
+  /** For a caller that has proved to hold the token with this hash. @returns null if it is unknown. */
+  byHash(hash: string): Principal | null {
+    return this.open ? anyone : (this.#known.get(hash)?.principal ?? null);
   }
 
   /** @returns null if the token is missing or unknown. */

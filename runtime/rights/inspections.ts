@@ -92,7 +92,8 @@ export class Inspections {
 
   /**
    * @param who the name of the caller's token.
-   * @param texts whether to also report the variables that are stored in or compared with TEXT columns.
+   * @param texts whether to also report the variables that are stored in or compared with TEXT columns, and
+   *   the result's columns.
    */
   inspect(sql: string, who: string | null, texts = false): Inspected | Promise<Inspected> {
     const known = this.#cache.get(sql);
@@ -104,6 +105,7 @@ export class Inspections {
         // The conflicts view grows with the schema, so it may be slow to prepare.
         prompt: !namesOwn(sql),
         texts: texts ? this.#inline.textVariables(sql) : undefined,
+        columns: texts ? this.#inline.columns(sql) : undefined,
       };
       this.#addToCache(sql, found);
       return found;

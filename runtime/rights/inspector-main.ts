@@ -25,7 +25,8 @@ serveParent({
     // Measure again: the first statement of its kind may have waited for code to be compiled.
     if (workedMs > promptMs && workedMs < 20 * promptMs) [inspection, workedMs] = timed(`${sql} `);
     const texts = wanted ? inspector.textVariables(sql) : undefined;
-    return { inspection, prompt: workedMs <= promptMs && !namesOwn(sql), texts };
+    const columns = wanted ? inspector.columns(sql) : undefined;
+    return { inspection, prompt: workedMs <= promptMs && !namesOwn(sql), texts, columns };
   },
 } satisfies InspectorCalls);
 

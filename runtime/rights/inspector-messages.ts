@@ -1,5 +1,5 @@
 /** The calls that the inspector process answers. */
-import type { Inspection } from "./sql-inspector.ts";
+import type { Inspection, ResultColumn } from "./sql-inspector.ts";
 
 export interface InspectorCalls {
   /**
@@ -16,4 +16,6 @@ export interface Inspected {
   readonly prompt: boolean;
   /** The variables stored in or compared with TEXT columns (`../analysis/text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;
+  /** The result's columns, if `texts` was requested. */
+  readonly columns?: readonly ResultColumn[] | undefined;
 }

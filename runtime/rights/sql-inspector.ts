@@ -48,6 +48,12 @@ export type Inspection =
   /** Invalid SQL, with SQLite's message. */
   | { readonly type: "error"; readonly message: string };
 
+export interface ResultColumn {
+  readonly name: string;
+  /** The declared type of the table's column; null for an expression or a column without one. */
+  readonly declared: string | null;
+}
+
 /** Longer statements are not cached. */
 const maxCachedLength = 16_384;
 const maxCached = 2_048;
@@ -139,6 +145,26 @@ export class SqlInspector {
     } catch {
       return [];
     }
+  }
+
+  /** The columns of a valid statement's result. Undefined if they cannot be determined. */
+  columns(sql: string): readonly ResultColumn[] | undefined {
+    const copy = this.#copyFor(sql);
+    this.#probe = new Probe();
+    const builds = [
+      () => copy.prepare(sql).columns(),
+      () => (this.#otherBuild ??= this.#openOtherBuild()).prepare(sql).columns(),
+    ];
+    // Preparing a pragma may already carry it out.
+    if (firstWord(sql) === "PRAGMA") return undefined;
+    for (const columns of builds) {
+      try {
+        return columns().map(({ name, type }) => ({ name, declared: type }));
+      } catch {
+        continue;
+      }
+    }
+    return undefined;
   }
 
   #forgetOldest(): void {

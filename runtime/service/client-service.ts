@@ -8,6 +8,7 @@ import type { ApiConfig, TokenConfig } from "../config/node-config.ts";
 import { Authenticator } from "../rights/authenticator.ts";
 import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
+import type { ResultColumn } from "../rights/sql-inspector.ts";
 import type { SchemaSource } from "../store/sql/schema-source.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import { reportOf, type SchemaReport } from "./schema-service.ts";
@@ -443,6 +444,32 @@ export class ClientService {
     } finally {
       this.running.leave();
     }
+  }
+
+  /** Whether a statement only reads, and the columns of its result. @throws ServiceError */
+  async describe(
+    caller: Caller,
+    statement: Statement,
+  ): Promise<{ readonly readonly: boolean; readonly columns: readonly ResultColumn[] }> {
+    const { readonly } = (await this.permissions.statement(caller, statement)).inspection;
+    const { name } = this.permissions.principalOf(caller);
+    const { columns } = await this.#inspections.inspect(statement.sql, name, true);
+    if (columns !== undefined || !readonly) return { readonly, columns: columns ?? [] };
+    // Only a reader knows the columns of pragmas and of internal tables.
+    const over = new AbortController();
+    const request = {
+      statement,
+      timeoutMs: usualMs.wait,
+      version: null,
+      abandoned: () => over.signal,
+    };
+    const answer = await this.query(caller, request);
+    over.abort();
+    if (answer.type === "open") answer.close();
+    return {
+      readonly,
+      columns: answer.columns.map((column) => ({ name: column, declared: null })),
+    };
   }
 
   /** Copies the database. The copy is deleted if the caller loses access meanwhile. @throws ServiceError */

@@ -17,6 +17,8 @@ export interface Caller {
   /** The principal at the time of authentication; null if the request was not authenticated. */
   readonly principal: Principal | null;
   readonly token: string | null;
+  /** The token's hash, if the caller proved to hold the token without sending it. */
+  readonly hash?: string;
 }
 
 /** The local operator, whom the operating system has authorized. May do everything, whatever the tokens. */
@@ -50,10 +52,10 @@ export class Permissions {
   }
 
   /** Who the caller is by the tokens that are valid now. @throws ServiceError */
-  principalOf({ principal, token }: Caller): Principal {
+  principalOf({ principal, token, hash }: Caller): Principal {
     if (principal === null) throw new ServiceError("internal", "a request without a caller");
     if (this.#tokens.isCurrent(principal)) return principal;
-    const now = this.#tokens.authenticate(token);
+    const now = hash === undefined ? this.#tokens.authenticate(token) : this.#tokens.byHash(hash);
     if (now === null) throw new ServiceError("unauthorized", "the token was revoked");
     return now;
   }

@@ -26,6 +26,12 @@ describe("weight", () => {
       "opens databases",
       "runtime/store/engine/open-database.ts",
     ],
+    [
+      "the main process",
+      "runtime/cli/node/agent-command.ts",
+      "serves PostgreSQL clients",
+      "runtime/postgres/errors.ts",
+    ],
     ["the writer", "runtime/writer/process/main.ts", "replicates", "core/node/replica.ts"],
   ])("%s (%s) starts without the code that %s", (_, entry, _what, file) => {
     const loaded = loadedBy(files, entry);

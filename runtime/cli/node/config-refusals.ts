@@ -45,7 +45,7 @@ export function checkConfig(flags: ConfigFlags): Checked {
   if (loaded === null) {
     return { ...noSchema, loaded, refusals: complaints.all, code: exitCodes.configuration };
   }
-  for (const kind of frontEndKinds) {
+  for (const kind of frontEndKinds(loaded.config)) {
     const listener = kind.listener(loaded.config);
     if (listener === null || complaints.doubts(listener.setting)) continue;
     const { access } = listener;
@@ -173,6 +173,9 @@ function checkCertificates({ config }: LoadedConfig, complaints: ConfigErrors): 
   if (api !== null && !complaints.doubts("api.tls.cert_file")) {
     collectErrors(complaints, () => checkApiTls(api));
   }
+  for (const { tls: files } of config.api.pg ?? []) {
+    if (files !== null) collectErrors(complaints, () => checkApiTls(files, "api.pg.tls"));
+  }
 }
 
 function collectErrors(complaints: ConfigErrors, check: () => void): void {
@@ -185,12 +188,15 @@ function collectErrors(complaints: ConfigErrors, check: () => void): void {
 }
 
 /** @throws ConfigError */
-function checkApiTls({ certFile, keyFile }: { certFile: string; keyFile: string }): void {
+function checkApiTls(
+  { certFile, keyFile }: { certFile: string; keyFile: string },
+  setting = "api.tls",
+): void {
   try {
     privateKeyFor(parseCertificate(readFileSync(certFile)), readFileSync(keyFile, "utf8"));
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? "no such file" : message;
-    throw new ConfigError(`api.tls: ${certFile}, ${keyFile}: ${why}`);
+    throw new ConfigError(`${setting}: ${certFile}, ${keyFile}: ${why}`);
   }
 }

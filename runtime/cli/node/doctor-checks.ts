@@ -147,7 +147,7 @@ export async function checkPorts(config: NodeConfig): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const [check, addr, bind] of [
     ["gossip.addr", gossip.addr, bindUdp] as const,
-    ...frontEndKinds
+    ...frontEndKinds(config)
       .flatMap((kind) => kind.listener(config) ?? [])
       .flatMap(({ setting, addresses, protocols }) =>
         addresses.flatMap((one) =>

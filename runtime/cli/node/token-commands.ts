@@ -1,7 +1,7 @@
 /** `patina token create`, `list` and `revoke`: tokens of the API, and their lines in the configuration. */
 import { chmodSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { createToken } from "../../rights/token.ts";
+import { createToken, scramVerifier } from "../../rights/token.ts";
 import { ConfigError } from "../../config/config-error.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import type { TokenConfig } from "../../config/node-config.ts";
@@ -36,11 +36,12 @@ export function tokenCreateCommand(
   const write = tablesOf(flags.write);
   const admin = flags.admin === true;
   const { token, hash } = createToken();
+  const scram = scramVerifier(token);
   if (flags.json === true) {
-    terminal.print(JSON.stringify({ name, token, hash, read, write, admin }));
+    terminal.print(JSON.stringify({ name, token, hash, scram, read, write, admin }));
   } else terminal.print(token);
   terminal.talk("# for the node's configuration; the token itself is not shown again");
-  for (const line of tomlLines({ name, hash, read, write, admin })) terminal.complain(line);
+  for (const line of tomlLines({ name, hash, scram, read, write, admin })) terminal.complain(line);
   if (!admin && read.length === 0 && write.length === 0) {
     terminal.talk("# this token has no access to any table: use --read, --write or --admin");
   }
@@ -54,11 +55,12 @@ function tablesOf(list: string | undefined): string[] {
     .filter((name) => name !== "");
 }
 
-function tomlLines({ name, hash, read, write, admin }: TokenConfig): string[] {
+function tomlLines({ name, hash, scram, read, write, admin }: Required<TokenConfig>): string[] {
   return [
     "[[api.tokens]]",
     `name = ${JSON.stringify(name)}`,
     `hash = "${hash}"`,
+    `scram = "${scram}"`,
     `read = [${read.map((table) => JSON.stringify(table)).join(", ")}]`,
     `write = [${write.map((table) => JSON.stringify(table)).join(", ")}]`,
     `admin = ${admin}`,
@@ -69,7 +71,7 @@ function tomlLines({ name, hash, read, write, admin }: TokenConfig): string[] {
 export function tokenListCommand(flags: TokenFlags, terminal: Terminal): ExitCode {
   const { tokens } = configured(flags);
   if (flags.json === true) {
-    terminal.print(JSON.stringify({ tokens }));
+    terminal.print(JSON.stringify({ tokens: tokens.map(({ scram: _, ...listed }) => listed) }));
     return exitCodes.ok;
   }
   if (tokens.length === 0) {

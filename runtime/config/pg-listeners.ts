@@ -1,0 +1,51 @@
+/** `api.pg`, which is one table or a list of tables, as in Corrosion. */
+import { resolve } from "node:path";
+import type { PgConfig } from "./node-config.ts";
+import type { PgSetting } from "./settings.ts";
+import { type Given, isTable } from "./sources.ts";
+
+/** Puts single keys, as in `--set api.pg.addr=…`, into the table that earlier sources give, or the first of a list. */
+export function mergePgKeys(given: readonly Given[]): Given[] {
+  let value: unknown = {};
+  return given.map((one) => {
+    const [api, pg, ...path] = one.key.split(".");
+    if (api !== "api" || pg !== "pg") return one;
+    value = withPgPaths(withKey(value, path, one.value), one.folder);
+    return { ...one, key: "api.pg", value };
+  });
+}
+
+function withKey(table: unknown, path: readonly string[], value: unknown): unknown {
+  const [name, ...rest] = path;
+  if (name === undefined) return value;
+  if (Array.isArray(table))
+    return [withKey(table[0], path, value), ...(table as unknown[]).slice(1)];
+  const known = isTable(table) ? table : {};
+  return { ...known, [name]: withKey(known[name], rest, value) };
+}
+
+/** Makes the paths under `tls` absolute. The value is not validated yet. */
+function withPgPaths(value: unknown, folder: string): unknown {
+  if (Array.isArray(value))
+    return value.map((one: unknown) => (isTable(one) ? withPgPaths(one, folder) : one));
+  if (!isTable(value) || !isTable(value["tls"])) return value;
+  const entries = Object.entries(value["tls"]).map(([key, path]) => {
+    const isPath = key.endsWith("_file") && typeof path === "string" && path !== "";
+    return [key, isPath ? resolve(folder, path) : path] as const;
+  });
+  return { ...value, tls: Object.fromEntries(entries) };
+}
+
+/** The valid keys of a listener, or of its `tls`. */
+export function pgKeysAt(parent: unknown): readonly string[] {
+  return parent === "tls"
+    ? ["cert_file", "key_file", "ca_file", "verify_client"]
+    : ["addr", "readonly", "dialect", "tls"];
+}
+
+export function pgConfigOf({ tls, ...listener }: PgSetting): PgConfig {
+  const ca = tls?.verify_client === true ? { clientCaFile: tls.ca_file } : {};
+  const files =
+    tls === undefined ? null : { certFile: tls.cert_file, keyFile: tls.key_file, ...ca };
+  return { ...listener, tls: files } as PgConfig;
+}

@@ -1,0 +1,56 @@
+/** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
+import { PgError } from "../errors.ts";
+import type { Query } from "../sql/statement.ts";
+import type { Portal } from "./portal.ts";
+import type { SessionState } from "./state.ts";
+
+/** Each holds a reader's snapshot and counts as a running request. */
+const maxReading = 16;
+
+const selected = (rows: number): string => `SELECT ${rows}`;
+
+/** @param send is called once the portal has its result. @throws PgError, ServiceError */
+export async function runQuery(
+  session: SessionState,
+  portal: Portal,
+  query: Query,
+  send: () => Promise<void>,
+): Promise<void> {
+  const { pipeline, transaction, interrupt, connection, reading } = session;
+  const { verb, locks, columns } = query;
+  if (verb !== "SELECT" || locks.length > 0 || !pipeline.isEmpty || transaction.isLogging) {
+    return pipeline.add({
+      locks,
+      statements: () => [query.bind(portal.values, session)],
+      reply: ([result]) => {
+        const tag = `${verb === "INSERT" ? "INSERT 0" : verb} ${result?.rowsAffected}`;
+        const rows = columns === null ? [] : (result?.answer?.rows ?? []);
+        portal.open({ rows, columns, tag: verb === "SELECT" ? selected : () => tag });
+        return send();
+      },
+    });
+  }
+  for (const other of reading) if (!other.isReading) reading.delete(other);
+  if (reading.size >= maxReading)
+    throw new PgError("54000", `too many open portals: the limit is ${maxReading}`);
+  const statement = query.bind(portal.values, session);
+  transaction.hasQueried = true;
+  const answer = await session.shared.service.query(session.caller, {
+    statement,
+    // A portal may stay open over several Executes, so each has its own timer.
+    timeoutMs: null,
+    version: null,
+    abandoned: () => {
+      connection.flush();
+      const signal = interrupt.arm(session.timeoutMs, portal.controller);
+      if (connection.isClosed) interrupt.raise("a lost connection");
+      return signal;
+    },
+  });
+  if (answer.type === "whole") portal.open({ rows: answer.rows, columns, tag: selected });
+  else {
+    portal.open({ rows: [], more: answer, columns, tag: selected });
+    reading.add(portal);
+  }
+  return send();
+}
