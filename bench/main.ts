@@ -17,6 +17,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   net: () => import("./net.ts"),
   cluster: () => import("./cluster.ts"),
   once: () => import("./once.ts"),
+  postgres: () => import("./postgres.ts"),
   regions: () => import("./regions.ts"),
   schema: () => import("./schema.ts"),
   sign: () => import("./sign.ts"),

@@ -47,9 +47,19 @@ export function cpuOfTree(pid: number): number {
 
 /** For one process, without its descendants. */
 export function cpuOf(pid: number): number {
+  return cpuAt(pid, 11);
+}
+
+/** For the children of a process that have ended. */
+export function cpuOfEnded(pid: number): number {
+  return cpuAt(pid, 13);
+}
+
+/** @param field that of the user time; the system time follows it. */
+function cpuAt(pid: number, field: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  return (Number(fields[field]) + Number(fields[field + 1])) / ticksPerSecond;
 }
 
 /** For one process, without its descendants. */

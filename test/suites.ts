@@ -17,6 +17,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "integration/cluster/partition": "quick",
   "integration/http/real-nodes": "quick",
   "integration/live/live-queries": "quick",
+  "integration/postgres/clients": "quick",
   // Each takes more than about ten seconds of CPU.
   "property/live-queries": "long",
   "property/random-schemas": "long",

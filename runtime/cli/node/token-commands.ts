@@ -71,7 +71,8 @@ function tomlLines({ name, hash, scram, read, write, admin }: Required<TokenConf
 export function tokenListCommand(flags: TokenFlags, terminal: Terminal): ExitCode {
   const { tokens } = configured(flags);
   if (flags.json === true) {
-    terminal.print(JSON.stringify({ tokens: tokens.map(({ scram: _, ...listed }) => listed) }));
+    const listed = tokens.map((token) => ({ ...token, scram: undefined }));
+    terminal.print(JSON.stringify({ tokens: listed }));
     return exitCodes.ok;
   }
   if (tokens.length === 0) {

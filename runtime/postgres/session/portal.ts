@@ -117,7 +117,8 @@ export class Portal {
     this.#controller?.signal.throwIfAborted();
     let slice: TimeSlice | null = null;
     let sent = 0;
-    while (maxRows <= 0 || sent < maxRows) {
+    const wanted = maxRows > 0 ? maxRows : Infinity;
+    while (sent < wanted) {
       const row = this.#rows[this.#next];
       if (row === undefined) {
         if (!this.isReading) break;

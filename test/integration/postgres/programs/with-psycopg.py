@@ -1,0 +1,32 @@
+import datetime as dt
+import uuid
+
+import psycopg
+from psycopg.types.json import Jsonb
+
+at = dt.datetime(2024, 2, 29, 12, 34, 56, 789012, dt.timezone.utc)
+row = (True, 0.25, "é", b"\0\xff", at, at.date(), {"a": [1]}, uuid.uuid4())
+columns = "flag, ratio, note, data, at, day, doc, tag"
+
+with psycopg.connect() as conn:
+    insert = f"INSERT INTO samples ({columns}) VALUES (%s, %s, %s, %s, %s, %s, %s, %s) RETURNING id"
+    (key,) = conn.execute(insert, (*row[:6], Jsonb(row[6]), row[7])).fetchone()
+    conn.commit()
+    # The statement is prepared after five runs.
+    for binary in [False, True] * 4:
+        found = conn.execute(f"SELECT {columns} FROM samples WHERE id = ANY(%s)", ([key, 1],), binary=binary).fetchall()
+        assert found == [row], found
+    conn.rollback()
+
+    with conn.transaction(), conn.cursor() as cur:
+        cur.executemany("INSERT INTO kv VALUES (%s, %s)", [(f"py{i}", None) for i in range(20)])
+        try:
+            with conn.transaction():
+                cur.execute("INSERT INTO kv (k) VALUES ('py0')")
+            raise AssertionError("a duplicate key was accepted")
+        except psycopg.errors.UniqueViolation as error:
+            assert error.diag.table_name == "kv"
+        with cur.copy("COPY kv (k, v) FROM STDIN") as copy:
+            copy.write_row(("py-copy", "a\tb"))
+    assert conn.execute("SELECT count(*), max(v) FROM kv WHERE k LIKE %s", ("py%",)).fetchone() == (21, "a\tb")
+print("ok")

@@ -1,0 +1,48 @@
+/** Real nodes with PostgreSQL listeners, for all tests of a file. */
+import { appendFileSync, mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll } from "vitest";
+import { writeCluster } from "../../../runtime/cluster/cluster-files.ts";
+import { freePorts } from "../../../runtime/cluster/free-ports.ts";
+import { createToken, scramVerifier } from "../../../runtime/rights/token.ts";
+import { TestCluster } from "../../support/node-process.ts";
+
+const schema = `
+CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
+CREATE TABLE authors (id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, active BOOLEAN NOT NULL DEFAULT 1);
+CREATE TABLE books (id INTEGER PRIMARY KEY, author_id INTEGER REFERENCES authors (id), title TEXT NOT NULL);
+CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL DEFAULT 0);
+CREATE TABLE samples (
+  id INTEGER PRIMARY KEY, flag BOOLEAN, ratio REAL, note TEXT, data BLOB, at TIMESTAMPTZ, day DATE, doc JSONB, tag UUID
+);`;
+
+export interface SharedCluster {
+  readonly cluster: TestCluster;
+  /** Of the first node: a plain listener with TLS on request, a read-only one, and one in SQLite's dialect. */
+  readonly ports: { readonly plain: number; readonly readonly: number; readonly sqlite: number };
+  /** An admin's token, if the nodes have one. */
+  readonly token: string;
+}
+
+export async function sharedCluster(nodes: number, hasToken: boolean): Promise<SharedCluster> {
+  const dir = mkdtempSync(join(tmpdir(), "patina-pg-"));
+  const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
+  const settings = { "db.synchronous": "normal", "api.body_limit_bytes": 4 * 2 ** 20 };
+  const plans = await writeCluster({ dir, names, schema, settings });
+  const [plain = 0, readonly = 0, sqlite = 0] = await freePorts(3);
+  const { token, hash } = createToken();
+  const lines = [
+    `[[api.pg]]\naddr = "127.0.0.1:${plain}"\ntls = { cert_file = "n0.pem", key_file = "n0.key" }`,
+    `[[api.pg]]\naddr = "127.0.0.1:${readonly}"\nreadonly = true`,
+    `[[api.pg]]\naddr = "127.0.0.1:${sqlite}"\ndialect = "sqlite"`,
+    hasToken
+      ? `[[api.tokens]]\nname = "app"\nhash = "${hash}"\nscram = "${scramVerifier(token)}"\nadmin = true`
+      : "",
+  ];
+  appendFileSync(plans[0]!.configFile, `\n${lines.join("\n")}\n`);
+  const cluster = new TestCluster(dir, plans);
+  afterAll(() => cluster.dispose());
+  await Promise.all(plans.map((_, i) => cluster.start(i)));
+  return { cluster, ports: { plain, readonly, sqlite }, token };
+}
