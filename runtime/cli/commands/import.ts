@@ -42,6 +42,10 @@ export const add: AddCommand = (program, done) => {
       "the line with the column names; 0 if there is none (default: detected)",
       wholeNumber("--header-line", 0, 1000),
     )
+    .option(
+      "--rows <PATH>",
+      "the JSON array that holds the rows, such as data.items (default: detected)",
+    )
     .option("--ignore <COLUMNS>", "columns of the file to leave out, separated by commas")
     .option("--null <TEXT>", "a cell that means NULL, such as NA, besides the empty one")
     .addOption(choice("--decimal <MARK>", "the decimal mark (default: detected)", "point", "comma"))

@@ -64,7 +64,7 @@ export class CellReader {
 
   #typed({ value, digits, isLiteral, isJson }: Typed): Value {
     const kind = this.#kind;
-    if (value instanceof Uint8Array || isLiteral === true) return value;
+    if (value instanceof Uint8Array || (isLiteral === true && kind !== "date")) return value;
     if (kind === "text") return digits ?? this.#text(value as string);
     if (isJson === true && this.#column.type === "BLOB") return bytesOf(value as string) ?? value;
     if (kind === "any") return value;

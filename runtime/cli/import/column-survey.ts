@@ -24,6 +24,8 @@ export class ColumnSurvey {
   odd: Found | null = null;
   /** The first cell that is no number and whose quotes mark it as text. */
   literal: Found | null = null;
+  /** The first cell that the file states to be text, and that is no ISO date. */
+  undated: Found | null = null;
   /** Numbers, dates and booleans, less the cells of plain text. */
   lead = 0;
   readonly #flags: ImportFlags;
@@ -42,10 +44,15 @@ export class ColumnSurvey {
     this.filled++;
     if (typeof cell !== "string") {
       // An empty string says nothing about the type.
-      if (cell.value === "" && cell.isLiteral === true) return;
+      if (cell.value === "" && cell.isLiteral === true) {
+        this.literal ??= { text: "", line };
+        return;
+      }
       this.#hasTyped = true;
       if (this.literal === null && cell.isLiteral === true && Number.isNaN(Number(cell.value)))
         this.literal = { text: cell.value as string, line };
+      if (this.undated === null && typeof cell.value === "string" && !isIsoDate(cell.value))
+        this.undated = { text: cell.value, line };
       const kind = typeof cell.value === "bigint" ? "long" : storageClassOf(cell.value);
       this.#kinds.add(
         cell.digits === "true" || cell.digits === "false" ? "boolean" : (kind as Kind),

@@ -15,6 +15,8 @@ export interface Layout {
   readonly hasTitle: boolean;
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean;
+  /** Whether the first rows are written as `patina export` writes them. */
+  readonly isLikeExport: boolean;
 }
 
 interface Line {
@@ -82,7 +84,23 @@ export function layoutOf(
     skipped: header.number - 1,
     hasTitle: header !== lines[0],
     isSpaced: header.cells.length > 1 && header.cells.slice(1).every((c) => c.startsWith(" ")),
+    isLikeExport: header.number === 1 && isLikeExport(head, delimiter),
   };
+}
+
+/** An export has no mark of its own, but it ends lines with LF, and quotes all text, needlessly too, and nothing else. */
+function isLikeExport(head: string, delimiter: string): boolean {
+  let hasNeedless = false;
+  const bare = head.replace(/(?:"[^"]*(?:"|$))+/g, (cell) => {
+    hasNeedless ||= !/["\r\n]/.test(cell.slice(1, -1)) && !cell.includes(delimiter);
+    return '"';
+  });
+  const cells = bare
+    .split("\n")
+    .slice(1, -1)
+    .flatMap((line) => line.split(delimiter));
+  const exported = /^(?:"?|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[-+]?\d+)?|x'[0-9a-f]*')$/;
+  return hasNeedless && cells.length > 0 && cells.every((cell) => exported.test(cell));
 }
 
 function delimiterOf(given: string): string {

@@ -2,10 +2,19 @@
 import { type CsvError, parse } from "csv-parse";
 import { fromSheetText } from "../../service/csv.ts";
 import { formatBytes, plural } from "../format.ts";
+import { kindOf } from "./cell-reader.ts";
 import { breaksIn, delimiterNames, dialect, type Layout, layoutOf } from "./csv-layout.ts";
 import { type Input, wrongAt } from "./input.ts";
-import { type Cell, type FileRow, maxRowBytes, type Records, shownText } from "./records.ts";
+import {
+  type Cell,
+  type FileRow,
+  looseName,
+  maxRowBytes,
+  type Records,
+  shownText,
+} from "./records.ts";
 import type { ImportFlags } from "./source.ts";
+import type { Column } from "./table-shape.ts";
 
 interface Parsed {
   readonly record: string[];
@@ -17,9 +26,14 @@ export function csvRecords(
   input: Input,
   isTsv: boolean,
   flags: ImportFlags,
-  columns: readonly string[],
+  columns: readonly Column[],
 ): Records {
-  const layout = layoutOf(input, isTsv, flags, columns);
+  const layout = layoutOf(
+    input,
+    isTsv,
+    flags,
+    columns.map(({ name }) => name),
+  );
   const { delimiter, headerLine, hasTitle } = layout;
   const names: string[] = [];
   return {
@@ -40,18 +54,22 @@ class CsvReader {
   readonly #input: Input;
   readonly #layout: Layout;
   readonly #names: string[];
-  readonly #columns: readonly string[];
+  readonly #columns: readonly Column[];
   readonly #nullText: string | undefined;
   #line: number;
   #hasBegun = false;
   /** Programs that quote everything quote the header too. In other files a needless quote marks text. */
   #doQuotesMarkText = true;
+  /** Only an export of this table may put text into its columns of numbers and dates. */
+  #isExport = false;
+  /** The places where quotes do not excuse a cell from fitting its column. */
+  #isChecked: readonly boolean[] = [];
 
   constructor(
     input: Input,
     layout: Layout,
     names: string[],
-    columns: readonly string[],
+    columns: readonly Column[],
     nullText: string | undefined,
   ) {
     this.#input = input;
@@ -115,13 +133,17 @@ class CsvReader {
     // `""` beside cells that are empty without quotes, or numbers without them, is an empty string.
     const isAllQuoted = !this.#doQuotesMarkText && quoted?.every(Boolean) === true;
     const quotesAllText =
-      isMarked && record.some((text, i) => quoted[i] === true && !this.#needsQuotes(text));
+      this.#isExport ||
+      (isMarked && record.some((text, i) => quoted[i] === true && !this.#needsQuotes(text)));
     const cells: Cell[] = [];
     for (let i = 0; i < width; i++) {
       const text = record[i] ?? "";
       if (quoted?.[i] === true && !isAllQuoted) {
         const value = isMarked ? fromSheetText(text) : text;
-        if (text === "" || (isMarked && !this.#needsQuotes(text)))
+        if (this.#isChecked[i] === true)
+          cells.push(text === "" || text === this.#nullText ? null : text);
+        else if (text === "" && !this.#isExport) cells.push("");
+        else if (text === "" || (isMarked && !this.#needsQuotes(text)))
           cells.push({ value, isLiteral: true });
         else cells.push(quotesAllText ? { value } : value);
       } else if (text === "" || text === this.#nullText) cells.push(null);
@@ -144,9 +166,19 @@ class CsvReader {
     const names = record.map((name, i) =>
       hasHeader
         ? fromSheetText(name).trim().replace(/\s+/g, " ")
-        : (this.#columns[i] ?? `column${i + 1}`),
+        : (this.#columns[i]?.name ?? `column${i + 1}`),
     );
     this.#names.splice(0, Infinity, ...names);
+    // The key may be one that --create added.
+    const own = this.#columns.filter(({ name, isKey }) => !isKey || names.includes(name));
+    const places = own.map(({ name }) => names.indexOf(name));
+    const isInOrder = places.every((place, i) => place > (places[i - 1] ?? -1));
+    this.#isExport = this.#layout.isLikeExport && this.#doQuotesMarkText && hasHeader && isInOrder;
+    const types = new Map(this.#columns.map(({ name, type }) => [looseName(name), type]));
+    this.#isChecked = names.map(
+      (name) =>
+        !this.#isExport && !["text", "any"].includes(kindOf(types.get(looseName(name)) ?? "")),
+    );
     return hasHeader;
   }
 

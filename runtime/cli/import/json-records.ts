@@ -3,8 +3,10 @@ import { realValue } from "../../../core/crdt/value.ts";
 import { formatBytes } from "../format.ts";
 import { lineBreaks } from "./decoder.ts";
 import { type Input, wrongAt } from "./input.ts";
+import { asOneRow, Envelope, rowsPathOf, severalLists } from "./json-envelope.ts";
 import { plainNumber } from "./numbers.ts";
 import { type Cell, type FileRow, maxRowBytes, type Records, shownText } from "./records.ts";
+import type { ImportFlags } from "./source.ts";
 
 /** Keeps a number's digits. Missing from TypeScript's library. */
 const rawJson = JSON as unknown as {
@@ -15,7 +17,9 @@ const rawJson = JSON as unknown as {
 /** Whether a number may be written otherwise than JavaScript would write it. */
 const unusualNumber = /[:,[]\s*(?:-?\d+(?:\.\d*0\b|(?:\.\d+)?[eE])|-?[\d.]{16}|-0\b|-?0\.0{6})/;
 
-export function jsonRecords(input: Input): Records {
+/** @throws CliError */
+export function jsonRecords(input: Input, flags: ImportFlags): Records {
+  const { path, note } = rowsPathOf(input, flags);
   const names: string[] = [];
   const places = new Map<string, number>();
   const placeOf = (key: string): number => {
@@ -41,7 +45,7 @@ export function jsonRecords(input: Input): Records {
     return { line, cells };
   };
   async function* read(): AsyncGenerator<readonly FileRow[]> {
-    const splitter = new Splitter(input.name);
+    const splitter = new Splitter(input.name, path, flags.rows === undefined);
     for await (const text of input.text()) {
       const rows: FileRow[] = [];
       try {
@@ -52,7 +56,14 @@ export function jsonRecords(input: Input): Records {
     }
     splitter.end();
   }
-  return { names, facts: [], notes: [], hasSemicolons: false, read };
+  const notes = note === undefined ? [] : [`${input.name}: ${note}`];
+  return {
+    names,
+    facts: path === undefined ? [] : [["rows", path]],
+    notes,
+    hasSemicolons: false,
+    read,
+  };
 }
 
 function parsed(text: string, name: string, line: number): Record<string, unknown> {
@@ -88,6 +99,9 @@ function cellOf(value: unknown): Cell {
 /** Finds where each object ends; `JSON.parse` checks what is inside. */
 class Splitter {
   readonly #name: string;
+  readonly #path: string | undefined;
+  readonly #isDetected: boolean;
+  readonly #envelope = new Envelope();
   #line = 1;
   #isInArray = false;
   #depth = 0;
@@ -97,14 +111,17 @@ class Splitter {
   #held = "";
   #heldLine = 1;
 
-  constructor(name: string) {
+  /** @param path of the array with the rows, if an object encloses it. */
+  constructor(name: string, path: string | undefined, isDetected: boolean) {
+    this.#path = path;
+    this.#isDetected = isDetected;
     this.#name = name;
   }
 
   add(text: string, take: (object: string, line: number) => void): void {
     let start = 0;
     for (let i = 0; i < text.length; i++) {
-      const c = text[i];
+      const c = text[i] as string;
       if (c === "\n") {
         if (this.#isInString) throw this.#wrong(this.#line, "a string is not closed");
         this.#line++;
@@ -118,9 +135,11 @@ class Splitter {
           take(this.#held + text.slice(start, i + 1), this.#heldLine);
           this.#held = "";
         }
-      } else if (c === "{") [start, this.#depth, this.#heldLine] = [i, 1, this.#line];
-      else if (c === (this.#isInArray ? "]" : "[")) this.#isInArray = !this.#isInArray;
-      else if (c !== "," && c?.trim() !== "") {
+      } else if (this.#path !== undefined && this.#isOfEnvelope(c)) this.#envelope.add(c);
+      else if (c === "{") [start, this.#depth, this.#heldLine] = [i, 1, this.#line];
+      else if (this.#path === undefined && c === (this.#isInArray ? "]" : "["))
+        this.#isInArray = !this.#isInArray;
+      else if (c !== "," && c.trim() !== "") {
         const found = shownText(text.slice(i, i + 30).split(/[\r\n]/)[0] ?? "");
         throw this.#wrong(this.#line, `expected an object, one for each row, but found ${found}`);
       }
@@ -133,6 +152,28 @@ class Splitter {
   end(): void {
     if (this.#depth > 0) throw this.#wrong(this.#heldLine, "this object is not closed");
     if (this.#isInArray) throw this.#wrong(this.#line, "the file ends before its array does");
+    if (this.#path === undefined) return;
+    const { isOpen, lists } = this.#envelope;
+    if (isOpen) throw this.#wrong(this.#line, "the file ends before its object does");
+    if (lists.has(this.#path)) return;
+    const has = [...lists.keys()].join(", ") || "none";
+    throw this.#wrong(1, `--rows: no such array: ${this.#path}; the file has ${has}`);
+  }
+
+  /** The path was detected from the first bytes, so the rest of the file may contradict it. */
+  #isOfEnvelope(c: string): boolean {
+    const { list, isOpen, isInString, count } = this.#envelope;
+    const path = this.#path as string;
+    if (list === path) return c === "]";
+    if (this.#isDetected && c === "{" && !isInString) {
+      if (list !== null) throw this.#wrong(this.#line, severalLists([path, list]));
+      if (!isOpen && count > 0)
+        throw this.#wrong(
+          this.#line,
+          `a second object; --rows ${path} reads that array of each (${asOneRow})`,
+        );
+    }
+    return isOpen || c === "{";
   }
 
   #wrong(line: number, what: string): Error {

@@ -21,6 +21,7 @@ export interface ImportFlags extends NodeFlags {
   readonly encoding?: string;
   readonly delimiter?: string;
   readonly headerLine?: number;
+  readonly rows?: string;
   readonly ignore?: string;
   readonly null?: string;
   readonly decimal?: "point" | "comma";

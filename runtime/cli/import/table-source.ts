@@ -1,5 +1,6 @@
 /** A CSV or JSON file as the rows of one table. */
 import { basename } from "node:path";
+import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { CliError, exitCodes, usageError } from "../exit-codes.ts";
 import { type Habits, kindOf } from "./cell-reader.ts";
 import { ColumnSurvey } from "./column-survey.ts";
@@ -68,9 +69,13 @@ export async function openTable(format: Format, opening: Opening): Promise<Sourc
     const advice = `--create creates it${flags.table === undefined ? ", --table names another" : ""}`;
     throw new CliError(exitCodes.notFound, `no such table: ${name} (${advice})`);
   }
-  const columns = existing?.columns.filter((c) => !c.isGenerated).map((c) => c.name) ?? [];
+  const columns = existing?.columns.filter((c) => !c.isGenerated) ?? [];
   const isJson = format === "json" || format === "ndjson";
-  const records = isJson ? jsonRecords(input) : csvRecords(input, format === "tsv", flags, columns);
+  if (!isJson && flags.rows !== undefined)
+    throw usageError(`--rows is for JSON, and ${input.name} is ${format.toUpperCase()}`);
+  const records = isJson
+    ? jsonRecords(input, flags)
+    : csvRecords(input, format === "tsv", flags, columns);
   const { survey, rows } = await surveyed(records, opening, existing === null);
   const notes = [...records.notes];
   const created = existing === null ? design(name, records, survey, opening, notes) : null;
@@ -91,7 +96,7 @@ export async function openTable(format: Format, opening: Opening): Promise<Sourc
   const isKeyFilled = keyFields.every(({ place }) => survey.at(place).filled === survey.rows);
   maker.needsKey =
     key.length > 0 && keyFields.length === key.length && (isKeyFilled || flags.key !== undefined);
-  notes.push(...remarks(input.name, shape, maker, survey, existing !== null));
+  notes.push(...remarks(input.name, shape, maker, survey, flags, existing !== null));
   const references = client === null || existing === null ? [] : await ownReferences(client, shape);
 
   async function* read(): AsyncGenerator<readonly Row[]> {
@@ -212,23 +217,37 @@ function remarks(
   shape: TableShape,
   { fields }: RowMaker,
   survey: Survey,
+  flags: ImportFlags,
   exists: boolean,
 ): string[] {
   const notes: string[] = [];
   const absent = shape.columns.filter(
-    (column) => !column.isGenerated && !column.isKey && !fields.some((f) => f.column === column),
+    (column) =>
+      !column.isGenerated &&
+      !column.isKey &&
+      !isIgnored(column.name, flags) &&
+      !fields.some((f) => f.column === column),
   );
   if (exists && absent.length > 0 && survey.rows > 0)
     notes.push(
       `${file} has no column ${absent.map(({ name }) => name).join(", ")}; new rows get the default`,
     );
   for (const { place, column } of fields) {
-    const { odd, literal } = survey.at(place);
-    if (literal !== null && ["integer", "real", "number"].includes(kindOf(column.type)))
+    const { odd, literal, undated } = survey.at(place);
+    const kind = kindOf(column.type);
+    if (undated !== null && kind === "date" && flags.dates === undefined)
       notes.push(
-        `${file}, line ${literal.line}: ${shownText(literal.text)} is in quotes, so it stays text although ${column.name} is ${column.type}`,
+        `${file}, line ${undated.line}: ${shownText(undated.text)} is no ISO date, and is stored as written although ${column.name} is ${column.type} (--dates dmy or mdy converts dates)`,
       );
-    if (odd !== null && /^0\d+$/.test(odd.text) && kindOf(column.type) !== "text")
+    if (literal !== null && ["integer", "real", "number", "boolean"].includes(kind))
+      notes.push(
+        `${file}, line ${literal.line}: ${shownText(literal.text)} is quoted as in an export, so it stays text although ${column.name} is ${column.type}`,
+      );
+    if (
+      odd !== null &&
+      /^0\d+$/.test(odd.text) &&
+      !["TEXT", "BLOB"].includes(affinityOf(column.type).toUpperCase())
+    )
       notes.push(
         `${file}, line ${odd.line}: ${column.name} is ${column.type}, which drops the leading zeros of ${odd.text}`,
       );

@@ -16,6 +16,7 @@ CREATE TABLE people (id INTEGER PRIMARY KEY, first_name TEXT NOT NULL, age INTEG
   price REAL, state TEXT NOT NULL DEFAULT 'new', twice AS (2 * age));
 CREATE TABLE log (id TEXT PRIMARY KEY DEFAULT (hex(randomblob(16))), n INTEGER, text TEXT);
 CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INTEGER REFERENCES staff);
+CREATE TABLE events (id INTEGER PRIMARY KEY, n INTEGER, day DATE, what);
 CREATE TABLE cache /* patina: local */ (k TEXT PRIMARY KEY);
 CREATE VIEW adults AS SELECT * FROM people WHERE age >= 18;`;
 
@@ -71,6 +72,7 @@ test("columns match by name, and rows that exist are handled as asked", async ()
 test.each([
   ["-1", "CHECK constraint failed"],
   ["old", '"old" is not an integer'],
+  ['"old"', '"old" is not an integer'],
   ["1.5", '"1.5" is not an integer'],
 ])("the age %s stops the import with exactly the rows before it written", async (age, why) => {
   await client.execute("DELETE FROM people");
@@ -80,6 +82,26 @@ test.each([
     new RegExp(`people.csv, line 702, column age: ${why}.*\n.*line 701 is written: 700 rows`),
   );
   expect(await rows("SELECT count(*), max(id) FROM people")).toEqual([[700, 699]]);
+});
+
+test("quoted cells must fit their columns, except in an export of the table", async () => {
+  await run("events.csv", 'id,n,day,what\n1,"","01/02/2024",007\n2,"12","25/02/2024","12"\n');
+  await expect(run("events.csv", 'id,n\n3,"abc"\n')).rejects.toThrow("is not an integer");
+  await expect(run("events.csv", 'id,day\n3,"soon"\n')).rejects.toThrow("is not a date");
+  expect(await run("events.csv", 'id,n,day,what\n3,"abc","soon",\n')).toContain("stays text");
+  expect(await rows("SELECT * FROM events")).toEqual([
+    [1, null, "2024-02-01", "007"],
+    [2, 12, "2024-02-25", "12"],
+    [3, "abc", "soon", null],
+  ]);
+});
+
+test("notes name only what happens to the values", async () => {
+  const flags = { dryRun: true, ignore: "n" } as const;
+  expect(await run("events.csv", "id,n,day,what\n9,1,,007\n", flags)).not.toMatch(
+    /zeros|no column/,
+  );
+  expect(await run("events.json", '{"id":9,"day":"1/2/2024"}', flags)).toContain("no ISO date");
 });
 
 test("unknown tables and columns are refused with the option that helps", async () => {

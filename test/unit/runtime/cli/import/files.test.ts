@@ -98,6 +98,38 @@ test("an export's text stays text, and loses the apostrophe before a formula", a
   expect((await read('a;b\n"x";"1,5"\n')).rows).toEqual([["x", 1.5]]);
 });
 
+test("an export's column of mixed types keeps them", async () => {
+  expect((await read('a\n1\n"x"\n"y,z"\n')).rows).toEqual([[1], ["x"], ["y,z"]]);
+});
+
+test("an empty quoted cell among numbers is NULL", async () => {
+  expect((await read('"a","n"\n"",1\n"x",""\n')).rows).toEqual([
+    ["", 1],
+    ["x", null],
+  ]);
+});
+
+const two = '[{"id":1},\n{"id":2}]';
+const long = `"${"x".repeat(200_000)}"`;
+
+test.each<[string, ImportFlags]>([
+  [`{"data":${two}}`, {}],
+  [`{"q":"\\"[{","tags":["a"],"errors":[],"hits":{"n":2,"hits":${two}},"next":{"id":3}}`, {}],
+  [`{"id":7,"included":[{"x":[{}]}],"data":${two}}`, { rows: "data" }],
+  ['{"data":[{"id":1}]}\n{"data":[{"id":2}]}', { rows: "data" }],
+])("the rows of enclosing object %# are found", async (content, flags) => {
+  expect((await read(content, flags)).rows).toEqual([[1], [2]]);
+});
+
+test("objects that have arrays of their own stay rows", async () => {
+  expect((await read(`{"id":7,"lines":${two}}`)).columns).toBe("id INTEGER, lines TEXT");
+  expect((await read(`{"a":${two}}\n{"a":[]}`)).columns).toContain("a TEXT");
+  expect((await read(`{"a":${two}}`, { format: "ndjson" })).rows).toHaveLength(1);
+  await expect(read(`{"a":${two}}`, { rows: "b" })).rejects.toThrow(
+    "no such array: b; the file has a",
+  );
+});
+
 test("an id that repeats is not the key", async () => {
   expect((await read("id,v\n1,a\n1,b\n")).key).toBe("rownum");
   expect((await read("id,v\n1,a\n1,b\n", { key: "ID,v" })).key).toBe("id, v");
@@ -134,6 +166,11 @@ test.each<[string | Buffer, string]>([
   [gzipSync(clean).subarray(0, 40), "damaged gzip data"],
   ['{"a":1}\n{"a":2,}\n', "line 2: not valid JSON"],
   ['[{"a":1},\n{"a":2}', "line 2: the file ends before its array does"],
+  [`{"a":${two},"b":${two}}`, "choose with --rows a or --rows b"],
+  [`{"a":[{"t":${long}}],"b":${two}}`, "choose with --rows a or --rows b"],
+  [`{"a":[{"t":${long}}]}\n{"a":[]}`, "line 2: a second object"],
+  ['{"a":[{"id":1},2]}', "expected an object"],
+  [`{"a":${two}`, "the file ends before its object does"],
   ["[[1,2]]", "expected an object"],
   ["PK\x03\x04....[Content_Types].xml", "is a spreadsheet"],
   [Buffer.alloc(100), "is a binary file"],
