@@ -1,0 +1,125 @@
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { deep } from "../../depth.ts";
+import { Generator } from "../../postgres/generator.ts";
+import { search } from "../../postgres/search.ts";
+import { difference, Twins } from "../../postgres/twins.ts";
+
+let twins: Twins;
+beforeAll(async () => {
+  twins = await Twins.start();
+  await twins.fill(new Generator("examples").inserts());
+});
+afterAll(() => twins.close());
+
+/** One statement on each line, with its parameters after `<-`. */
+const cases = (lines: string): [sql: string, parameters: (string | null)[]][] =>
+  lines
+    .trim()
+    .split("\n")
+    .map((line) => {
+      const [sql = "", parameters = "[]"] = line.trim().split(" <- ");
+      return [sql, JSON.parse(parameters) as (string | null)[]];
+    });
+
+describe("the same answer as PostgreSQL", () => {
+  test.each(
+    cases(String.raw`
+    SELECT 'Ash' LIKE 'a%', 'a_b' LIKE 'a\_b', 'axb' LIKE 'a\_b', 'a*' LIKE 'a*', upper('é'), 'É' ILIKE 'é'
+    SELECT 7 / 2, CAST(30 AS numeric) / 4, 5.5 % 2, -7 % 3, 2 ^ 10, 0.1 + 0.2 = 0.3, 9007199254740993 - 1
+    SELECT CAST(2.7 AS integer), 2.5::int, 2.5::float8::int, CAST('2024-01-15' AS date), 'yes'::boolean, true::text
+    SELECT count(*) > '1', count(*), max(i + 1) > '5' AS Foo, 1 AS "Bar", date '2024-01-31' + interval '1 month' FROM a
+    SELECT 'n' || 1 + 2, substr('hello', -1, 4), round(1234.5, -2), random() BETWEEN 0 AND 1, (ARRAY[4, 5])[1]
+    SELECT 1 UNION SELECT 2 INTERSECT SELECT 3
+    (SELECT id FROM a ORDER BY id LIMIT 2) UNION ALL (SELECT 2.5) UNION ALL SELECT NULL ORDER BY id DESC
+    SELECT -2147483648, 2147483648, 0x1F, 1_000, 1e3, 0.12345678901234567::float8, E'a\n', $$?$$, ':a'
+    SELECT id FROM a WHERE j = '{"s":"x","n":5}' OR j ->> 'n' = '5' OR b = 't' OR t > '2024-02-01T10:00:00+01:00'
+    SELECT public.a.id, A.I FROM public.a ORDER BY a.i, 1 OFFSET 3
+    SELECT id FROM a ORDER BY id FETCH FIRST 2 ROWS ONLY FOR UPDATE
+    SELECT id FROM a ORDER BY id LIMIT $1 OFFSET ($2 - 1) * 2 <- ["2", "2"]
+    SELECT id FROM a WHERE ($1::text IS NULL OR s = $1) AND id = ANY($2) AND s NOT LIKE $3 || '%' <- [null, "{1,2,3}", "A"]
+    SELECT CASE WHEN $1 = '' THEN NULL ELSE $1::int END <- [""]
+    SELECT * FROM totals WHERE n > 0 ORDER BY n, latest, a_id
+    SELECT * FROM a NATURAL JOIN (SELECT id, k FROM b) c
+    SELECT a.id, c.id, d.id FROM a, b c RIGHT JOIN b d ON c.a_id = d.id WHERE a.id < 3
+    SELECT a.id, c.id, d.id FROM a LEFT JOIN (b c JOIN b d ON c.a_id = d.id) ON a.id = c.id CROSS JOIN (VALUES (1)) v
+    SELECT "X".id, x.id FROM a "X" JOIN a x ON x.id = "X".id + 1
+    SELECT a.id, json_agg(b ORDER BY b.id), json_agg(b.id ORDER BY b.id) FILTER (WHERE b.id IS NOT NULL) FROM a LEFT JOIN b ON b.a_id = a.id GROUP BY a.id
+    SELECT (SELECT to_json(obj) FROM (SELECT b.t, b.k FROM b WHERE b.id = a.id) AS obj) AS one, row_to_json(a.*) -> 'b' FROM a
+    SELECT json_object_agg(id, b ORDER BY id), jsonb_object_agg(id, d) FROM a
+    SELECT "a"."id", "a_b"."data" AS "bs" FROM "a" "a" LEFT JOIN LATERAL (SELECT coalesce(json_agg(json_build_array("a_b"."id", "a_b_a"."data") ORDER BY "a_b"."id" DESC), '[]'::json) AS "data" FROM (SELECT *, row_number() OVER (ORDER BY "a_b"."id" DESC) FROM "b" "a_b" WHERE "a_b"."a_id" = "a"."id" ORDER BY "a_b"."id" DESC LIMIT $1) "a_b" LEFT JOIN LATERAL (SELECT json_build_array("a_b_a"."t", "a_b_a"."b") AS "data" FROM (SELECT * FROM "a" "a_b_a" WHERE "a_b_a"."id" = "a_b"."a_id" LIMIT $2) "a_b_a") "a_b_a" ON true) "a_b" ON true <- ["5", "1"]
+    SELECT a.id, l.n FROM a, LATERAL (SELECT count(*) AS n FROM b WHERE a_id = a.id) l
+    SELECT * FROM unnest($1::int8[], $2::text[]) AS t(x, y) <- ["{1,9007199254740993,NULL}", "{a,\"b c\"}"]
+    SELECT unnest($1::int[]) AS n, unnest(ARRAY['x', 'y']), 3 <- ["{1,2}"]
+    SELECT id, e FROM a, unnest(ARRAY[f, 1]) e
+    SELECT g, ARRAY(SELECT id FROM b WHERE id < g ORDER BY id DESC), ARRAY[]::text[] FROM generate_series(5, 1, -2) g
+    SELECT ARRAY[0.1::float8 + 0.2, 1e300], array_agg(j ORDER BY id), array_agg(t ORDER BY id) FROM a
+    WITH RECURSIVE r(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM r WHERE n < 5), a AS (SELECT sum(n) FROM r) SELECT * FROM a
+    SELECT floor(extract(epoch from t) / 300) * 300 AS "time", avg(f) FROM a WHERE t BETWEEN '2023-01-01T00:00:00Z' AND '2025-01-01T00:00:00.5Z' GROUP BY 1 ORDER BY 1
+    SELECT DISTINCT a.s, i + 1 FROM a ORDER BY i + 1 DESC, a.s
+    SELECT id, sum(i) OVER w, rank() OVER (w) FROM a WINDOW w AS (ORDER BY b DESC)
+    SELECT sum(count(*)) OVER (), 1 FROM a GROUP BY b, 2
+    SELECT count(*), count(b), count(b.*) FROM a LEFT JOIN b ON a.id = b.a_id
+    SELECT now() > '2020-01-01', current_date IS NULL, current_schema(), length(gen_random_uuid()::text)
+    SELECT FROM a
+    SELECT 1 WHERE EXISTS (SELECT FROM a) AND NULL IS NULL
+    INSERT INTO b (id, i, s, twice) VALUES (30, DEFAULT, 'x', DEFAULT), (31, 2.7, DEFAULT, DEFAULT) RETURNING b.*
+    INSERT INTO b AS t (id, s) SELECT p0::BIGINT, p1::VARCHAR FROM (VALUES ($1::BIGINT, $2::VARCHAR, 1), ($3::BIGINT, $4::VARCHAR, 0)) AS imp_sen(p0, p1, n) ORDER BY n RETURNING t.id, t.id AS id__1 <- ["40", "x", "41", "y"]
+    INSERT INTO b (id, k) SELECT id, s FROM a WHERE id = 1 ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET (i, s) = (9, DEFAULT)
+    WITH w AS (SELECT 1 AS id) UPDATE b u SET i = i + 10 FROM w WHERE w.id = u.id RETURNING u.id, (SELECT count(*) FROM a WHERE a.id = u.a_id)
+    UPDATE b SET s = v.s FROM (VALUES (1, 'p'), (2, 'q')) v(id, s) WHERE b.id = v.id
+    DELETE FROM b WHERE id IN (SELECT id FROM b ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED) RETURNING id`),
+  )("%s", async (sql, parameters) => {
+    const { ours, theirs } = await twins.run({ sql, parameters });
+    expect(difference(sql, ours, theirs)).toBeNull();
+    expect(ours.error).toBeNull();
+  });
+});
+
+describe("the same SQLSTATE as PostgreSQL", () => {
+  test.each(
+    cases(`
+    SELECT id / 0 FROM a
+    SELECT sqrt(-1)
+    SELECT 9223372036854775807 + id FROM a
+    SELECT CAST('12abc' AS integer)
+    SELECT 1 LIMIT $1 <- ["-1"]
+    SELECT (SELECT id FROM a)
+    SELECT nope FROM a
+    SELECT 1 FROM nope
+    SELECT a.id FROM a x
+    SELECT id FROM a, b
+    SELECT 1 FROM a, a
+    SELECT 1 FROM a, (SELECT a.id) c
+    SELECT 1 FROM a WHERE count(*) > 0
+    SELECT 1 FROM a WHERE i
+    SELECT 1 FROM a WHERE s = 1
+    SELECT i + 1 AS n FROM a WHERE n > 1
+    SELECT s, count(*) FROM a
+    SELECT s FROM a GROUP BY i
+    SELECT i FROM a GROUP BY i ORDER BY s
+    SELECT DISTINCT s FROM a ORDER BY i
+    SELECT $2::int <- ["1", "2"]
+    SELECT 1 UNION SELECT 1, 2
+    SELEC 1
+    UPDATE a SET i = 'old'
+    UPDATE a SET i = s
+    UPDATE b SET twice = 1
+    INSERT INTO b (id, id) VALUES (1, 2)
+    INSERT INTO b (id) VALUES (1)
+    INSERT INTO b (id, i) VALUES (50, NULL)
+    INSERT INTO b DEFAULT VALUES
+    INSERT INTO b (id) VALUES (1) ON CONFLICT (s) DO NOTHING
+    INSERT INTO b (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET i = i + 1`),
+  )("%s", async (sql, parameters) => {
+    const { ours, theirs } = await twins.run({ sql, parameters });
+    expect(theirs.error).not.toBeNull();
+    expect(ours.error, ours.message).toBe(theirs.error);
+  });
+});
+
+test("generated statements over generated rows have PostgreSQL's answers", async () => {
+  const count = deep(1500);
+  const { differences, same } = await search(twins, count, "suite");
+  expect(differences).toEqual([]);
+  expect(same).toBeGreaterThan(count * 0.8);
+});
