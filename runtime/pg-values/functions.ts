@@ -28,7 +28,7 @@ import {
   intervalOf,
   truncate,
 } from "./time-arithmetic.ts";
-import { dateText, day, second, timestampText } from "./times.ts";
+import { dateText, day, floorTo, second, timestampText } from "./times.ts";
 
 const int = (value: Stored): number => Number(integerOf(value, "integer"));
 
@@ -55,7 +55,16 @@ const strict = {
     return checkedInteger(BigInt(months * 30 + days) * day + micros, "bigint");
   },
   pg_date_trunc: (field, time) => timestampText(truncate(text(field), instantOf(time))),
-  pg_extract: (field, type, value) => extract(text(field), text(type), value),
+  /** A `numeric` is cut to 15 digits: rounded, the epoch of a day's last microsecond would be in the next day. */
+  pg_extract(field, type, value, result = "") {
+    const found = extract(text(field), text(type), value);
+    if (result === "float8") return Number(found);
+    if (result !== "numeric" || typeof found === "bigint" || Math.abs(found) < 1e9) return found;
+    const micros = BigInt(found.toFixed(6).replace(".", ""));
+    return Number(
+      `${floorTo(micros, 10n ** BigInt(String(micros).replace("-", "").length - 15))}e-6`,
+    );
+  },
   pg_to_timestamp(value) {
     // PostgreSQL rounds after moving to its own epoch. Clamping keeps infinity out of range.
     const epoch = 946_684_800;
@@ -83,7 +92,10 @@ const strict = {
       if (step.text === "null") return null;
       const [key, isKey] = [stringOf(step), step.text.startsWith('"')];
       const isIndex = (!isKey || booleanOf(isPath)) && /^[+-]?\d+$/.test(key);
-      const item: Json | undefined = isIndex ? found.items?.at(Number(key)) : undefined;
+      // To `->`, a jsonb scalar is an array of one.
+      const isScalar: boolean = type === "jsonb" && !isKey && found.members === undefined;
+      const items: readonly Json[] | undefined = found.items ?? (isScalar ? [found] : undefined);
+      const item: Json | undefined = isIndex ? items?.at(Number(key)) : undefined;
       found = item ?? (isKey ? found.members?.get(key) : undefined);
       if (found === undefined) return null;
     }

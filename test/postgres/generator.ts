@@ -245,6 +245,11 @@ const statements: readonly (readonly [tables: string, form: string])[] = [
     "x:a",
     `SELECT x.id, <O> AS v FROM a x${where} ORDER BY {2¦v}${sort}, id${sort}{¦ LIMIT 3¦ OFFSET 2¦ LIMIT <count> OFFSET <count>}`,
   ],
+  ["x:a", "SELECT <any>, count(*) FROM a x GROUP BY {x.id¦x.i, x.s, x.t, x.b¦1}"],
+  [
+    "x:a y:b",
+    `SELECT <any> FROM a x, (SELECT * FROM b ORDER BY id LIMIT 3) y WHERE <bool> AND <bool>`,
+  ],
   ["x:a", `SELECT DISTINCT <T> FROM a x${where}`],
   ["x:a", `SELECT <aggregate>, <aggregate> FROM a x${where}`],
   [

@@ -126,7 +126,10 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
   const type = typeNamed(name);
   if (levelOf(value.type, type) === never) {
     const pair = [value.type, type];
-    if (pair.includes("time") || (pair.includes("bytea") && pair.some(isInteger))) {
+    if (
+      pair.includes("time") ||
+      (pair.includes("bytea") && pair.some((one) => isInteger(one) || one === "uuid"))
+    ) {
       throw unsupported(`casting ${shown(value.type)} to ${shown(type)}`);
     }
     throw new PgError("42846", `cannot cast type ${shown(value.type)} to ${shown(type)}`);

@@ -27,6 +27,8 @@ export class Context {
   readonly parameters: Type[];
   readonly locks = new Set<string>();
   skipsLocked = false;
+  /** Where in the text, in bytes, the innermost expression that failed is. */
+  failedAt: number | undefined;
   /** Run at each execution, before the values are computed. */
   readonly checks: ((execution: Execution) => unknown)[] = [];
   /** Above 0 inside CASE and the like, where an operand that would fail may never be evaluated. */
@@ -95,15 +97,16 @@ export class Context {
     });
   }
 
-  count(sql: string): void {
-    this.#printed += sql.length;
+  /** Counts work, in characters printed. */
+  count(characters: number): void {
+    this.#printed += characters;
     if (this.#printed <= maxPrinted) return;
     throw new PgError("54001", "the statement is too complex", { hint: "Split the statement." });
   }
 
   /** Turns the marks in the finished text into variables. */
   binder(marked: string): (execution: Execution) => Statement {
-    this.count(marked);
+    this.count(marked.length);
     const getters: Getter[] = [];
     const parts = marked.split("\0");
     for (let i = 1; i < parts.length; i += 2) {

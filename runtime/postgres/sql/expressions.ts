@@ -1,5 +1,5 @@
 /** Translates an expression and finds its type. Every operation is printed in parentheses. */
-import type { A_Const, A_Expr, Node, SubLink } from "libpg-query";
+import type { A_Const, A_Expr, Node } from "libpg-query";
 import { integerValue } from "../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
 import { types } from "../types/types.ts";
@@ -8,7 +8,16 @@ import { argumentOf, cast, commonType, convert, settled, typeNamed, unified } fr
 import type { Context } from "./context.ts";
 import { keywordFunction, scalarFunction } from "./functions.ts";
 import { binary, comparable, compare, comparisons, keyOf, like, prefix } from "./operators.ts";
-import { type Rows, type Scope, wholeRow } from "./scope.ts";
+import type { Scope } from "./scope.ts";
+import {
+  among,
+  arrayOf,
+  compareRows,
+  elementValue,
+  overArray,
+  refuseRepeating,
+  subquery,
+} from "./sets.ts";
 import {
   as,
   builtInName,
@@ -21,9 +30,7 @@ import {
   unsupported,
   unsupportedSyntax,
 } from "./tree.ts";
-import { type Expr, elementOf, joined, list, shown, texts, type Type } from "./typed.ts";
-
-const bool = (sql: string): Expr => ({ sql, type: "bool" });
+import { bool, type Expr, elementOf, joined, list, texts, type Type } from "./typed.ts";
 
 export function condition(scope: Scope, place: string, node: Node | undefined): string {
   return argumentOf(scope.context, place, scope.expr(node), "bool").sql;
@@ -46,9 +53,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       ({ fields = [] }, scope) => {
         const qualifier = qualifierOf(fields);
         const name = as(fields.at(-1), "String")?.sval;
-        return name === undefined
-          ? wholeRow(scope.range(qualifier ?? ""))
-          : scope.column(qualifier, name);
+        return name === undefined ? scope.row(qualifier ?? "") : scope.column(qualifier, name);
       },
     ],
     TypeCast: [
@@ -197,9 +202,17 @@ export function expression(node: Node | undefined, scope: Scope): Expr {
   const kind = kindOf(node as Node);
   const rule = kinds[kind];
   if (rule === undefined) throw unsupportedSyntax(kind);
-  const result = rule[1](open(node, kind, rule[0]) as never, scope);
-  scope.context.count(result.sql);
-  return result;
+  const { context, grouping } = scope;
+  const from = grouping.uses.length;
+  try {
+    const result = rule[1](open(node, kind, rule[0]) as never, scope);
+    context.count(result.sql.length);
+    grouping.enclose(from, node as Node, result);
+    return result;
+  } catch (error) {
+    context.failedAt ??= (Object.values(node as Node)[0] as { location?: number }).location;
+    throw error;
+  }
 }
 
 /** The table in `t.c`, `t.*` or `public.t.c`. */
@@ -230,17 +243,6 @@ function constant(context: Context, { ival, fval, boolval, sval }: A_Const): Exp
   return { ...context.constant("numeric", types.numeric.fromText(literal)), literal };
 }
 
-function arrayOf(values: readonly Expr[], element: Type): Expr {
-  if (element === "bytea" || elementOf(element) !== null)
-    throw unsupported(`an array of ${shown(element)}`);
-  return { sql: `json_array(${list(values)})`, type: `${element}[]` };
-}
-
-/** An element that was read from an array's JSON, where a whole float looks like an integer. */
-export function elementValue(sql: string, type: Type): Expr {
-  return { sql: type.startsWith("float") ? `CAST(${sql} AS REAL)` : sql, type };
-}
-
 function caseOf({ arg, args = [], defresult }: Fields<"CaseExpr">, scope: Scope): Expr {
   const { context } = scope;
   const subject = arg && settled(context, scope.expr(arg));
@@ -261,42 +263,6 @@ function caseOf({ arg, args = [], defresult }: Fields<"CaseExpr">, scope: Scope)
   return { sql: `CASE ${whens.join(" ")} ELSE ${otherwise.sql} END`, type: otherwise.type };
 }
 
-function refuseRepeating({ sql }: Expr): void {
-  if (sql.includes("(random() &"))
-    throw unsupported("random() in this place", "Compute it in a subquery.");
-}
-
-/** The members of a row constructor, or the one value. */
-function operands(scope: Scope, node: Node | undefined): Expr[] {
-  const row = as(node, "RowExpr");
-  return (row === undefined ? [node] : (only(row, "args row_format").args ?? [])).map((one) =>
-    scope.expr(one),
-  );
-}
-
-/** The SQL of rows whose members have been made comparable, column by column. */
-function comparableRows(
-  context: Context,
-  name: string,
-  rows: readonly (readonly Expr[])[],
-): string[][] {
-  const [first = []] = rows;
-  if (first.length === 0 || rows.some((row) => row.length !== first.length)) {
-    throw new PgError("42601", "unequal number of entries in row expressions");
-  }
-  const use = name === "=" || name === "<>" ? "equality" : "order";
-  const columns = first.map((_, i) =>
-    comparable(
-      context,
-      name,
-      rows.map((row) => row[i] as Expr),
-    ),
-  );
-  return rows.map((_, r) => columns.map((column) => keyOf(column[r] as Expr, use)));
-}
-
-const tuple = (members: readonly string[] = []): string => `(${members.join(", ")})`;
-
 function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): Expr {
   const { context } = scope;
   const name = builtInName(names);
@@ -304,8 +270,7 @@ function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): E
   if (lexpr === undefined) return prefix(context, name, scope.expr(rexpr));
   if (kind === "AEXPR_IN") return among(scope, name, lexpr, items);
   if (kind === "AEXPR_OP" && "RowExpr" in lexpr && comparisons.has(name) && as(rexpr, "RowExpr")) {
-    const [a, b] = comparableRows(context, name, [operands(scope, lexpr), operands(scope, rexpr)]);
-    return bool(`(${tuple(a)} ${name} ${tuple(b)})`);
+    return compareRows(scope, name, [lexpr, rexpr as Node]);
   }
   const left = scope.expr(lexpr);
   switch (kind) {
@@ -355,86 +320,4 @@ function operation({ kind, name: names, lexpr, rexpr }: A_Expr, scope: Scope): E
     default:
       throw unsupported(kind === "AEXPR_SIMILAR" ? "SIMILAR TO" : "BETWEEN SYMMETRIC");
   }
-}
-
-function among(scope: Scope, name: string, left: Node, items: readonly Node[]): Expr {
-  const rows = [left, ...items].map((node) => operands(scope, node));
-  const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
-  const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
-  return bool(`(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values}))`);
-}
-
-function overArray(scope: Scope, name: string, all: boolean, left: Expr, right: Expr): Expr {
-  const { context } = scope;
-  const element = left.type === "unknown" || texts.includes(left.type) ? "text" : left.type;
-  if (/^(bytea|record)$|\]$/.test(element))
-    throw unsupported(`ANY or ALL on type ${shown(element)}`);
-  const array = right.type === "unknown" ? convert(context, right, `${element}[]`) : right;
-  const type = elementOf(array.type);
-  if (type === null) throw new PgError("42809", "op ANY/ALL (array) requires array on right side");
-  const alias = context.alias();
-  // A NULL array gives NULL, as an array of one NULL does.
-  const from = `FROM json_each(coalesce(${array.sql}, '[null]')) AS ${alias}`;
-  return quantified(context, name, all, [left], {
-    columns: [{ name: "", value: elementValue(`${alias}.value`, type) }],
-    print: (values) => `SELECT ${values.join()} AS c0 ${from}`,
-    simple: true,
-  });
-}
-
-/** `left op ANY (rows)` or `left op ALL (rows)`. */
-function quantified(
-  context: Context,
-  name: string,
-  all: boolean,
-  left: readonly Expr[],
-  rows: Rows,
-): Expr {
-  const right = rows.columns.map(({ value }) => settled(context, value));
-  if (right.length !== left.length) {
-    throw new PgError(
-      "42601",
-      `subquery has too ${right.length > left.length ? "many" : "few"} columns`,
-    );
-  }
-  if (name === (all ? "<>" : "=")) {
-    const [a, b = []] = comparableRows(context, name, [left, right]);
-    return bool(`(${tuple(a)} ${all ? "NOT IN" : "IN"} (${rows.print(b)}))`);
-  }
-  if (left.length > 1) throw unsupported(`${name} ANY or ALL on rows`);
-  refuseRepeating(left[0] as Expr);
-  const [alias, { sql, type }] = [context.alias(), right[0] as Expr];
-  const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type });
-  if (test.type !== "bool")
-    throw new PgError("42809", "op ANY/ALL requires operator to yield boolean");
-  // NULL ranks between false and true.
-  const rank = `SELECT ${all ? "min" : "max"}(coalesce(${test.sql}, 0.5)) FROM (${rows.print([sql])}) AS ${alias}`;
-  return bool(`nullif(coalesce((${rank}), ${Number(all)}), 0.5)`);
-}
-
-function subquery(
-  { subLinkType: kind, testexpr, operName, subselect }: SubLink,
-  scope: Scope,
-): Expr {
-  const { context } = scope;
-  const statement = as(subselect, "SelectStmt") ?? {};
-  const rows = scope.select(statement);
-  if (kind === "ANY_SUBLINK" || kind === "ALL_SUBLINK") {
-    const name = operName === undefined ? "=" : builtInName(operName);
-    return quantified(context, name, kind === "ALL_SUBLINK", operands(scope, testexpr), rows);
-  }
-  const values = rows.columns.map(({ value }) => settled(context, value));
-  const query = rows.print(values.map(({ sql }) => sql));
-  if (kind === "EXISTS_SUBLINK") return { ...bool(`(EXISTS (${query}))`), notNull: true };
-  if (values.length !== 1) throw new PgError("42601", "subquery must return only one column");
-  const { type } = values[0] as Expr;
-  if (kind === "ARRAY_SUBLINK") {
-    return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${query}))` };
-  }
-  if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
-  if (rows.size !== undefined) return { sql: `(${query})`, type };
-  // SQLite would take the first of several rows.
-  const error =
-    "pg_fail('21000', 'more than one row returned by a subquery used as an expression')";
-  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type };
 }

@@ -5,10 +5,11 @@ import { quoteName } from "../../store/sql/quoting.ts";
 import { PgError } from "../errors.ts";
 import { convert, commonType, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
-import { condition, elementValue } from "./expressions.ts";
+import { condition } from "./expressions.ts";
 import { compare } from "./operators.ts";
 import type { Relation, Right } from "./relations.ts";
 import { isNamed, pick, type Range, type RangeColumn, type Rows, type Scope } from "./scope.ts";
+import { elementValue } from "./sets.ts";
 import {
   as,
   builtInName,
@@ -24,6 +25,7 @@ import {
   type Expr,
   elementOf,
   isInteger,
+  isVolatile,
   joined,
   type Named,
   storedColumn,
@@ -132,10 +134,7 @@ export function relationOf(context: Context, name: RangeVar, right: Right): Rela
 export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
   return relation.columns.map(({ name, type, notNull, untyped }) => {
     const sql = `${alias}.${quoteName(name)}`;
-    const value = untyped
-      ? { sql: `CAST(${sql} AS TEXT)`, type, notNull }
-      : storedColumn(sql, type, notNull);
-    return { name, value, anyCase: true };
+    return { name, value: storedColumn(sql, type, notNull, untyped), anyCase: true };
   });
 }
 
@@ -155,6 +154,7 @@ function table(scope: Scope, name: RangeVar): Source {
     name: relname,
     columns: columnsOf(relation, alias),
     table: foldCase(relation.name),
+    key: relation.columns.flatMap(({ isKey }, i) => (isKey ? [i] : [])),
   };
   return single(`${quoteName(relation.name)} AS ${alias}`, range, name.alias);
 }
@@ -165,13 +165,15 @@ export function derived(
   rows: Rows,
 ): { sql: string; columns: (alias: string) => Named[] } {
   const values = rows.columns.map(({ value }) => settled(context, value));
+  const query = rows.print(values.map(({ sql, stored }) => stored ?? sql));
   return {
-    sql: rows.print(values.map(({ sql, stored }) => stored ?? sql)),
+    // OFFSET keeps SQLite from copying the expressions into the outer query, once for each use.
+    sql: isVolatile(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
     columns: (alias) =>
       values.map(({ type, notNull = false, stored }, i) => {
         const sql = `${alias}.c${i}`;
         const value =
-          stored === undefined ? { sql, type, notNull } : storedColumn(sql, type, notNull);
+          stored === undefined ? { sql, type, notNull } : storedColumn(sql, type, notNull, true);
         return { name: (rows.columns[i] as Named).name, value };
       }),
   };
@@ -191,12 +193,12 @@ function subquery(scope: Scope, node: RangeSubselect, left: Names): Source {
   if (outer.references.own === 0)
     return single(
       `(${sql}) AS ${alias}`,
-      { name: "", columns: columns(alias), isSubquery: true },
+      { name: "", columns: columns(alias), subquery: rows },
       given,
     );
 
   // SQLite has no LATERAL. With at most one row, each column can be a scalar subquery instead.
-  if (sql.includes("random")) throw lateralRefusal();
+  if (isVolatile(sql)) throw lateralRefusal();
   if (rows.size === undefined) {
     const limit = rows.limit?.known;
     if (limit === undefined) throw lateralRefusal();

@@ -35,10 +35,8 @@ const substring = [
 const extract = (result: Type): Overload[] =>
   ["timestamptz", "timestamp", "date", "interval"].map((type) => ({
     args: ["text", type],
-    make: (context, field, value) => {
-      const number = context.call("pg_extract", "numeric", field as Expr, type, value as Expr);
-      return convert(context, number, result);
-    },
+    make: (context, field, value) =>
+      context.call("pg_extract", result, field as Expr, type, value as Expr, result),
   }));
 const jsonType = `CASE json_type($1) WHEN 'text' THEN 'string' WHEN 'integer' THEN 'number' WHEN 'real' THEN 'number' WHEN 'true' THEN 'boolean' WHEN 'false' THEN 'boolean' ELSE json_type($1) END`;
 const arrayLength = `iif(json_type($1) <> 'array', pg_fail('22023', 'cannot get array length of a non-array'), json_array_length($1))`;

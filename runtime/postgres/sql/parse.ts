@@ -16,20 +16,22 @@ export function parse(text: string): Parsed[] {
   }
   if (/^[ \t\r\n;]*$/.test(text)) return [];
   const bytes = Buffer.from(text);
-  let [offset, counted] = [0, 0];
   return (treesOf(text).stmts ?? []).flatMap(({ stmt, stmt_location: at = 0, stmt_len: size }) => {
     if (stmt === undefined) return [];
     walk(stmt, () => {});
-    offset += characters(bytes.subarray(counted, at));
-    counted = at;
-    return [{ text: bytes.toString("utf8", at, size ? at + size : undefined), offset, tree: stmt }];
+    return [
+      { text: bytes.toString("utf8", at, size ? at + size : undefined), whole: text, tree: stmt },
+    ];
   });
 }
 
-function characters(utf8: Uint8Array): number {
-  let count = 0;
-  for (const byte of utf8) if ((byte & 0xc0) !== 0x80) count++;
-  return count;
+/** @param location in bytes from 0 @returns the position in characters from 1 */
+export function positionOf({ whole }: Parsed, location: number): number {
+  return (
+    Buffer.from(whole)
+      .subarray(0, location)
+      .filter((byte) => (byte & 0xc0) !== 0x80).length + 1
+  );
 }
 
 function treesOf(text: string): ParseResult {

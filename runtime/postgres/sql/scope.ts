@@ -3,6 +3,7 @@ import type { Node, SelectStmt, WindowDef } from "libpg-query";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { PgError } from "../errors.ts";
 import type { Context } from "./context.ts";
+import { Grouping } from "./grouping.ts";
 import { unsupported } from "./tree.ts";
 import type { Expr, Named } from "./typed.ts";
 
@@ -17,7 +18,9 @@ export interface Range {
   readonly columns: readonly RangeColumn[];
   /** The table's name, if it is one. */
   readonly table?: string;
-  readonly isSubquery?: boolean;
+  /** The positions of the primary key's columns. */
+  readonly key?: readonly number[];
+  readonly subquery?: Rows;
   /** A function, whose name alone means its value instead of a row. */
   readonly scalar?: boolean;
   /** SQL that is NULL only where an outer join found no row; null if there is none. */
@@ -61,6 +64,7 @@ export class Scope {
   /** The clause being translated, which decides whether aggregates are allowed. */
   clause = "FROM";
   hasAggregate = false;
+  readonly grouping = new Grouping();
   /** How many references were resolved here, and how many passed on to an outer query. */
   readonly references = { own: 0, outer: 0 };
 
@@ -94,31 +98,58 @@ export class Scope {
   }
 
   range(name: string): Range {
-    const range = this.#find((scope) => scope.#range(name));
-    if (range !== undefined) return range;
-    throw new PgError("42P01", `missing FROM-clause entry for table "${name}"`);
+    return this.#owner(name).#range(name) as Range;
+  }
+
+  /** The columns that `*` or `qualifier.*` stands for. */
+  star(qualifier: string | undefined): readonly RangeColumn[] {
+    if (qualifier !== undefined) return this.#owner(qualifier).#use(this.range(qualifier).columns);
+    if (this.ranges.length > 0) return this.#use(this.columns);
+    throw new PgError("42601", "SELECT * with no tables specified is not valid");
+  }
+
+  row(name: string): Expr {
+    this.star(name);
+    return wholeRow(this.range(name));
   }
 
   column(qualifier: string | undefined, name: string): Expr {
-    const found =
+    const owner =
       qualifier === undefined
         ? this.#find((scope) => pick(scope.columns, name))
-        : pick(this.range(qualifier).columns, name);
-    if (found !== undefined) return found.value;
-    const range = qualifier === undefined ? this.#find((scope) => scope.#range(name)) : undefined;
-    if (range !== undefined) return wholeRow(range);
+        : this.#owner(qualifier);
+    const found =
+      owner && pick(qualifier === undefined ? owner.columns : this.range(qualifier).columns, name);
+    if (owner !== undefined && found !== undefined) {
+      owner.#use([found]);
+      return found.value;
+    }
+    if (qualifier === undefined && this.#find((scope) => scope.#range(name))) return this.row(name);
     const shown = qualifier === undefined ? `"${name}"` : `${qualifier}.${name}`;
     throw new PgError("42703", `column ${shown} does not exist`);
+  }
+
+  #use(columns: readonly RangeColumn[]): readonly RangeColumn[] {
+    this.context.count(columns.length * 100);
+    if (/^(SELECT|HAVING|ORDER BY|window)/.test(this.clause)) this.grouping.uses.push(...columns);
+    return columns;
+  }
+
+  #owner(table: string): Scope {
+    const owner = this.#find((scope) => scope.#range(table));
+    if (owner !== undefined) return owner;
+    throw new PgError("42P01", `missing FROM-clause entry for table "${table}"`);
   }
 
   #range(name: string): Range | undefined {
     return this.ranges.find((range) => range.name === name);
   }
 
-  #find<T>(look: (scope: Scope) => T | undefined): T | undefined {
-    const own = look(this);
-    const found = own ?? (this.outer === null ? undefined : this.outer.#find(look));
-    if (found !== undefined) this.references[own === undefined ? "outer" : "own"]++;
+  /** The innermost scope that has what is looked for. */
+  #find(look: (scope: Scope) => unknown): Scope | undefined {
+    const isOwn = look(this) !== undefined;
+    const found = isOwn ? this : this.outer === null ? undefined : this.outer.#find(look);
+    if (found !== undefined) this.references[isOwn ? "own" : "outer"]++;
     return found;
   }
 }
@@ -129,7 +160,7 @@ export function pick(columns: readonly RangeColumn[], name: string): RangeColumn
   return found[0];
 }
 
-export function wholeRow({ columns, scalar, nullable, witness }: Range): Expr {
+function wholeRow({ columns, scalar, nullable, witness }: Range): Expr {
   if (scalar) return (columns[0] as Named).value;
   if (!nullable) return { sql: "1", type: "record", fields: columns, notNull: true };
   if (witness !== null) return { sql: witness, type: "record", fields: columns };

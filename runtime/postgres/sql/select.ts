@@ -4,11 +4,12 @@ import { PgError } from "../errors.ts";
 import { orderBy, sortKeys } from "./aggregates.ts";
 import { argumentOf, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
-import { condition, qualifierOf } from "./expressions.ts";
+import { condition } from "./expressions.ts";
 import { derived, fromClause, renamed } from "./from.ts";
-import { keywordOf } from "./functions.ts";
+
 import { distinctKey, keyOf } from "./operators.ts";
 import { pick, type Rows, type Scope } from "./scope.ts";
+import { bareName, targetNamed, targetsOf } from "./targets.ts";
 import {
   as,
   builtInName,
@@ -16,19 +17,11 @@ import {
   only,
   open,
   shapeOf,
-  strings,
   unsupported,
   unsupportedSyntax,
   walk,
 } from "./tree.ts";
-import { type Expr, list, type Named, shown } from "./typed.ts";
-
-interface Target extends Named {
-  readonly node?: Node;
-}
-
-/** PostgreSQL's limit. */
-const maxColumns = 1664;
+import { type Expr, isVolatile, list, type Named, shown } from "./typed.ts";
 
 const selectList = (expressions: readonly string[]): string =>
   expressions.map((sql, i) => `${sql} AS c${i}`).join(", ") || "NULL";
@@ -82,7 +75,7 @@ export function withClause(scope: Scope, clause: WithClause | undefined): string
     const { sql, columns } = derived(context, scope.select(query));
     define(columns);
     // PostgreSQL evaluates a query with a volatile function once.
-    const once = table.ctematerialized === "CTEMaterializeAlways" || sql.includes("random");
+    const once = table.ctematerialized === "CTEMaterializeAlways" || isVolatile(sql);
     return `${alias} AS ${once ? "MATERIALIZED " : ""}(${sql})`;
   });
   return `WITH ${clause.recursive ? "RECURSIVE " : ""}${definitions.join(", ")} `;
@@ -140,7 +133,7 @@ function wrapped(
   types: readonly Expr[],
 ): Rows {
   const alias = context.alias();
-  context.count(sql);
+  context.count(sql.length);
   const print = (expressions: readonly string[]): string =>
     `SELECT ${selectList(expressions)} FROM (${sql}) AS ${alias}`;
   return { columns: outputs(alias, names, types), print, simple: true };
@@ -247,79 +240,6 @@ function unnested(statement: SelectStmt): SelectStmt {
   return { ...statement, targetList, fromClause: [{ RangeFunction: from }] };
 }
 
-/** The name that PostgreSQL gives a result column, and whether it is more than the name of a type or keyword. */
-function nameOf(node: Node | undefined): readonly [name: string, strong: boolean] | undefined {
-  if (node === undefined) return undefined;
-  if ("ColumnRef" in node)
-    return [strings(node.ColumnRef.fields?.filter((one) => "String" in one)).at(-1) ?? "", true];
-  if ("FuncCall" in node) return [strings(node.FuncCall.funcname).at(-1) ?? "", true];
-  if ("SQLValueFunction" in node) return [keywordOf(node.SQLValueFunction), true];
-  if ("CoalesceExpr" in node) return ["coalesce", true];
-  if ("A_ArrayExpr" in node) return ["array", true];
-  if ("MinMaxExpr" in node) return [node.MinMaxExpr.op === "IS_LEAST" ? "least" : "greatest", true];
-  if ("A_Expr" in node) return node.A_Expr.kind === "AEXPR_NULLIF" ? ["nullif", true] : undefined;
-  if ("SubLink" in node) {
-    const { subLinkType: kind = "EXPR_SUBLINK", subselect } = node.SubLink;
-    if (/^(EXISTS|ARRAY)/.test(kind)) return [kind.replace("_SUBLINK", "").toLowerCase(), true];
-    let query = as(subselect, "SelectStmt");
-    while (query?.larg !== undefined) query = query.larg;
-    const target = as(query?.targetList?.[0], "ResTarget");
-    if (kind !== "EXPR_SUBLINK") return undefined;
-    return [target?.name ?? (nameOf(target?.val)?.[0] || "?column?"), true];
-  }
-  const [cast, choice] = [as(node, "TypeCast"), as(node, "CaseExpr")];
-  const inner = nameOf(
-    (cast ?? as(node, "A_Indirection") ?? as(node, "CollateClause"))?.arg ?? choice?.defresult,
-  );
-  if (inner?.[1] || (cast === undefined && choice === undefined)) return inner;
-  return [strings(cast?.typeName?.names).at(-1) ?? "case", false];
-}
-
-/** A select list or RETURNING list, with each * expanded. */
-export function targetsOf(scope: Scope, items: readonly Node[] = []): Target[] {
-  const targets: Target[] = [];
-  for (const item of items) {
-    const { name, val: node } = open(item, "ResTarget", "name val");
-    const fields = as(node, "ColumnRef")?.fields ?? [];
-    if (as(fields.at(-1), "A_Star") === undefined) {
-      targets.push({
-        name: name ?? nameOf(node)?.[0] ?? "?column?",
-        value: scope.expr(node),
-        node: node as Node,
-      });
-    } else if (fields.length > 1) targets.push(...scope.range(qualifierOf(fields) ?? "").columns);
-    else if (scope.ranges.length > 0) targets.push(...scope.columns);
-    else throw new PgError("42601", "SELECT * with no tables specified is not valid");
-    if (targets.length > maxColumns)
-      throw new PgError("54011", `target lists can have at most ${maxColumns} entries`);
-  }
-  for (const { value } of targets) scope.context.count(value.sql);
-  return targets;
-}
-
-/** The result column that an item of ORDER BY or GROUP BY names, by its number or its name. */
-function targetNamed(targets: readonly Target[], node: Node, clause: string): Target | undefined {
-  const constant = as(node, "A_Const");
-  if (constant !== undefined) {
-    if (constant.ival === undefined)
-      throw new PgError("42601", `non-integer constant in ${clause}`);
-    const { ival: position = 0 } = constant.ival;
-    const target = targets[position - 1];
-    if (target === undefined)
-      throw new PgError("42P10", `${clause} position ${position} is not in select list`);
-    return target;
-  }
-  const name = bareName(node);
-  const [first, ...others] = targets.filter((target) => target.name === name);
-  if (others.every(({ value }) => value.sql === first?.value.sql)) return first;
-  throw new PgError("42702", `${clause} "${name}" is ambiguous`);
-}
-
-function bareName(node: Node): string | undefined {
-  const fields = as(node, "ColumnRef")?.fields;
-  return fields?.length === 1 ? as(fields[0], "String")?.sval : undefined;
-}
-
 function plain(scope: Scope, statement: SelectStmt): Rows {
   const { context } = scope;
   const { whereClause, groupClause = [], havingClause, distinctClause } = statement;
@@ -344,10 +264,11 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
       target && !target.node
         ? target.value
         : scope.within("GROUP BY", () => scope.expr(target?.node ?? node));
-    const key = keyOf(settled(context, value), "equality");
-    return /^[-(\d)]+$/.test(key) ? "NULL" : key;
+    return { value: settled(context, value), node: target === undefined ? node : target.node };
   });
-  const grouping = groups.length === 0 ? "" : ` GROUP BY ${groups.join(", ")}`;
+  // SQLite would read a constant integer as the number of a column.
+  const keys = groups.map(({ value }) => keyOf(value, "equality").replace(/^[-(\d)]+$/, "NULL"));
+  const grouping = groups.length === 0 ? "" : ` GROUP BY ${keys.join(", ")}`;
   const body = `${from === null ? "" : ` FROM ${from}`}${where}${grouping}${having}`;
   const inOrder = (node: Node): Expr => scope.within("ORDER BY", () => scope.expr(node));
   const print = (expressions: readonly string[]): string =>
@@ -359,12 +280,12 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     if (Object.keys(distinctClause[0] ?? {}).length > 0) {
       throw unsupported("DISTINCT ON", "Use row_number() OVER (PARTITION BY ...) in a subquery.");
     }
-    const keys = targets.map(({ value }) => settled(context, value));
+    const shownValues = targets.map(({ value }) => settled(context, value));
     const unique = wrapped(
       context,
-      `SELECT DISTINCT ${selectList(keys.map(distinctKey))}${body}`,
+      `SELECT DISTINCT ${selectList(shownValues.map(distinctKey))}${body}`,
       targets,
-      keys,
+      shownValues,
     );
     rows = ordered(scope, statement, unique, (node) => {
       const [{ sql }, shape] = [inOrder(node), shapeOf(node)];
@@ -380,7 +301,19 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     });
   }
   lock(scope, statement);
-  if (groups.length > 0 || (from !== null && !scope.hasAggregate)) return rows;
+  if (groups.length > 0 || scope.hasAggregate || havingClause)
+    scope.grouping.check(groups, scope.ranges);
+  if (groups.length > 0) return rows;
+  if (from !== null && !scope.hasAggregate) {
+    // A query of one subquery has no more rows than that has.
+    const [{ subquery: inner } = {}, ...others] = scope.ranges.filter(({ inlined }) => !inlined);
+    if (inner === undefined || others.length > 0) return rows;
+    return {
+      ...(inner.limit && { limit: inner.limit }),
+      ...(inner.size && { size: "optional" }),
+      ...rows,
+    };
+  }
   const isCertain =
     rows.limit === undefined &&
     !statement.limitOffset &&
@@ -405,7 +338,7 @@ function lock(scope: Scope, { lockingClause = [], groupClause, distinctClause }:
     const ranges =
       lockedRels?.map((name) => scope.range(as(name, "RangeVar")?.relname ?? "")) ?? scope.ranges;
     for (const { table } of ranges) if (table !== undefined) scope.context.locks.add(table);
-    if (ranges.some(({ isSubquery }) => isSubquery)) {
+    if (ranges.some(({ subquery }) => subquery)) {
       throw unsupported(
         "FOR UPDATE of a subquery",
         "Put it inside the subquery, or use FOR UPDATE OF.",

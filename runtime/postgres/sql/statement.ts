@@ -42,8 +42,8 @@ export type Command =
 /** One statement of a text. A text of only comments and semicolons has none. */
 export interface Parsed {
   readonly text: string;
-  /** How many characters of the whole text precede it, for the positions of errors. */
-  readonly offset: number;
+  /** The text of all the statements, which the tree's locations refer to. */
+  readonly whole: string;
   readonly tree: Node;
 }
 

@@ -13,7 +13,7 @@ import { commandOf, refusalOf } from "./commands.ts";
 import { Context } from "./context.ts";
 import { copiedQuery, copyIn, copyOptions } from "./copy.ts";
 import { expression } from "./expressions.ts";
-import { parse } from "./parse.ts";
+import { parse, positionOf } from "./parse.ts";
 import { Relations, type Right } from "./relations.ts";
 import { Scope } from "./scope.ts";
 import { select } from "./select.ts";
@@ -81,7 +81,7 @@ export class Translator {
         return relations.permitted(table, right, principal);
       });
       cached = {
-        translated: translated(parsed, context, relations),
+        translated: withPosition(parsed, context, relations),
         needs,
         permitted: new WeakSet(),
       };
@@ -132,6 +132,19 @@ function typesOfView(sql: string, relations: Relations): readonly Type[] {
   } catch (error) {
     if (error instanceof PgError) return [];
     throw error;
+  }
+}
+
+function withPosition(parsed: Parsed, context: Context, relations: Relations): Translated {
+  try {
+    return translated(parsed, context, relations);
+  } catch (error) {
+    const { failedAt = -1 } = context;
+    if (!(error instanceof PgError) || failedAt < 0) throw error;
+    throw new PgError(error.code, error.message, {
+      ...error.fields,
+      position: positionOf(parsed, failedAt),
+    });
   }
 }
 

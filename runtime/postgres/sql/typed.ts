@@ -54,11 +54,19 @@ export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;
  * A column as it is stored. Other clients may write a time or a document in any spelling, so it is normalized before
  * it is compared. Results need not be, since the codecs accept the same spellings.
  */
-export function storedColumn(sql: string, type: Type, notNull: boolean): Expr {
-  if (!/^(date|time(stamp(tz)?)?|jsonb?)$/.test(type)) return { sql, type, notNull };
-  const normal = type === "json" ? `CAST(${sql} AS TEXT)` : `pg_cast(${sql}, '${type}', '${type}')`;
+export function storedColumn(sql: string, type: Type, notNull: boolean, untyped: boolean): Expr {
+  if (!untyped && !/^(date|time(stamp(tz)?)?|jsonb?)$/.test(type)) return { sql, type, notNull };
+  const normal =
+    type === "json" || texts.includes(type)
+      ? `CAST(${sql} AS TEXT)`
+      : `pg_cast(${sql}, '${type}', '${type}')`;
   return { sql: normal, type, notNull, stored: sql };
 }
+
+export const bool = (sql: string): Expr => ({ sql, type: "bool" });
+
+/** Whether it may give another value each time it is evaluated. */
+export const isVolatile = (sql: string): boolean => /\(random(blob)?\(/.test(sql);
 
 export const list = (values: readonly Expr[]): string => values.map(({ sql }) => sql).join(", ");
 

@@ -15,7 +15,8 @@ import { condition } from "./expressions.ts";
 import { columnsOf, fromClause, relationOf } from "./from.ts";
 import { columnNamed, type Relation, type RelationColumn } from "./relations.ts";
 import type { Range, Scope } from "./scope.ts";
-import { select, targetsOf, valuesLists, withClause } from "./select.ts";
+import { select, valuesLists, withClause } from "./select.ts";
+import { targetsOf } from "./targets.ts";
 import { as, builtInName, only, open, strings, unsupported } from "./tree.ts";
 import type { Named } from "./typed.ts";
 
@@ -68,6 +69,9 @@ class Target {
         "Return columns of the written table.",
       );
     }
+    // SQLite's subquery would see some of the statement's own changes.
+    if (list.includes(` ${this.sql} AS `))
+      throw unsupported("a subquery of the written table in RETURNING");
     return { sql: `${sql} RETURNING ${list}`, table, columns };
   }
 }
@@ -238,8 +242,11 @@ export function update(statement: UpdateStmt, outer: Scope): Write {
   const scope = target.scope("UPDATE");
   const from = fromClause(scope, statement.fromClause);
   // PostgreSQL infers the types of parameters from WHERE first.
-  const rest = `${from === null ? "" : ` FROM ${from}`}${where(scope, statement.whereClause)}`;
+  const filter = where(scope, statement.whereClause);
   const set = assignments(scope, target.relation, statement.targetList);
+  // With FROM, SQLite computes all new values first, so that subqueries do not see rows that are already changed.
+  const tables = from ?? ((prefix + set).includes("SELECT ") ? "(SELECT 1)" : null);
+  const rest = `${tables === null ? "" : ` FROM ${tables}`}${filter}`;
   return target.returning(
     `${prefix}UPDATE ${target.sql} SET ${set}${rest}`,
     statement.returningClause,

@@ -61,8 +61,12 @@ describe("the same answer as PostgreSQL", () => {
     SELECT count(*), count(b), count(b.*) FROM a LEFT JOIN b ON a.id = b.a_id
     SELECT now() > '2020-01-01', current_date IS NULL, current_schema(), length(gen_random_uuid()::text)
     SELECT FROM a
+    SELECT a.*, count(b.id) FROM a LEFT JOIN b ON b.a_id = a.id GROUP BY a.id
+    SELECT coalesce(s LIKE 'a%', true), (a.i + 1) * 2 FROM a GROUP BY s LIKE 'a%', i + 1 HAVING i + 1 > 0
+    SELECT bool_and(r = r AND u = u) FROM (SELECT random() AS r, gen_random_uuid() AS u FROM a) c
+    UPDATE a SET i = (SELECT sum(c.i) FROM a c WHERE c.id <= a.id) RETURNING id, i
     SELECT 1 WHERE EXISTS (SELECT FROM a) AND NULL IS NULL
-    INSERT INTO b (id, i, s, twice) VALUES (30, DEFAULT, 'x', DEFAULT), (31, 2.7, DEFAULT, DEFAULT) RETURNING b.*
+    INSERT INTO b (id, i, s, twice) VALUES (30, DEFAULT, 'x', DEFAULT), (31, 3.7, DEFAULT, DEFAULT) RETURNING b.*
     INSERT INTO b AS t (id, s) SELECT p0::BIGINT, p1::VARCHAR FROM (VALUES ($1::BIGINT, $2::VARCHAR, 1), ($3::BIGINT, $4::VARCHAR, 0)) AS imp_sen(p0, p1, n) ORDER BY n RETURNING t.id, t.id AS id__1 <- ["40", "x", "41", "y"]
     INSERT INTO b (id, k) SELECT id, s FROM a WHERE id = 1 ON CONFLICT ON CONSTRAINT b_pkey DO UPDATE SET (i, s) = (9, DEFAULT)
     WITH w AS (SELECT 1 AS id) UPDATE b u SET i = i + 10 FROM w WHERE w.id = u.id RETURNING u.id, (SELECT count(*) FROM a WHERE a.id = u.a_id)
@@ -93,7 +97,9 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT 1 FROM a WHERE count(*) > 0
     SELECT 1 FROM a WHERE i
     SELECT 1 FROM a WHERE s = 1
-    SELECT i + 1 AS n FROM a WHERE n > 1
+    SELECT i + 1 AS m FROM a WHERE m > 1
+    SELECT * FROM a GROUP BY i
+    SELECT i + 2, (SELECT s) FROM a GROUP BY i + 2
     SELECT s, count(*) FROM a
     SELECT s FROM a GROUP BY i
     SELECT i FROM a GROUP BY i ORDER BY s

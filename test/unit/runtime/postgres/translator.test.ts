@@ -136,6 +136,11 @@ test("names of the schema match in any case, and results are named as the query 
   ]);
 });
 
+test("an error has the position of its expression, in characters", () => {
+  expect(errorOf("SELECT 'é', 1 + nope FROM users").fields.position).toBe(17);
+  expect(errorOf("SELECT 'é' FRM users").fields.position).toBe(16);
+});
+
 test("a changed schema is seen by statements that were cached", () => {
   const sql = "SELECT * FROM secrets";
   expect(translate(sql)).toBe(translate(sql));

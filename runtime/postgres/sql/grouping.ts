@@ -1,0 +1,48 @@
+/** Refuses columns that are neither grouped nor aggregated. SQLite would take their values from an arbitrary row. */
+import type { Node } from "libpg-query";
+import { PgError } from "../errors.ts";
+import { kindOf, shapeOf } from "./tree.ts";
+import type { Expr, Named } from "./typed.ts";
+
+export interface GroupKey {
+  readonly value: Expr;
+  readonly node: Node | undefined;
+}
+
+interface Table {
+  readonly columns: readonly Named[];
+  /** The positions of its primary key's columns. */
+  readonly key?: readonly number[];
+}
+
+export class Grouping {
+  /** The references outside aggregates, in the clauses that are evaluated after grouping. */
+  readonly uses: Named[] = [];
+  readonly #operations: { node: Node; sql: string; from: number; to: number }[] = [];
+
+  /** Notes an expression that contains the references from this one on. */
+  enclose(from: number, node: Node, { sql }: Expr): void {
+    const to = this.uses.length;
+    if (to > from && !("ColumnRef" in node)) this.#operations.push({ node, sql, from, to });
+  }
+
+  check(keys: readonly GroupKey[], tables: readonly Table[]): void {
+    const grouped = new Set(keys.map(({ value }) => value.sql));
+    for (const { columns, key = [] } of tables) {
+      const isDetermined =
+        key.length > 0 && key.every((i) => grouped.has(columns[i]?.value.sql ?? ""));
+      if (isDetermined) for (const { value } of columns) grouped.add(value.sql);
+    }
+    const nodes = keys.flatMap(({ node }) => node ?? []);
+    const [kinds, shapes] = [new Set(nodes.map(kindOf)), new Set(nodes.map(shapeOf))];
+    const covered = new Uint8Array(this.uses.length);
+    for (const { node, sql, from, to } of this.#operations) {
+      if (grouped.has(sql) || (kinds.has(kindOf(node)) && shapes.has(shapeOf(node))))
+        covered.fill(1, from, to);
+    }
+    const loose = this.uses.find(({ value }, i) => !covered[i] && !grouped.has(value.sql));
+    if (loose === undefined) return;
+    const rule = "must appear in the GROUP BY clause or be used in an aggregate function";
+    throw new PgError("42803", `column "${loose.name}" ${rule}`);
+  }
+}

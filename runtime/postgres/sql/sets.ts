@@ -1,0 +1,157 @@
+/** Expressions over several values: rows, lists, arrays and subqueries. */
+import type { Node, SubLink } from "libpg-query";
+import { PgError } from "../errors.ts";
+import { commonType, convert, settled } from "./casts.ts";
+import type { Context } from "./context.ts";
+import { binary, comparable, keyOf } from "./operators.ts";
+import type { Rows, Scope } from "./scope.ts";
+import { as, builtInName, only, unsupported, unsupportedSyntax } from "./tree.ts";
+import { bool, type Expr, elementOf, isVolatile, list, shown, texts, type Type } from "./typed.ts";
+
+export function arrayOf(values: readonly Expr[], element: Type): Expr {
+  if (element === "bytea" || elementOf(element) !== null)
+    throw unsupported(`an array of ${shown(element)}`);
+  return { sql: `json_array(${list(values)})`, type: `${element}[]` };
+}
+
+/** An element that was read from an array's JSON, where a whole float looks like an integer. */
+export function elementValue(sql: string, type: Type): Expr {
+  return { sql: type.startsWith("float") ? `CAST(${sql} AS REAL)` : sql, type };
+}
+
+export function refuseRepeating({ sql }: Expr): void {
+  if (isVolatile(sql)) throw unsupported("random() in this place", "Compute it in a subquery.");
+}
+
+/** The members of a row constructor, or the one value. */
+function operands(scope: Scope, node: Node | undefined): Expr[] {
+  const row = as(node, "RowExpr");
+  return (row === undefined ? [node] : (only(row, "args row_format").args ?? [])).map((one) =>
+    scope.expr(one),
+  );
+}
+
+/** The SQL of rows whose members have been made comparable, column by column. */
+function comparableRows(
+  context: Context,
+  name: string,
+  rows: readonly (readonly Expr[])[],
+): string[][] {
+  const [first = []] = rows;
+  if (first.length === 0 || rows.some((row) => row.length !== first.length)) {
+    throw new PgError("42601", "unequal number of entries in row expressions");
+  }
+  const use = name === "=" || name === "<>" ? "equality" : "order";
+  const columns = first.map((_, i) =>
+    comparable(
+      context,
+      name,
+      rows.map((row) => row[i] as Expr),
+    ),
+  );
+  return rows.map((_, r) => columns.map((column) => keyOf(column[r] as Expr, use)));
+}
+
+const tuple = (members: readonly string[] = []): string => `(${members.join(", ")})`;
+
+export function compareRows(scope: Scope, name: string, sides: readonly Node[]): Expr {
+  const [a, b] = comparableRows(
+    scope.context,
+    name,
+    sides.map((node) => operands(scope, node)),
+  );
+  return bool(`(${tuple(a)} ${name} ${tuple(b)})`);
+}
+
+/** An open item of IN takes its type from the left side and the other items without columns. */
+function typedList(context: Context, values: readonly Expr[]): readonly Expr[] {
+  const type = commonType(values.filter(({ sql }, i) => i === 0 || !sql.includes('".')));
+  if (type === null || type === "json" || values[0]?.type === "unknown" || texts.includes(type))
+    return values;
+  return values.map((value) => (value.type === "unknown" ? convert(context, value, type) : value));
+}
+
+export function among(scope: Scope, name: string, left: Node, items: readonly Node[]): Expr {
+  const given = [left, ...items].map((node) => operands(scope, node));
+  const rows = given.every((row) => row.length === 1)
+    ? typedList(scope.context, given.flat()).map((value) => [value])
+    : given;
+  const [subject = [], ...candidates] = comparableRows(scope.context, "=", rows);
+  const values = `${subject.length > 1 ? "VALUES " : ""}${candidates.map(tuple).join(", ")}`;
+  return bool(`(${tuple(subject)} ${name === "=" ? "IN" : "NOT IN"} (${values}))`);
+}
+
+export function overArray(scope: Scope, name: string, all: boolean, left: Expr, right: Expr): Expr {
+  const { context } = scope;
+  const element = left.type === "unknown" || texts.includes(left.type) ? "text" : left.type;
+  if (/^(bytea|record)$|\]$/.test(element))
+    throw unsupported(`ANY or ALL on type ${shown(element)}`);
+  const array = right.type === "unknown" ? convert(context, right, `${element}[]`) : right;
+  const type = elementOf(array.type);
+  if (type === null) throw new PgError("42809", "op ANY/ALL (array) requires array on right side");
+  const alias = context.alias();
+  // A NULL array gives NULL, as an array of one NULL does.
+  const from = `FROM json_each(coalesce(${array.sql}, '[null]')) AS ${alias}`;
+  return quantified(context, name, all, [left], {
+    columns: [{ name: "", value: elementValue(`${alias}.value`, type) }],
+    print: (values) => `SELECT ${values.join()} AS c0 ${from}`,
+    simple: true,
+  });
+}
+
+/** `left op ANY (rows)` or `left op ALL (rows)`. */
+function quantified(
+  context: Context,
+  name: string,
+  all: boolean,
+  left: readonly Expr[],
+  rows: Rows,
+): Expr {
+  const right = rows.columns.map(({ value }) => settled(context, value));
+  if (right.length !== left.length) {
+    throw new PgError(
+      "42601",
+      `subquery has too ${right.length > left.length ? "many" : "few"} columns`,
+    );
+  }
+  if (name === (all ? "<>" : "=")) {
+    const [a, b = []] = comparableRows(context, name, [left, right]);
+    return bool(`(${tuple(a)} ${all ? "NOT IN" : "IN"} (${rows.print(b)}))`);
+  }
+  if (left.length > 1) throw unsupported(`${name} ANY or ALL on rows`);
+  refuseRepeating(left[0] as Expr);
+  const [alias, { sql, type }] = [context.alias(), right[0] as Expr];
+  const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type });
+  if (test.type !== "bool")
+    throw new PgError("42809", "op ANY/ALL requires operator to yield boolean");
+  // NULL ranks between false and true.
+  const rank = `SELECT ${all ? "min" : "max"}(coalesce(${test.sql}, 0.5)) FROM (${rows.print([sql])}) AS ${alias}`;
+  return bool(`nullif(coalesce((${rank}), ${Number(all)}), 0.5)`);
+}
+
+export function subquery(
+  { subLinkType: kind, testexpr, operName, subselect }: SubLink,
+  scope: Scope,
+): Expr {
+  const { context } = scope;
+  const statement = as(subselect, "SelectStmt") ?? {};
+  const rows = scope.select(statement);
+  if (kind === "ANY_SUBLINK" || kind === "ALL_SUBLINK") {
+    const name = operName === undefined ? "=" : builtInName(operName);
+    return quantified(context, name, kind === "ALL_SUBLINK", operands(scope, testexpr), rows);
+  }
+  const values = rows.columns.map(({ value }) => settled(context, value));
+  const query = rows.print(values.map(({ sql }) => sql));
+  if (kind === "EXISTS_SUBLINK") return { ...bool(`(EXISTS (${query}))`), notNull: true };
+  if (values.length !== 1) throw new PgError("42601", "subquery must return only one column");
+  const { type } = values[0] as Expr;
+  if (kind === "ARRAY_SUBLINK") {
+    return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${query}))` };
+  }
+  if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
+  if (rows.size !== undefined) return { sql: `(${query})`, type };
+  // SQLite would take the first of several rows.
+  const error =
+    "pg_fail('21000', 'more than one row returned by a subquery used as an expression')";
+  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type };
+}
