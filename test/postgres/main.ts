@@ -3,13 +3,14 @@ import { scriptOptions, wrongUse } from "../script-options.ts";
 import { search } from "./search.ts";
 import { Twins } from "./twins.ts";
 
-const usage = "usage: npm run search:postgres -- [HOW MANY] [SEED]";
-const [count = "100000", seed = "postgres"] = scriptOptions(usage, {
+const usage =
+  "usage: npm run search:postgres -- [HOW MANY] [SEED] [SOCKET OF A SERVER WITH LC_COLLATE=C, INSTEAD OF PGLITE]";
+const [count = "100000", seed = "postgres", socket] = scriptOptions(usage, {
   allowPositionals: true,
 }).positionals;
 if (!(Number(count) > 0)) wrongUse(`${count} is not a number of statements`, usage);
 
-const twins = await Twins.start();
+const twins = await Twins.start(socket);
 const { same, failed, refused, unevaluated, differences } = await search(
   twins,
   Number(count),

@@ -1,4 +1,6 @@
-/** The same tables in PostgreSQL (PGlite) and, behind the translator, in SQLite; and whether their answers agree. */
+/** The same tables in PostgreSQL and, behind the translator, in SQLite; and whether their answers agree. */
+import { once } from "node:events";
+import { connect } from "node:net";
 import { PGlite, protocol } from "@electric-sql/pglite";
 import Database from "better-sqlite3";
 import { addPgFunctions } from "../../runtime/pg-values/functions.ts";
@@ -51,21 +53,56 @@ export interface Answer {
 
 const blank = (): Answer => ({ error: null, parameters: [], columns: [], rows: [], count: 0 });
 
+interface Server {
+  /** Sends messages, and returns those up to ReadyForQuery. */
+  send(request: Uint8Array): Promise<Uint8Array>;
+  close(): unknown;
+}
+
+async function embedded(): Promise<Server> {
+  const postgres = await PGlite.create();
+  return {
+    send: (request) => postgres.execProtocolRaw(request, { syncToFs: false }),
+    close: () => postgres.close(),
+  };
+}
+
+/** A server that trusts the user postgres on this Unix socket. It is several times faster than PGlite. */
+async function installed(path: string): Promise<Server> {
+  const socket = connect(path);
+  const ready = Buffer.from("Z\0\0\0\x05");
+  const send = async (request: Uint8Array): Promise<Uint8Array> => {
+    let answer = Buffer.alloc(0);
+    socket.write(request);
+    while (!answer.subarray(-6, -1).equals(ready)) {
+      const chunk = socket.read() as Buffer | null;
+      if (socket.readableEnded)
+        throw new Error(`the server closed the connection: ${answer.toString()}`);
+      if (chunk === null) await once(socket, "readable");
+      else answer = Buffer.concat([answer, chunk]);
+    }
+    return answer;
+  };
+  // The tables are temporary.
+  await send(protocol.serialize.startup({ user: "postgres", search_path: "pg_temp", jit: "off" }));
+  return { send, close: () => socket.destroy() };
+}
+
 export class Twins {
-  readonly #postgres: PGlite;
+  readonly #postgres: Server;
   readonly #sqlite = new Database(":memory:");
   readonly #translator: Translator;
 
-  private constructor(postgres: PGlite, translator: Translator) {
+  private constructor(postgres: Server, translator: Translator) {
     this.#postgres = postgres;
     this.#translator = translator;
     addPgFunctions(this.#sqlite);
     for (const statement of schema) this.#sqlite.exec(statement);
   }
 
-  static async start(): Promise<Twins> {
-    const postgres = await PGlite.create();
-    await postgres.exec(`SET TIME ZONE 'UTC'; ${schema.join(";")}`);
+  static async start(socket?: string): Promise<Twins> {
+    const postgres = await (socket === undefined ? embedded() : installed(socket));
+    await postgres.send(protocol.serialize.query(`SET TIME ZONE 'UTC'; ${schema.join(";")}`));
     return new Twins(postgres, await Translator.load(() => ({ statements: schema, version: 1 })));
   }
 
@@ -76,7 +113,7 @@ export class Twins {
 
   /** Replaces the rows of both. */
   async fill(inserts: readonly string[]): Promise<void> {
-    await this.#postgres.exec(`TRUNCATE a, b; ${inserts.join(";")}`);
+    await this.#postgres.send(protocol.serialize.query(`TRUNCATE a, b; ${inserts.join(";")}`));
     this.#sqlite.exec("DELETE FROM a; DELETE FROM b");
     for (const sql of inserts) {
       const { error, message } = this.#ours({ sql });
@@ -153,22 +190,19 @@ export class Twins {
       serialize.sync(),
     ]);
     const answer = blank();
-    new protocol.Parser().parse(
-      await this.#postgres.execProtocolRaw(request, { syncToFs: false }),
-      (message) => {
-        const { messages } = protocol;
-        if (message instanceof messages.DatabaseError) {
-          Object.assign(answer, { error: message.code, message: message.message });
-        } else if (message instanceof messages.DataRowMessage) answer.rows.push(message.fields);
-        else if (message instanceof messages.ParameterDescriptionMessage)
-          answer.parameters = message.dataTypeIDs;
-        else if (message instanceof messages.RowDescriptionMessage) {
-          answer.columns = message.fields.map(({ name, dataTypeID: oid }) => ({ name, oid }));
-        } else if (message instanceof messages.CommandCompleteMessage) {
-          answer.count = Number(message.text.split(" ").at(-1));
-        }
-      },
-    );
+    new protocol.Parser().parse(await this.#postgres.send(request), (message) => {
+      const { messages } = protocol;
+      if (message instanceof messages.DatabaseError) {
+        Object.assign(answer, { error: message.code, message: message.message });
+      } else if (message instanceof messages.DataRowMessage) answer.rows.push(message.fields);
+      else if (message instanceof messages.ParameterDescriptionMessage)
+        answer.parameters = message.dataTypeIDs;
+      else if (message instanceof messages.RowDescriptionMessage) {
+        answer.columns = message.fields.map(({ name, dataTypeID: oid }) => ({ name, oid }));
+      } else if (message instanceof messages.CommandCompleteMessage) {
+        answer.count = Number(message.text.split(" ").at(-1));
+      }
+    });
     return answer;
   }
 }
