@@ -11,7 +11,8 @@ export class Envelope {
   readonly lists = new Map<string, boolean>();
   /** Values that have begun at the top level. */
   count = 0;
-  hasId = false;
+  /** The first keys at the top level. */
+  readonly keys: string[] = [];
   /** The current key of each open object; null for an array. */
   readonly #open: (string | null)[] = [];
   #string = "";
@@ -30,7 +31,7 @@ export class Envelope {
     } else if (c === '"') [this.isInString, this.#string] = [true, ""];
     else if (c === ":" && typeof open.at(-1) === "string") {
       open[open.length - 1] = this.#string;
-      this.hasId ||= open.length === 1 && /^_?id$/i.test(this.#string);
+      if (open.length === 1 && this.keys.length < 100) this.keys.push(this.#string);
     } else if ("{[]}".includes(c)) {
       if (c === "{" && this.list !== null) this.lists.set(this.list, true);
       if (!this.isOpen) this.count++;
@@ -44,9 +45,13 @@ export class Envelope {
   }
 }
 
+const usualList = /^(?:data|docs|features|hits|items|records|results?|rows|value)$/i;
+const aboutAnswer =
+  /count|total|pag|next|prev|limit|offset|skip|cursor|more|meta|link|status|success|error|^ok$/i;
+
 export const asOneRow = "--format ndjson reads each outer object as one row";
 
-/** Finds the array of rows from the file's first bytes. @throws CliError if there are several. */
+/** Finds the array of rows from the file's first bytes. @throws CliError if that is ambiguous. */
 export function rowsPathOf(
   input: Input,
   flags: ImportFlags,
@@ -58,11 +63,17 @@ export function rowsPathOf(
   if (envelope.count !== 1) return {};
   const all = [...envelope.lists.keys()];
   const filled = all.filter((path) => envelope.lists.get(path));
-  const path = filled[0] ?? all.find((one) => /^(?:data|items|records|results|rows)$/.test(one));
+  const path = filled[0] ?? all.find((one) => usualList.test(one));
   if (path === undefined) return {};
-  if (envelope.hasId)
+  if (envelope.keys.some((key) => /^_?id$/i.test(key)))
     return { note: `the object has an id, so it is one row; --rows ${path} reads that array` };
   if (filled.length > 1) throw wrongAt(input.name, 1, severalLists(filled));
+  const [outer = ""] = path.split(".");
+  const field = envelope.keys.find((key) => key !== outer && !aboutAnswer.test(key));
+  if (field !== undefined && !usualList.test(outer)) {
+    const what = `the object may be one row; --rows ${path} reads that array and skips ${field} (${asOneRow})`;
+    throw wrongAt(input.name, 1, what);
+  }
   return { path, note: `the rows are those of "${path}"; the rest of the object is skipped` };
 }
 

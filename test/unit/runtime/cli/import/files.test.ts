@@ -114,6 +114,7 @@ const long = `"${"x".repeat(200_000)}"`;
 
 test.each<[string, ImportFlags]>([
   [`{"data":${two}}`, {}],
+  [`{"users":${two},"total":2,"has_more":false}`, {}],
   [`{"q":"\\"[{","tags":["a"],"errors":[],"hits":{"n":2,"hits":${two}},"next":{"id":3}}`, {}],
   [`{"id":7,"included":[{"x":[{}]}],"data":${two}}`, { rows: "data" }],
   ['{"data":[{"id":1}]}\n{"data":[{"id":2}]}', { rows: "data" }],
@@ -171,6 +172,7 @@ test.each<[string | Buffer, string]>([
   [`{"a":[{"t":${long}}]}\n{"a":[]}`, "line 2: a second object"],
   ['{"a":[{"id":1},2]}', "expected an object"],
   [`{"a":${two}`, "the file ends before its object does"],
+  [`{"name":"Ann","phones":${two}}`, "the object may be one row; --rows phones"],
   ["[[1,2]]", "expected an object"],
   ["PK\x03\x04....[Content_Types].xml", "is a spreadsheet"],
   [Buffer.alloc(100), "is a binary file"],
