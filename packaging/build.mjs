@@ -1,6 +1,6 @@
 /**
- * Builds what the published package holds, into `dist/`: the programs and the entries of `exports/`, their types, and
- * the visualizer's page. `npm pack` runs it (`prepack`).
+ * Builds what the published package holds, into `dist/`: the programs and the entries of `exports/`, their types, the
+ * visualizer's page, and the empty database for PostgreSQL's system catalogs. `npm pack` runs it (`prepack`).
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
@@ -25,6 +25,12 @@ const page = join(dist, "visualizer/dist");
 run("vite", "build", "visualizer", "--outDir", page, "--emptyOutDir", "--logLevel", "error");
 const { bundle } = await import("./bundle.mjs");
 await bundle(dist);
+const { PgCatalog } = await import("../runtime/postgres/catalog/catalog.ts");
+const schema = () => ({ statements: [], version: 0 });
+const catalog = new PgCatalog({ schema, folder: join(dist, "pg-catalog") });
+// The first query creates the empty database.
+await catalog.describe("SELECT 1", [], { user: "patina", database: "patina" });
+await catalog.close();
 
 function run(tool, ...args) {
   const { status } = spawnSync(

@@ -11,6 +11,8 @@ export interface Json {
 }
 
 const maxDepth = 1000;
+/** Writing out exponents must not make a small document huge: this many digits may be added beyond four times its size. */
+const maxGrowth = 16_384;
 
 export function checkJson(text: string): string {
   try {
@@ -59,12 +61,12 @@ export function parseJson(text: string): Json {
 }
 
 /** The text that `jsonb` has: keys sorted by length and then by bytes, numbers without exponents. */
-export function jsonbText(json: Json): string {
-  if (json.items) return `[${json.items.map((item) => jsonbText(item)).join(", ")}]`;
+export function jsonbText(json: Json, growth = { left: maxGrowth }): string {
+  if (json.items) return `[${json.items.map((item) => jsonbText(item, growth)).join(", ")}]`;
   if (json.members) {
     const members = Array.from(json.members, ([key, value]) => ({
       bytes: Buffer.from(key),
-      text: `${JSON.stringify(storable(key))}: ${jsonbText(value)}`,
+      text: `${JSON.stringify(storable(key))}: ${jsonbText(value, growth)}`,
     }));
     members.sort((a, b) => a.bytes.length - b.bytes.length || a.bytes.compare(b.bytes));
     return `{${members.map(({ text }) => text).join(", ")}}`;
@@ -72,8 +74,8 @@ export function jsonbText(json: Json): string {
   if (json.text.startsWith('"')) return JSON.stringify(stringOf(json));
   const decimal = decimalOf(json.text);
   if (decimal === null) return json.text;
-  // Writing out an exponent must not make a small document huge.
-  if (Math.max(Math.abs(decimal.point), decimal.scale) > json.text.length + 400)
+  growth.left -= Math.max(Math.abs(decimal.point), decimal.scale) - 4 * json.text.length;
+  if (!(growth.left >= 0))
     throw new PgError("22003", `number ${quoted(json.text)} is out of range for type jsonb`);
   return decimalText(decimal);
 }

@@ -115,7 +115,10 @@ export function parseNumeric(text: string): bigint | number {
 }
 
 /** Rounds a REAL to the digits that a `numeric` has, so that 0.1 + 0.2 is 0.3. */
-export const toNumeric = (n: number): number => Number(n.toPrecision(exactDigits));
+export function toNumeric(n: number): number {
+  const rounded = Number(n.toPrecision(exactDigits));
+  return Number.isFinite(rounded) ? rounded : n;
+}
 
 export function numericText(n: bigint | number): string {
   if (typeof n === "bigint" || !Number.isFinite(n)) return String(n);

@@ -21,10 +21,12 @@ export type { CatalogAnswer, CatalogField, CatalogRequest, Who } from "./message
 export const catalogVersion = "19.0";
 /** Changes with the version of PGlite, and with what `create` puts into the database. */
 export const imageName = "empty-0.6.4-1.tar.gz";
+/** The package comes with the empty database (packaging/build.mjs), which a small node lacks the memory to create. */
+const packagedImage = join(import.meta.dirname, "../../pg-catalog", imageName);
 
 export interface CatalogOptions {
   readonly schema: () => Pick<SchemaInfo, "statements" | "version">;
-  /** Where the empty database is kept between runs. */
+  /** Where the empty database is kept between runs, unless the package has it. */
   readonly folder: string;
   /** The longest time that one query may take. */
   readonly queryMs?: number;
@@ -117,7 +119,8 @@ export class PgCatalog {
   async #open(): Promise<CalledChild<CatalogCalls>> {
     const { statements, version } = this.#options.schema();
     if (this.#process !== null && this.#version === version) return this.#process;
-    const image = join(this.#options.folder, imageName);
+    const own = join(this.#options.folder, imageName);
+    const image = existsSync(packagedImage) ? packagedImage : own;
     // Creating the database takes three times the memory, which only the end of the process gives back.
     let why = existsSync(image) ? null : await this.#start().calls.call("create", image);
     if (why === null) {
@@ -125,7 +128,7 @@ export class PgCatalog {
       why = await started.calls.call("open", image, statements);
       this.#version = version;
       if (why === null) return started;
-      rmSync(image, { force: true });
+      rmSync(own, { force: true });
     }
     const hint = `try again; the node must be able to write to ${this.#options.folder}`;
     const error = new PgError("58030", `could not start the catalog: ${why}`, { hint });

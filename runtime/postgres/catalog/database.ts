@@ -28,6 +28,8 @@ export async function createImage(image: string): Promise<void> {
     -- With it, a SELECT could become the superuser again.
     REVOKE EXECUTE ON FUNCTION set_config FROM PUBLIC;
     ${sqliteFunction};
+    -- psql 15 and 16 list databases with this column, since renamed. A function of the row can be read like one.
+    CREATE FUNCTION pg_catalog.daticulocale(pg_database) RETURNS text RETURN $1.datlocale;
     UPDATE pg_authid SET rolname = 'patina_system' WHERE rolsuper;
     DELETE FROM pg_database WHERE datistemplate`);
   await db.exec("CHECKPOINT");

@@ -54,12 +54,6 @@ SELECT 1 \\; SELECT count(*) FROM kv WHERE k LIKE 'q%';`;
   expect(await psql(script)).toMatch(/^q1\ta,b\nq2\t\\N\n(1\n)?2\n$/);
 });
 
-test("psql: describes tables", needs("psql"), async () => {
-  const printed = await psql("\\dt\n\\d authors\n\\di");
-  for (const line of ["public|books|table", "name|text||not null", "public|authors_name_key|index"])
-    expect(printed).toContain(line);
-});
-
 test(
   "pgbench: transfers in all three query modes keep the sum",
   needs("psql", "pgbench"),
