@@ -67,7 +67,7 @@ const extreme: Aggregate = (_, apply, [value], name) => {
   if (type === "interval" || type === "bytea" || elementOf(type) !== null) {
     throw unsupported(`${name}() of this type`);
   }
-  if (![...numbers, ...times, ...texts].includes(type)) return null;
+  if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
   return { sql: apply(name, sql), type: texts.includes(type) ? "text" : type };
 };
 

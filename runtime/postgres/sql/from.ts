@@ -52,6 +52,7 @@ export function fromClause(scope: Scope, items: readonly Node[] = []): string | 
   let all = nothing;
   for (const item of items) {
     const next = source(scope, item, all);
+    scope.context.count(100 * next.columns.length);
     if (next.optional) throw lateralRefusal();
     const parts = [all.sql, all.sql === null ? next.sql : nested(next)].filter(
       (sql) => sql !== null,
@@ -82,8 +83,7 @@ const nested = ({ sql, isJoin }: Source): string | null => (isJoin ? `(${sql})` 
 /** A scope for what stands in FROM. It sees these names, and no others of its own query. */
 function seeing(scope: Scope, { ranges, columns }: Names, clause: string): Scope {
   const inner = (scope.outer ?? scope).inner();
-  for (const [name, table] of scope.commonTables) inner.commonTables.set(name, table);
-  return Object.assign(inner, { ranges, columns, clause });
+  return Object.assign(inner, { ranges, columns, clause, commonTables: scope.commonTables });
 }
 
 /** @param left what LATERAL can refer to */
@@ -256,6 +256,7 @@ function join(scope: Scope, node: JoinExpr, before: Names): Source {
   if (kind === "RIGHT" || kind === "FULL") left = nullable(left);
   if (kind === "LEFT" || kind === "FULL") right = nullable(right);
   const both = beside(left, right);
+  if (quals === undefined) context.count(4 * left.columns.length * right.columns.length);
   const shared = isNatural
     ? left.columns
         .map(({ name }) => name)
@@ -274,6 +275,8 @@ function join(scope: Scope, node: JoinExpr, before: Names): Source {
           "42703",
           `column "${name}" specified in USING clause does not exist in both tables`,
         );
+      if (used.has(column))
+        throw new PgError("42701", `column name "${name}" appears more than once in USING clause`);
       used.add(column);
       return column;
     }) as [RangeColumn, RangeColumn];

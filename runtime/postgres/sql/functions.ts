@@ -33,7 +33,7 @@ const substring = [
   overload("text int4 int4: text", ["pg_substr"]),
 ];
 const extract = (result: Type): Overload[] =>
-  ["timestamptz", "timestamp", "date", "interval"].map((type) => ({
+  ["timestamptz", "timestamp", "date", "interval", "time"].map((type) => ({
     args: ["text", type],
     make: (context, field, value) =>
       context.call("pg_extract", result, field as Expr, type, value as Expr, result),

@@ -36,9 +36,11 @@ export class Grouping {
     const nodes = keys.flatMap(({ node }) => node ?? []);
     const [kinds, shapes] = [new Set(nodes.map(kindOf)), new Set(nodes.map(shapeOf))];
     const covered = new Uint8Array(this.uses.length);
+    // Comparing trees is slow, and needed only where equal ones were printed differently.
+    let comparisons = 1000;
     for (const { node, sql, from, to } of this.#operations) {
-      if (grouped.has(sql) || (kinds.has(kindOf(node)) && shapes.has(shapeOf(node))))
-        covered.fill(1, from, to);
+      const mayBeKey = sql.length < 4096 && kinds.has(kindOf(node)) && comparisons-- > 0;
+      if (grouped.has(sql) || (mayBeKey && shapes.has(shapeOf(node)))) covered.fill(1, from, to);
     }
     const loose = this.uses.find(({ value }, i) => !covered[i] && !grouped.has(value.sql));
     if (loose === undefined) return;

@@ -109,14 +109,17 @@ export class Relations {
     );
     const infos = query.all(name);
     const isView = type === "view";
-    const inferred =
-      isView && infos.some((info) => /^(|NUM|BLOB)$/.test(info.type)) ? this.#typesOfView(sql) : [];
+    const isComputed = (info: ColumnInfo): boolean => isView && /^(|NUM|BLOB)$/.test(info.type);
+    // With USING, * lists the columns in another order in PostgreSQL.
+    const isReordered = /\b(using|natural)\b/i.test(sql) && /(select|,)\s*\*/i.test(sql);
+    const inferred = infos.some(isComputed) && !isReordered ? this.#typesOfView(sql) : [];
     const keys = infos.filter(({ pk }) => pk > 0);
     const columns = infos.map((info, i): RelationColumn => {
       const isRowid = info.pk > 0 && keys.length === 1 && /^integer$/i.test(info.type);
       // SQLite's own names for a view's computed columns give only their affinity.
       const declared = isView && info.type === "NUM" ? "NUMERIC" : info.type;
-      const columnType = inferred[i] ?? typeOfDeclared(declared).name;
+      const columnType =
+        (isComputed(info) ? inferred[i] : undefined) ?? typeOfDeclared(declared).name;
       return {
         name: info.name,
         type: columnType,

@@ -59,7 +59,7 @@ export class Scope {
   ranges: readonly Range[] = [];
   /** What * and unqualified names see. A column of JOIN USING is here once. */
   columns: readonly RangeColumn[] = [];
-  readonly commonTables = new Map<string, CommonTable>();
+  commonTables = new Map<string, CommonTable>();
   readonly windows = new Map<string, WindowDef>();
   /** The clause being translated, which decides whether aggregates are allowed. */
   clause = "FROM";
@@ -147,6 +147,7 @@ export class Scope {
 
   /** The innermost scope that has what is looked for. */
   #find(look: (scope: Scope) => unknown): Scope | undefined {
+    this.context.count(10 * this.columns.length);
     const isOwn = look(this) !== undefined;
     const found = isOwn ? this : this.outer === null ? undefined : this.outer.#find(look);
     if (found !== undefined) this.references[isOwn ? "own" : "outer"]++;

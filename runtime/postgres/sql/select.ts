@@ -9,7 +9,7 @@ import { derived, fromClause, renamed } from "./from.ts";
 
 import { distinctKey, keyOf } from "./operators.ts";
 import { pick, type Rows, type Scope } from "./scope.ts";
-import { bareName, targetNamed, targetsOf } from "./targets.ts";
+import { bareName, refuseMany, targetNamed, targetsOf } from "./targets.ts";
 import {
   as,
   builtInName,
@@ -28,6 +28,8 @@ const selectList = (expressions: readonly string[]): string =>
 
 export function select(statement: SelectStmt, outer: Scope): Rows {
   const common = "op sortClause limitCount limitOffset limitOption withClause";
+  refuseMany(statement.sortClause);
+  refuseMany(statement.groupClause);
   const scope = outer.inner();
   const prefix = withClause(scope, statement.withClause);
   let rows: Rows;
@@ -287,11 +289,12 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
       targets,
       shownValues,
     );
+    const shapes = statement.sortClause ? targets.map(({ node }) => shapeOf(node)) : [];
     rows = ordered(scope, statement, unique, (node) => {
       const [{ sql }, shape] = [inOrder(node), shapeOf(node)];
       const found =
         unique.columns[
-          targets.findIndex((one) => one.value.sql === sql || shapeOf(one.node) === shape)
+          targets.findIndex(({ value }, i) => value.sql === sql || shapes[i] === shape)
         ];
       if (found !== undefined) return found.value;
       throw new PgError(

@@ -14,6 +14,11 @@ interface Target extends Named {
 /** PostgreSQL's limit. */
 const maxColumns = 1664;
 
+export function refuseMany(entries: readonly unknown[] = []): void {
+  if (entries.length <= maxColumns) return;
+  throw new PgError("54011", `target lists can have at most ${maxColumns} entries`);
+}
+
 /** The name that PostgreSQL gives a result column, and whether it is more than the name of a type or keyword. */
 function nameOf(node: Node | undefined): readonly [name: string, strong: boolean] | undefined {
   if (node === undefined) return undefined;
@@ -55,8 +60,7 @@ export function targetsOf(scope: Scope, items: readonly Node[] = []): Target[] {
         node: node as Node,
       });
     } else targets.push(...scope.star(qualifierOf(fields)));
-    if (targets.length > maxColumns)
-      throw new PgError("54011", `target lists can have at most ${maxColumns} entries`);
+    refuseMany(targets);
   }
   for (const { value } of targets) scope.context.count(value.sql.length);
   return targets;

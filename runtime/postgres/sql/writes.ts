@@ -63,6 +63,7 @@ class Target {
     }));
     const list = columns.map(({ value }) => value.stored ?? value.sql).join(", ");
     const others = scope.ranges.slice(1).flatMap((range) => range.columns);
+    context.count((list.length * others.length) / 100);
     if (others.some(({ value }) => list.includes(value.stored ?? value.sql))) {
       throw unsupported(
         "a column of another table in RETURNING",
@@ -86,7 +87,10 @@ export function distinctColumns(
   names: readonly string[],
   code = "42701",
 ): RelationColumn[] {
-  const columns = names.map((name) => columnNamed(relation, name));
+  // A longer list has a mistake within this many.
+  const columns = names
+    .slice(0, relation.columns.length + 1)
+    .map((name) => columnNamed(relation, name));
   const twice = columns.find((column, i) => columns.indexOf(column) < i);
   if (twice === undefined) return columns;
   throw new PgError(code, `column "${twice.name}" specified more than once`);

@@ -254,6 +254,7 @@ test("deep, huge and exploding statements are refused", () => {
   expect(errorOf(nested("(", ")", 100_000)).code).toMatch(/^(42601|54001)$/);
   expect(errorOf(nested("greatest(1, 2, ", ")", 40)).code).toBe("54001");
   expect(errorOf(`SELECT '${"x".repeat(2 ** 20)}'`).code).toBe("54000");
+  expect(errorOf(`SELECT 1 FROM users ORDER BY ${"id, ".repeat(2000)}id`).code).toBe("54011");
   const alternatives = Array.from({ length: 3000 }, (_, i) => `id = ${i}`).join(" OR ");
   expect(rows(`SELECT count(*) FROM users WHERE ${alternatives}`)).toEqual([[0]]);
 });
