@@ -179,6 +179,9 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
   if (over !== "" && (call.agg_distinct || call.agg_order)) {
     throw unsupported("DISTINCT or ORDER BY in a window function's arguments");
   }
+  // SQLite loses separators when empty strings leave a moving frame.
+  if (name === "string_agg" && over.includes("ROWS BETWEEN"))
+    throw unsupported("string_agg() over a ROWS frame");
   if (call.agg_distinct) {
     const sql = distinctKey(args[0] as Expr);
     if (name.includes("json") || (args[1] !== undefined && args[1].sql !== "','")) {

@@ -1,6 +1,6 @@
 /** The state of one statement's translation: its parameters, the values to bind, and the rights that it needs. */
 import type { Node, SelectStmt } from "libpg-query";
-import type { Value } from "../../../core/crdt/value.ts";
+import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { type PgFunctionName, pgFunctions } from "../../pg-values/functions.ts";
 import type { Statement } from "../../service/node-service.ts";
 import { fromSqlExact, toSqlExact } from "../../store/file/sql-value.ts";
@@ -75,7 +75,7 @@ export class Context {
     const isText = typeof value === "string" && !value.includes("\0");
     if (isText) return { sql: quoteText(value), type, known, notNull: true };
     // Binding keeps every bit of a real, which SQLite's reading of decimals does not promise.
-    const key = JSON.stringify(value);
+    const key = isReal(value) ? `real ${value.real}` : `${typeof value} ${String(value)}`;
     const reference = this.#constants.get(key) ?? this.bound(type, known);
     this.#constants.set(key, reference);
     return { ...reference, type, notNull: true };

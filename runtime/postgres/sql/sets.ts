@@ -6,7 +6,17 @@ import type { Context } from "./context.ts";
 import { binary, comparable, keyOf } from "./operators.ts";
 import type { Rows, Scope } from "./scope.ts";
 import { as, builtInName, only, unsupported, unsupportedSyntax } from "./tree.ts";
-import { bool, type Expr, elementOf, isVolatile, list, shown, texts, type Type } from "./typed.ts";
+import {
+  bool,
+  type Expr,
+  elementOf,
+  isVolatile,
+  list,
+  type Named,
+  shown,
+  texts,
+  type Type,
+} from "./typed.ts";
 
 export function arrayOf(values: readonly Expr[], element: Type): Expr {
   if (element === "bytea" || elementOf(element) !== null)
@@ -120,6 +130,9 @@ function quantified(
   }
   if (left.length > 1) throw unsupported(`${name} ANY or ALL on rows`);
   refuseRepeating(left[0] as Expr);
+  if (/\b(count|sum|avg|min|max)\(/.test(list(left))) {
+    throw unsupported(`an aggregate before ${name} ANY or ALL`, "Compute it in a subquery.");
+  }
   const [alias, { sql, type }] = [context.alias(), right[0] as Expr];
   const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type });
   if (test.type !== "bool")
@@ -149,9 +162,10 @@ export function subquery(
     return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${query}))` };
   }
   if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
-  if (rows.size !== undefined) return { sql: `(${query})`, type };
+  const { name } = rows.columns[0] as Named;
+  if (rows.size !== undefined) return { sql: `(${query})`, type, name };
   // SQLite would take the first of several rows.
   const error =
     "pg_fail('21000', 'more than one row returned by a subquery used as an expression')";
-  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type };
+  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type, name };
 }

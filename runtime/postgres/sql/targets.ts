@@ -54,9 +54,11 @@ export function targetsOf(scope: Scope, items: readonly Node[] = []): Target[] {
     const { name, val: node } = open(item, "ResTarget", "name val");
     const fields = as(node, "ColumnRef")?.fields ?? [];
     if (as(fields.at(-1), "A_Star") === undefined) {
+      const value = scope.expr(node);
+      const own = as(node, "SubLink") && value.name;
       targets.push({
-        name: name ?? nameOf(node)?.[0] ?? "?column?",
-        value: scope.expr(node),
+        name: name ?? own ?? nameOf(node)?.[0] ?? "?column?",
+        value,
         node: node as Node,
       });
     } else targets.push(...scope.star(qualifierOf(fields)));

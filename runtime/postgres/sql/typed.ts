@@ -26,6 +26,8 @@ export interface Expr {
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
   readonly stored?: string;
+  /** The name of a scalar subquery's column. */
+  readonly name?: string;
   /** A whole row, whose type is `record`. Its `sql` is NULL only if an outer join found no row. */
   readonly fields?: readonly Named[];
 }

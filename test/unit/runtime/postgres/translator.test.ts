@@ -216,6 +216,8 @@ test.each([
   "SELECT 1 FROM users, LATERAL (SELECT * FROM pairs WHERE b = id) p",
   "WITH d AS (DELETE FROM users RETURNING id) SELECT * FROM d",
   "SELECT 1 EXCEPT ALL SELECT 2",
+  "SELECT string_agg(name, ',') OVER (ORDER BY id ROWS 1 PRECEDING) FROM users",
+  "SELECT count(*) > ALL (SELECT b FROM pairs) FROM users",
   "SELECT name ~ 'a' FROM users",
   "SELECT format('%s', 1)",
   "SELECT sqlite_version()",
