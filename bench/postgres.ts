@@ -19,11 +19,13 @@ import { cpuOfEnded, cpuOfTree } from "./process-use.ts";
 const usage = `usage: npm run bench postgres -- [--seconds N]
 
 Needs pgbench. PostgreSQL (initdb, postgres) and corrosion are measured too if they are on the PATH.
-  --seconds N  how long each load lasts, after a warm-up as long (default 3)
+  --seconds N  how long each load lasts, after a warm-up (default 3)
 `;
 
 const connections = 16;
 const rows = 1000;
+/** Counted in statements, because code is compiled by how often it runs. */
+const warmUp = { read: 25_000, insert: 5000 };
 const idleClients = 500;
 const value = "x".repeat(64);
 const fill = `INSERT INTO bench (id, v) VALUES ${Array.from({ length: rows }, (_, i) => `(${i}, '${value}')`).join()}`;
@@ -80,7 +82,7 @@ async function measure(
   process.stderr.write(`${name}…\n`);
   const cells = [name];
   for (const kind of ["read", "insert"] as const) {
-    await load(kind, (nextId += 1e7));
+    for (let count = 0; count < warmUp[kind]; ) count += await load(kind, (nextId += 1e7));
     const before = cpuOfTree(pid) + cpuOfEnded(pid);
     const count = await load(kind, (nextId += 1e7));
     // PostgreSQL's backends end with their clients, and count only once they are reaped.
