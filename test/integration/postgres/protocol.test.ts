@@ -1,4 +1,6 @@
 /** The rules of PostgreSQL's protocol, message by message, on a real node. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
   bind,
@@ -260,6 +262,32 @@ test('dialect = "sqlite" passes statements through', async () => {
   expect(await client.ask("SELECT version()")).toContain("row PostgreSQL");
   expect(await client.ask("SELECT nothing_like_it()")).toBe("ERROR 42883; ready I");
   expect(await client.ask("CREATE TABLE t (a)")).toMatch(/^ERROR/);
+});
+
+test("a deferred constraint fails the commit, and ends the transaction", async () => {
+  const client = await open();
+  const orphan = "INSERT INTO books (author_id, title) VALUES (404, '')";
+  expect(await client.ask(orphan)).toBe("ERROR 23503; ready I");
+  expect(await client.ask(`BEGIN; ${orphan}; COMMIT`)).toBe(
+    "BEGIN; INSERT 0 1; ERROR 23503; ready I",
+  );
+  expect(await client.ask(`BEGIN; ${orphan}`)).toBe("BEGIN; INSERT 0 1; ready T");
+  expect(await client.ask("COMMIT")).toBe("ERROR 23503; ready I");
+});
+
+test("after a schema change, a prepared statement fails only if its columns have changed", async () => {
+  const client = await open();
+  await client.send(
+    parse("SELECT * FROM kv LIMIT 0", "all"),
+    parse("SELECT k FROM kv LIMIT 0", "one"),
+    sync,
+  );
+  const file = join(cluster.dir, "schema.sql");
+  writeFileSync(file, readFileSync(file, "utf8").replace("v TEXT", "v TEXT, w TEXT"));
+  cluster.node(0).poke("SIGHUP");
+  await expect.poll(() => client.ask("SELECT w FROM kv LIMIT 0")).toBe("SELECT 0; ready I");
+  expect(await client.send(bind([], "one"), execute(), sync)).toEqual(["2", "SELECT 0", "ready I"]);
+  expect(await client.send(bind([], "all"), execute(), sync)).toEqual(["ERROR 0A000", "ready I"]);
 });
 
 test("a node that stops tells its sessions", async () => {

@@ -11,7 +11,9 @@ import { TestCluster } from "../../support/node-process.ts";
 const schema = `
 CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
 CREATE TABLE authors (id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, active BOOLEAN NOT NULL DEFAULT 1);
-CREATE TABLE books (id INTEGER PRIMARY KEY, author_id INTEGER REFERENCES authors (id), title TEXT NOT NULL);
+CREATE TABLE books (
+  id INTEGER PRIMARY KEY, author_id INTEGER REFERENCES authors (id) DEFERRABLE INITIALLY DEFERRED, title TEXT NOT NULL
+);
 CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER NOT NULL DEFAULT 0);
 CREATE TABLE samples (
   id INTEGER PRIMARY KEY, flag BOOLEAN, ratio REAL, note TEXT, data BLOB, at TIMESTAMPTZ, day DATE, doc JSONB, tag UUID
