@@ -20,7 +20,7 @@ export async function execute(
   const send = (): Promise<void> => portal.send(connection, maxRows);
   portal.isStarted = true;
   if (plan.kind === "query" && !isStarted)
-    return runQuery(session, portal, checked(session, plan), send);
+    return await runQuery(session, portal, checked(session, plan), send);
   if (plan.kind === "commit" && transaction.state !== "failed") return commit(session, plan.chain);
   await pipeline.settle(false);
   if (isStarted) {

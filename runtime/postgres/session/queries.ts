@@ -52,5 +52,5 @@ export async function runQuery(
     portal.open({ rows: [], more: answer, columns, tag: selected });
     reading.add(portal);
   }
-  return send();
+  await send();
 }

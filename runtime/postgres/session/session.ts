@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import type { PgConfig } from "../../config/node-config.ts";
 import { TimeSlice } from "../../process/time-slice.ts";
-import type { Caller } from "../../service/permissions.ts";
+import { afterwards, type Caller } from "../../service/permissions.ts";
 import { notSupported, PgError } from "../errors.ts";
 import type { Shared } from "../server/shared.ts";
 import type { Translated } from "../sql/statement.ts";
@@ -62,7 +62,8 @@ export class Session {
       for (;;) {
         const message = connection.take(frontendTypes, shared.maxBytes) ?? (await this.#wait());
         if (message === null || message.type === "X") break;
-        await this.#answer(message);
+        const answering = this.#answer(message);
+        if (answering !== undefined) await answering;
         if (connection.isFull || this.#slice.isOver) await this.#yield();
       }
       connection.close();
@@ -119,31 +120,42 @@ export class Session {
     if (this.#slice.isOver && connection.unread > 0) await this.#slice.next();
   }
 
-  async #answer(message: Message): Promise<void> {
-    const state = this.#state;
+  /** Synchronous where it can be: a small query takes four messages, and promises would be a third of their cost. */
+  #answer(message: Message): void | Promise<void> {
     const { type } = message;
     // The data of a COPY that has failed is still on its way.
     if ((this.#isSkipping && type !== "S") || "dcf".includes(type)) return;
-    const isLast = type === "S" || type === "Q" || type === "F";
-    state.listening.isIdle = false;
+    this.#state.listening.isIdle = false;
+    const done = (): void => {
+      this.#state.interrupt.clear();
+      if (type === "S" || type === "Q" || type === "F") this.#ready();
+    };
+    const failed = (thrown: unknown): Promise<void> => this.#fail(thrown).then(done);
     try {
-      state.pipeline.count(message.length);
+      this.#state.pipeline.count(message.length);
       const running = this.#handle(message);
-      if (running !== undefined) await running;
-      if (isLast) await (state.transaction.isBlock ? state.pipeline.settle(false) : state.commit());
+      return running === undefined ? done() : running.then(done, failed);
     } catch (thrown) {
-      await this.#fail(state.interrupt.causeOf(thrown));
-      this.#isSkipping = true;
+      return failed(thrown);
     }
-    state.interrupt.clear();
-    if (isLast) this.#ready();
+  }
+
+  /** At a Sync and at the end of a Query. */
+  #finish(): void | Promise<void> {
+    const { transaction, pipeline } = this.#state;
+    if (transaction.isBlock) return pipeline.settle(false);
+    return pipeline.isEmpty && !transaction.hasStatements
+      ? transaction.commit()
+      : this.#state.commit();
   }
 
   async #fail(thrown: unknown): Promise<void> {
-    const { pipeline, transaction, connection, shared, reading } = this.#state;
+    const { pipeline, transaction, connection, shared, reading, interrupt } = this.#state;
+    const cause = interrupt.causeOf(thrown);
+    this.#isSkipping = true;
     // Earlier statements are answered first. If one of them fails, the client never got as far as this error.
     const first = await pipeline.settle(false).then(
-      () => thrown,
+      () => cause,
       (earlier: unknown) => earlier,
     );
     for (const portal of reading) if (portal.controller.signal.aborted) portal.close();
@@ -180,7 +192,8 @@ export class Session {
       case "F":
         throw notSupported("function calls are not supported", "Use SELECT.");
       default:
-        return message.end();
+        message.end();
+        return this.#finish();
     }
   }
 
@@ -203,22 +216,15 @@ export class Session {
       if (connection.isFull) await connection.drain();
       if (sources.length > 1 && this.#slice.isOver) await this.#slice.next();
     }
+    await this.#finish();
   }
 
   /** Translates a statement by the current schema. */
-  async #plan(source: Source | null, oids: readonly number[]): Promise<Translated | null> {
+  #plan(source: Source | null, oids: readonly number[]): Translated | null | Promise<Translated> {
     const { transaction } = this.#state;
     transaction.enter();
     if (source === null) return null;
-    if (transaction.state !== "failed") return source(oids);
-    let plan: Translated | null = null;
-    try {
-      plan = await source(oids);
-    } catch {
-      // Whatever is wrong with it, it is not a statement that ends the transaction.
-    }
-    if (plan === null || !endsFailure(plan)) throw aborted();
-    return plan;
+    return transaction.state === "failed" ? planAfterFailure(source, oids) : source(oids);
   }
 
   async #prepare(
@@ -259,7 +265,7 @@ export class Session {
     pipeline.reply(() => connection.out.plain(plain.parseComplete), restore);
   }
 
-  async #bind(message: Message): Promise<void> {
+  #bind(message: Message): void | Promise<void> {
     const { portals, pipeline, connection } = this.#state;
     const [name, statement] = [message.string(), message.string()];
     const binding = bindingOf(message);
@@ -267,17 +273,18 @@ export class Session {
     const replaced = portals.get(name);
     if (name !== "" && replaced !== undefined)
       throw new PgError("42P03", `portal "${name}" already exists`);
-    const plan = await this.#plan(prepared.source, prepared.declaredOids);
-    checkBinding(binding, prepared, statement);
-    if (plan?.kind === "query") checkUnchanged(prepared, plan);
-    const values = (plan?.kind === "query" ? plan.parameters : []).map((type, i) =>
-      decodeValue(type, binding.values[i] ?? null, isBinary(binding.valueFormats, i)),
-    );
-    const undo = portals.set(name, new Portal(prepared, plan, binding, values), message.length);
-    pipeline.reply(() => {
-      replaced?.close();
-      connection.out.plain(plain.bindComplete);
-    }, undo);
+    return afterwards(this.#plan(prepared.source, prepared.declaredOids), (plan) => {
+      checkBinding(binding, prepared, statement);
+      if (plan?.kind === "query") checkUnchanged(prepared, plan);
+      const values = (plan?.kind === "query" ? plan.parameters : []).map((type, i) =>
+        decodeValue(type, binding.values[i] ?? null, isBinary(binding.valueFormats, i)),
+      );
+      const undo = portals.set(name, new Portal(prepared, plan, binding, values), message.length);
+      pipeline.reply(() => {
+        replaced?.close();
+        connection.out.plain(plain.bindComplete);
+      }, undo);
+    });
   }
 
   #describe(message: Message): void {
@@ -328,6 +335,16 @@ export class Session {
     if (portal === undefined) throw new PgError("34000", `portal "${name}" does not exist`);
     return portal;
   }
+}
+
+async function planAfterFailure(source: Source, oids: readonly number[]): Promise<Translated> {
+  try {
+    const plan = await source(oids);
+    if (endsFailure(plan)) return plan;
+  } catch {
+    // Whatever is wrong with it, it is not a statement that ends the transaction.
+  }
+  throw aborted();
 }
 
 function endsFailure({ kind }: Translated): boolean {

@@ -134,15 +134,10 @@ export class Transaction {
   }
 
   /** Ends the transaction, whose statements are committed. */
-  async commit(): Promise<void> {
+  commit(): void | Promise<void> {
     const actions = this.#actions;
     this.#end();
-    if (actions.length === 0) return;
-    const slice = new TimeSlice();
-    for (const action of new Map(actions).values()) {
-      await action();
-      if (slice.isOver) await slice.next();
-    }
+    return actions.length === 0 ? undefined : runAll(new Map(actions).values());
   }
 
   rollback(): void {
@@ -198,5 +193,13 @@ export class Transaction {
     this.#actions = [];
     this.#settings.endTransaction();
     this.#ended();
+  }
+}
+
+async function runAll(actions: Iterable<() => unknown>): Promise<void> {
+  const slice = new TimeSlice();
+  for (const action of actions) {
+    await action();
+    if (slice.isOver) await slice.next();
   }
 }

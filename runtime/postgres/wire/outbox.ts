@@ -26,7 +26,9 @@ export function isBinary(formats: readonly number[], i: number): boolean {
   return formats[formats.length === 1 ? 0 : i] === 1;
 }
 
-const firstBytes = 512;
+const firstBytes = 256;
+/** Text up to this length is copied faster by a loop than by a call into Node.js. */
+const shortLength = 32;
 const nothing: Buffer = Buffer.alloc(0);
 
 export class Outbox {
@@ -44,6 +46,7 @@ export class Outbox {
 
   /** Complete messages that were encoded elsewhere. */
   raw(bytes: string | Uint8Array): this {
+    if (typeof bytes === "string" && bytes.length <= shortLength && this.#ascii(bytes)) return this;
     const length = typeof bytes === "string" ? Buffer.byteLength(bytes) : bytes.length;
     const at = this.#reserve(length);
     if (typeof bytes === "string") this.#buffer.write(bytes, at);
@@ -151,6 +154,15 @@ export class Outbox {
     this.raw("\0").#end();
   }
 
+  /** @returns false, and adds nothing, if the text is not ASCII. */
+  #ascii(text: string): boolean {
+    const at = this.#reserve(text.length);
+    let bits = 0;
+    for (let i = 0; i < text.length; i++) bits |= this.#buffer[at + i] = text.charCodeAt(i);
+    if (bits > 127) this.length = at;
+    return bits <= 127;
+  }
+
   #reserve(bytes: number): number {
     const at = this.length;
     this.length += bytes;
@@ -186,6 +198,6 @@ export class Outbox {
 
   /** A zero byte in the text, as a message may quote from a row, would end the field early. */
   #string(text: string): this {
-    return this.raw(`${text.replaceAll("\0", "\\0")}\0`);
+    return this.raw(text.includes("\0") ? text.replaceAll("\0", "\\0") : text).raw("\0");
   }
 }
