@@ -52,6 +52,7 @@ export function parseSchema(sql: readonly string[]): ParsedSchema {
 
 /** SQLite ignores case in names, but only for ASCII letters. */
 export function foldCase(name: string): string {
+  if (!/[\u0080-\uffff]/.test(name)) return name.toLowerCase();
   return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 }
 

@@ -38,7 +38,7 @@ export class SchemaError extends Error {
 }
 
 // A byte-order mark is white space between tokens, and part of a name within one.
-const space = /[ \t\n\f\r\ufeff]+/y;
+const spaces = " \t\n\f\r\ufeff";
 const lineComment = /--([^\n]*)\n?/y;
 // An unfinished block comment runs to the end, as in SQLite.
 const blockComment = /\/\*([\s\S]*?)(?:\*\/|$)/y;
@@ -55,12 +55,15 @@ export function tokenize(sql: string): Token[] {
   const tokens: Token[] = [];
   let at = 0;
   while (at < sql.length) {
-    const skipped = match(space, sql, at);
-    if (skipped !== null) {
-      at += skipped[0].length;
+    const first = sql.charAt(at);
+    if (spaces.includes(first)) {
+      at++;
       continue;
     }
-    const comment = match(lineComment, sql, at) ?? match(blockComment, sql, at);
+    const comment =
+      first === "-" || first === "/"
+        ? match(first === "-" ? lineComment : blockComment, sql, at)
+        : null;
     if (comment !== null) {
       const said = directiveOf(comment[1] ?? "");
       const end = at + comment[0].length;
@@ -91,7 +94,7 @@ function directiveOf(comment: string): string | null {
 }
 
 function readToken(sql: string, at: number): Token {
-  const bytes = match(blob, sql, at);
+  const bytes = sql.charAt(at + 1) === "'" ? match(blob, sql, at) : null;
   if (bytes !== null) return blobToken(bytes[1] as string, at, at + bytes[0].length);
   const first = sql.charAt(at);
   if (first === '"' || first === "`" || first === "[" || first === "'")

@@ -18,7 +18,15 @@ export function storedStatements(db: { prepare(sql: string): unknown }): string[
   });
 }
 
+/** One schema change asks for the same schema dozens of times. */
+let last: { readonly key: string; readonly objects: readonly SchemaObject[] } | null = null;
+
 export function storedSchema(db: { prepare(sql: string): unknown }): readonly SchemaObject[] {
-  const split = splitSchema(storedStatements(db).map((text, i) => ({ name: `stored ${i}`, text })));
-  return split.ok ? split.objects : [];
+  const statements = storedStatements(db);
+  const key = JSON.stringify(statements);
+  if (last?.key !== key) {
+    const split = splitSchema(statements.map((text, i) => ({ name: `stored ${i}`, text })));
+    last = { key, objects: split.ok ? split.objects : [] };
+  }
+  return last.objects;
 }
