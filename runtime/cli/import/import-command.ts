@@ -112,7 +112,9 @@ async function load(run: Run, client: PatinaClient, missing: readonly SchemaObje
     for (const line of await createObjects(client, objects)) terminal.talk(line);
     for (const note of objects.flatMap(({ notes = [] }) => notes)) terminal.talk(note);
   };
-  const journal = source.isRepeatable ? null : await Journal.open(client, input.path, flags);
+  const journal = source.isRepeatable
+    ? null
+    : await Journal.open(client, input, flags, source.table);
   await create(missing.filter(({ isLate }) => isLate !== true));
   if (missing.length > 0) terminal.talk(schemaNote);
   const tally: Tally = { tables: new Map(), existing: 0, earlier: 0, last: null };

@@ -9,7 +9,7 @@ import { createGunzip } from "node:zlib";
 import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { Decoder } from "./decoder.ts";
 
-const headBytes = 65_536;
+export const headBytes = 65_536;
 
 export class Input {
   /** As given; `-` is standard input. */

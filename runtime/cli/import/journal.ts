@@ -1,15 +1,27 @@
 /**
  * Remembers which parts of a file a cluster has, for rows that have no key to tell. A batch is recorded before it is
  * sent and after it is answered. If the answer is missing, the next run sends it with the same idempotency key.
+ *
+ * A journal has two names (hard links): one from the file's path, which finds it after the file was corrected, and one
+ * from the file's first bytes, which finds it for a copy.
  */
 import { createHash, randomUUID } from "node:crypto";
-import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+} from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { parameterText } from "../../client/parameter-text.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
+import { headBytes, type Input } from "./input.ts";
 import type { Group, ImportFlags } from "./source.ts";
 import { tableOf } from "./statements.ts";
 
@@ -34,31 +46,54 @@ export class Journal {
   wasFinished = false;
   readonly #path: string;
   readonly #node: Batch["node"];
+  #otherPath = "";
+  #isLinked = false;
 
   private constructor(path: string, node: Batch["node"]) {
     this.#path = path;
     this.#node = node;
+    this.#read();
   }
 
   /** @throws CliError, PatinaError */
-  static async open(client: PatinaClient, file: string, flags: ImportFlags): Promise<Journal> {
+  static async open(
+    client: PatinaClient,
+    input: Input,
+    flags: ImportFlags,
+    table = "",
+  ): Promise<Journal> {
+    const file = input.path;
     const status = await client.status();
     const state = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
     const what = JSON.stringify([file === "-" ? file : resolve(file), flags.table?.toLowerCase()]);
     const node = { id: status.node_id, actor: status.actor_id, name: status.name };
     const members = await client.members();
     const actors = new Set([...members.map((m) => m.actor_id), ...Object.keys(status.heads)]);
+    const isOurs = ({ earlier: [first] }: Journal): boolean =>
+      first === undefined || first.node.id === node.id || actors.has(first.node.actor);
     // Each cluster that the file went to has a journal of its own.
-    for (let n = 1; ; n++) {
-      const journal = new Journal(join(state, "patina", "imports", `${digest(what)}.${n}`), node);
-      journal.#read();
-      const [first] = journal.earlier;
-      if (first !== undefined && first.node.id !== node.id && !actors.has(first.node.actor))
-        continue;
-      if (first === undefined || flags.again === true || (await isEmpty(client, journal.earlier)))
-        journal.forget();
-      return journal;
+    const find = (stem: string): Journal => {
+      for (let n = 1; ; n++) {
+        const journal = new Journal(`${stem}.${n}`, node);
+        if (isOurs(journal)) return journal;
+      }
+    };
+    const folder = join(state, "patina", "imports");
+    const ofTable = join(folder, digest(table.toLowerCase()));
+    const byPath = find(join(folder, digest(what)));
+    const byContent = find(join(ofTable, digest(input.head.subarray(0, headBytes))));
+    const [journal, other] =
+      byContent.earlier.length > 0 ? [byContent, byPath] : [byPath, byContent];
+    journal.#otherPath = other.#path;
+    const tables = table === "" ? journal.earlier.map((batch) => batch.table) : [table];
+    const isEmptied = await isEmpty(client, tables);
+    if (isEmptied || flags.again === true || journal.earlier.length === 0) journal.forget();
+    if (isEmptied && table !== "" && existsSync(ofTable)) {
+      // The rows of the other files are gone too.
+      for (const path of readdirSync(ofTable).map((name) => join(ofTable, name)))
+        if (isOurs(new Journal(path, node))) journal.#change(() => rmSync(path, { force: true }));
     }
+    return journal;
   }
 
   #read(): void {
@@ -86,7 +121,9 @@ export class Journal {
 
   forget(): void {
     this.earlier = [];
-    this.#change(() => rmSync(this.#path, { force: true }));
+    this.#isLinked = false;
+    for (const path of [this.#path, this.#otherPath])
+      this.#change(() => rmSync(path, { force: true }));
   }
 
   /** Records a batch that is about to be sent. @returns its idempotency key. */
@@ -104,6 +141,18 @@ export class Journal {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
       appendFileSync(this.#path, `\n${JSON.stringify(line)}`, { flush: typeof line === "object" });
     });
+    if (!this.#isLinked) this.#link();
+  }
+
+  #link(): void {
+    this.#isLinked = true;
+    try {
+      mkdirSync(dirname(this.#otherPath), { recursive: true, mode: 0o700 });
+      rmSync(this.#otherPath, { force: true });
+      linkSync(this.#path, this.#otherPath);
+    } catch {
+      // On a file system without hard links, the journal is found by the file's path alone.
+    }
   }
 
   /** @throws CliError unless this node can tell whether it has run the batch. */
@@ -131,8 +180,8 @@ export class Journal {
 }
 
 /** Whether the tables were emptied since. It asks in a transaction, to come after a batch that is still running. */
-async function isEmpty(client: PatinaClient, batches: readonly Batch[]): Promise<boolean> {
-  for (const table of new Set(batches.map((batch) => batch.table))) {
+async function isEmpty(client: PatinaClient, tables: readonly string[]): Promise<boolean> {
+  for (const table of new Set(tables)) {
     try {
       const { rows = [] } = await client.execute(`SELECT 1 FROM ${quoteName(table)} LIMIT 1`);
       if (rows.length > 0) return false;
@@ -145,7 +194,7 @@ async function isEmpty(client: PatinaClient, batches: readonly Batch[]): Promise
   return true;
 }
 
-function digest(text: string): string {
+function digest(text: string | Buffer): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 32);
 }
 
@@ -154,7 +203,7 @@ export function hashOf(groups: readonly Group[]): string {
   let text = "";
   for (const group of groups) {
     for (const item of group) {
-      text += `\n${"sql" in item ? item.sql : item.target.table}`;
+      text += `\n${"sql" in item ? item.sql : item.target.table.toLowerCase()}`;
       for (const value of item.values) text += `,${parameterText(value, "a value")}`;
     }
   }

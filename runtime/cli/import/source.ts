@@ -70,6 +70,8 @@ export interface SchemaObject {
 }
 
 export interface Source {
+  /** Where the rows go, if the file is one table. */
+  readonly table?: string;
   /** What was understood, for `--dry-run`: pairs such as "delimiter" and "semicolon". */
   readonly facts: readonly (readonly [name: string, value: string])[];
   /** Shown in every run. */

@@ -115,6 +115,7 @@ export async function openTable(format: Format, opening: Opening): Promise<Sourc
   }
   const types = maker.fields.map(({ column }) => `${column.name} ${column.type}`.trimEnd());
   return {
+    table: name,
     facts: [
       ...records.facts,
       ["table", `${name}${existing === null ? " (new)" : ""}`],

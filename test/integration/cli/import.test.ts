@@ -140,6 +140,21 @@ test("rows without a key are written once, even if an answer is lost", async () 
   expect(await run("log.csv", logOf(5, 9000))).toContain("imported 5 rows");
 });
 
+test("a copy under another name is recognised, until the table is emptied", async () => {
+  const copy = (flags: ImportFlags = {}, count = 7) =>
+    run("log (1).csv", logOf(count, 100), { table: "LOG", ...flags });
+  await run("log.csv", logOf(7, 100));
+  await run("log.csv", logOf(3, 200));
+  expect(await copy()).toContain("7 imported by an earlier run (--again");
+  expect(await copy({}, 9)).toContain("imported 2 rows");
+  expect(await copy({ again: true })).toContain("imported 7 rows");
+  expect(await copy({ table: "events", ignore: "text" })).toContain("imported 7 rows");
+  await client.execute("DELETE FROM log");
+  await copy();
+  expect(await run("log (2).csv", logOf(3, 200), { table: "log" })).toContain("imported 3 rows");
+  expect(await logged()).toEqual([[10, 10]]);
+});
+
 test("after a wrong cell is corrected, rows without a key continue from there", async () => {
   await client.execute("DELETE FROM log");
   const wrong = logOf(2000).replace("\n1500,", "\nabc,");
