@@ -2,14 +2,14 @@
 import { storageClassOf } from "../../../core/crdt/value.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
 import { isSmallInteger, type Mark, plainDigits, plainNumber } from "./numbers.ts";
-import type { Cell } from "./records.ts";
+import type { Cell, Line } from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 
 type Kind = "integer" | "long" | "real" | "boolean" | "date" | "datetime" | "blob" | "text";
 
 interface Found {
   readonly text: string;
-  readonly line: number;
+  readonly line: Line;
 }
 
 export class ColumnSurvey {
@@ -39,7 +39,7 @@ export class ColumnSurvey {
   }
 
   /** @param isFinal whether to stop looking soon at a column that is text already. */
-  add(cell: Cell, line: number, isFinal: boolean): void {
+  add(cell: Cell, line: Line, isFinal: boolean): void {
     if (cell === null || cell === undefined) return;
     this.filled++;
     if (typeof cell !== "string") {
@@ -85,7 +85,7 @@ export class ColumnSurvey {
     return this.#hasTyped && !only("text", "date", "datetime") ? "" : "TEXT";
   }
 
-  #numberKind(text: string, line: number): Kind | null {
+  #numberKind(text: string, line: Line): Kind | null {
     if (isSmallInteger(text)) return "integer";
     // Most cells are like those before them.
     if (this.marks.has("point") && /^-?(?:0|[1-9]\d{0,8})\.\d{1,8}$/.test(text)) {
@@ -108,7 +108,7 @@ export class ColumnSurvey {
     return typeof value === "bigint" ? "long" : "integer";
   }
 
-  #dateKind(text: string, line: number): Kind | null {
+  #dateKind(text: string, line: Line): Kind | null {
     const { dates } = this.#flags;
     if (dates === "text") return null;
     if (isIsoDate(text)) return text.length > 10 ? "datetime" : "date";

@@ -8,6 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { CliError, exitCodes, systemReason, usageError } from "../exit-codes.ts";
 import { Decoder } from "./decoder.ts";
+import type { Line } from "./records.ts";
 
 export const headBytes = 65_536;
 
@@ -167,7 +168,7 @@ async function peek(chunks: AsyncGenerator<Buffer>): Promise<[Buffer, AsyncGener
 }
 
 /** An error in the file's content. */
-export function wrongAt(name: string, line: number, what: string, column?: string): CliError {
+export function wrongAt(name: string, line: Line, what: string, column?: string): CliError {
   const place = `${name}, line ${line}${column === undefined ? "" : `, column ${column}`}`;
   return new CliError(exitCodes.failure, `${place}: ${what}`);
 }

@@ -5,7 +5,14 @@ import { lineBreaks } from "./decoder.ts";
 import { type Input, wrongAt } from "./input.ts";
 import { asOneRow, Envelope, rowsPathOf, severalLists } from "./json-envelope.ts";
 import { plainNumber } from "./numbers.ts";
-import { type Cell, type FileRow, maxRowBytes, type Records, shownText } from "./records.ts";
+import {
+  type Cell,
+  type FileRow,
+  type Line,
+  maxRowBytes,
+  type Records,
+  shownText,
+} from "./records.ts";
 import type { ImportFlags } from "./source.ts";
 
 /** Keeps a number's digits. Missing from TypeScript's library. */
@@ -31,7 +38,7 @@ export function jsonRecords(input: Input, flags: ImportFlags): Records {
     }
     return place;
   };
-  const rowOf = (text: string, line: number): FileRow => {
+  const rowOf = (text: string, line: Line): FileRow => {
     const cells: Cell[] = [];
     for (const [key, value] of Object.entries(parsed(text, input.name, line))) {
       const place = placeOf(key);
@@ -66,7 +73,7 @@ export function jsonRecords(input: Input, flags: ImportFlags): Records {
   };
 }
 
-function parsed(text: string, name: string, line: number): Record<string, unknown> {
+function parsed(text: string, name: string, line: Line): Record<string, unknown> {
   const keepDigits = (_key: string, value: unknown, context?: { source: string }): unknown =>
     typeof value === "number" ? rawJson.rawJSON(context?.source ?? "") : value;
   try {
@@ -75,7 +82,8 @@ function parsed(text: string, name: string, line: number): Record<string, unknow
   } catch (error) {
     const [why = "", position = "0"] = (error as Error).message.split(/ in JSON at position (\d+)/);
     const below = lineBreaks(text.slice(0, Number(position)));
-    throw wrongAt(name, line + below, `not valid JSON: ${why.replace(/\s+/g, " ")}`);
+    const place = below === 0 ? line : Number.parseInt(String(line), 10) + below;
+    throw wrongAt(name, place, `not valid JSON: ${why.replace(/\s+/g, " ")}`);
   }
 }
 
@@ -109,7 +117,10 @@ class Splitter {
   #isEscaped = false;
   /** The unfinished object, and its first line. */
   #held = "";
-  #heldLine = 1;
+  #heldLine: Line = 1;
+  /** The rows begun so far, and the last line with anything but white space. */
+  #rows = 0;
+  #usedLine = 0;
 
   /** @param path of the array with the rows, if an object encloses it. */
   constructor(name: string, path: string | undefined, isDetected: boolean) {
@@ -118,12 +129,16 @@ class Splitter {
     this.#name = name;
   }
 
-  add(text: string, take: (object: string, line: number) => void): void {
+  add(text: string, take: (object: string, line: Line) => void): void {
     let start = 0;
     for (let i = 0; i < text.length; i++) {
       const c = text[i] as string;
       if (c === "\n") {
-        if (this.#isInString) throw this.#wrong(this.#line, "a string is not closed");
+        if (this.#isInString)
+          throw this.#wrong(
+            typeof this.#heldLine === "number" ? this.#line : this.#placeOf(this.#rows),
+            "a string is not closed",
+          );
         this.#line++;
       } else if (this.#isInString) {
         this.#isInString = this.#isEscaped || c !== '"';
@@ -136,13 +151,18 @@ class Splitter {
           this.#held = "";
         }
       } else if (this.#path !== undefined && this.#isOfEnvelope(c)) this.#envelope.add(c);
-      else if (c === "{") [start, this.#depth, this.#heldLine] = [i, 1, this.#line];
+      else if (c === "{")
+        [start, this.#depth, this.#heldLine] = [i, 1, this.#placeOf(++this.#rows)];
       else if (this.#path === undefined && c === (this.#isInArray ? "]" : "["))
         this.#isInArray = !this.#isInArray;
       else if (c !== "," && c.trim() !== "") {
         const found = shownText(text.slice(i, i + 30).split(/[\r\n]/)[0] ?? "");
-        throw this.#wrong(this.#line, `expected an object, one for each row, but found ${found}`);
+        throw this.#wrong(
+          this.#placeOf(this.#rows + 1),
+          `expected an object, one for each row, but found ${found}`,
+        );
       }
+      if (c > " ") this.#usedLine = this.#line;
     }
     if (this.#depth > 0) this.#held += text.slice(start);
     if (this.#held.length > maxRowBytes)
@@ -158,6 +178,11 @@ class Splitter {
     if (lists.has(this.#path)) return;
     const has = [...lists.keys()].join(", ") || "none";
     throw this.#wrong(1, `--rows: no such array: ${this.#path}; the file has ${has}`);
+  }
+
+  /** The line alone finds only a row that begins it. */
+  #placeOf(row: number): Line {
+    return this.#usedLine === this.#line ? `${this.#line}, row ${row}` : this.#line;
   }
 
   /** The path was detected from the first bytes, so the rest of the file may contradict it. */
@@ -176,7 +201,7 @@ class Splitter {
     return isOpen || c === "{";
   }
 
-  #wrong(line: number, what: string): Error {
+  #wrong(line: Line, what: string): Error {
     return wrongAt(this.#name, line, what);
   }
 }

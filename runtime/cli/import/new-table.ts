@@ -3,7 +3,7 @@ import { valueText } from "../../service/value-text.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { usageError } from "../exit-codes.ts";
 import { isSmallInteger } from "./numbers.ts";
-import { type Cell, looseName } from "./records.ts";
+import { type Cell, type Line, looseName } from "./records.ts";
 import type { SchemaObject } from "./source.ts";
 import type { Column, TableShape } from "./table-shape.ts";
 
@@ -18,7 +18,7 @@ export class KeyCheck {
   /** Null once the values have failed to ascend. */
   #last: string | null = "";
 
-  add(cell: Cell, line: number): void {
+  add(cell: Cell, line: Line): void {
     if (this.#flaw !== null) return;
     const value = typeof cell === "object" && cell !== null ? cell.value : (cell ?? "");
     const text = typeof value === "string" ? value.trim() : valueText(value);

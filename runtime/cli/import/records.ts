@@ -15,8 +15,11 @@ export interface Typed {
 /** A string has no type yet. `undefined` is a key that a JSON object lacks. */
 export type Cell = string | Typed | null | undefined;
 
+/** What follows the word "line" in a message: a number, or "1, row 7" where JSON rows share a line. */
+export type Line = number | `${number}, row ${number}`;
+
 export interface FileRow {
-  readonly line: number;
+  readonly line: Line;
   readonly cells: readonly Cell[];
 }
 

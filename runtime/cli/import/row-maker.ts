@@ -3,7 +3,7 @@ import type { Value } from "../../../core/crdt/value.ts";
 import { CliError, exitCodes } from "../exit-codes.ts";
 import { CellReader, type Habits, WrongCell } from "./cell-reader.ts";
 import { wrongAt } from "./input.ts";
-import { type Cell, type FileRow, looseName } from "./records.ts";
+import { type Cell, type FileRow, type Line, looseName } from "./records.ts";
 import type { ImportFlags, Row, Target } from "./source.ts";
 import type { Column, TableShape } from "./table-shape.ts";
 
@@ -80,11 +80,11 @@ export class RowMaker {
   }
 
   /** Refuses an ambiguous cell before anything is written. @throws CliError */
-  check({ place, reader }: Field, text: string, line: number): void {
+  check({ place, reader }: Field, text: string, line: Line): void {
     this.#read(reader, text, line, place);
   }
 
-  #read(reader: CellReader, cell: Cell, line: number, place: number): Value {
+  #read(reader: CellReader, cell: Cell, line: Line, place: number): Value {
     try {
       return reader.read(cell ?? null);
     } catch (error) {

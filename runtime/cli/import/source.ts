@@ -3,6 +3,7 @@ import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import type { NodeFlags } from "../node/find-node.ts";
 import type { Input } from "./input.ts";
+import type { Line } from "./records.ts";
 
 export type Format = "csv" | "tsv" | "json" | "ndjson" | "sql" | "sqlite";
 
@@ -42,7 +43,7 @@ export interface Target {
 export interface Row {
   readonly target: Target;
   readonly values: readonly Value[];
-  readonly at: number;
+  readonly at: Line;
 }
 
 /** Completes rows that were written before. It is not counted. */

@@ -84,6 +84,16 @@ test.each([
   expect(await rows("SELECT count(*), max(id) FROM people")).toEqual([[700, 699]]);
 });
 
+test.each(['"old"', "-1"])(
+  "the age %s in JSON on one line is reported with its row",
+  async (age) => {
+    const file = `[{"id":900,"first_name":"a","age":1},{"id":901,"first_name":"b","age":${age}}]`;
+    await expect(run("people.json", file)).rejects.toThrow(
+      /line 1, row 2, column age: .*\n.*line 1, row 1 is written/,
+    );
+  },
+);
+
 test("quoted cells must fit their columns, except in an export of the table", async () => {
   await run("events.csv", 'id,n,day,what\n1,"","01/02/2024",007\n2,"12","25/02/2024","12"\n');
   await expect(run("events.csv", 'id,n\n3,"abc"\n')).rejects.toThrow("is not an integer");
