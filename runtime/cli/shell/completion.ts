@@ -12,7 +12,7 @@ export type Completion = [candidates: string[], typed: string];
 
 const name = String.raw`[\p{L}\p{N}_$]+|"[^"]*"`;
 const beforeTable =
-  /(?:\b(?:FROM|JOIN|INTO|UPDATE|TABLE|VIEW|REFERENCES)|^\s*\.(?:schema|tables|import\s+\S+))\s+$/i;
+  /(?:\b(?:FROM|JOIN|INTO|UPDATE|TABLE|VIEW|REFERENCES)|^\s*\.(?:schema|tables|indexes|import\s+\S+))\s+$/i;
 
 /** @param before the statement up to the cursor @param after the rest of the line */
 export function complete(before: string, after: string, schema: Names): Completion {

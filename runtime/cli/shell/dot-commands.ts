@@ -33,8 +33,17 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
     usage: "[--all] [PATTERN]",
     about: "list tables and views; --all includes Patina's own",
     async run(session, words) {
-      const found = await listed(session, words, false);
+      const found = await listed(session, words, ({ name }) => [name]);
       const names = found.filter(({ kind }) => !/index|trigger/.test(kind)).map(({ name }) => name);
+      for (const name of names.sort()) session.terminal.print(shownLine(name));
+    },
+  },
+  ".indexes": {
+    usage: "[TABLE]",
+    about: "list indexes; TABLE is a pattern as for LIKE",
+    async run(session, words) {
+      const found = await listed(session, words, ({ table }) => [table]);
+      const names = found.filter(({ kind }) => kind === "index").map(({ name }) => name);
       for (const name of names.sort()) session.terminal.print(shownLine(name));
     },
   },
@@ -42,7 +51,8 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
     usage: "[--all] [PATTERN]",
     about: "show CREATE statements; PATTERN is as for LIKE",
     async run(session, words) {
-      for (const { sql } of await listed(session, words, true)) session.terminal.print(`${sql};`);
+      const found = await listed(session, words, ({ name, table }) => [name, table]);
+      for (const { sql } of found) session.terminal.print(`${sql};`);
     },
   },
   ".mode": {
@@ -176,11 +186,11 @@ export async function runFile(session: Session, path: string): Promise<void> {
 
 type Listed = Pick<SchemaObject, "name" | "table" | "sql"> & { readonly kind: string };
 
-/** @param byTable a table's name also matches its indexes and triggers */
+/** @param namesOf the names of an object that the pattern may match */
 async function listed(
   { client }: Session,
   words: readonly string[],
-  byTable: boolean,
+  namesOf: (object: Listed) => readonly string[],
 ): Promise<Listed[]> {
   const [pattern = "%", extra] = words.filter((word) => word !== "--all");
   if (extra !== undefined || pattern.startsWith("--")) throw usageError("the only option is --all");
@@ -201,9 +211,7 @@ async function listed(
     (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
   const like = new RegExp(`^${escaped.replaceAll("_", ".").replace(/%+/g, ".*")}$`, "s");
-  return all.filter(
-    ({ name, table }) => like.test(foldCase(name)) || (byTable && like.test(foldCase(table))),
-  );
+  return all.filter((object) => namesOf(object).some((name) => like.test(foldCase(name))));
 }
 
 /** Reads the options with the definition of `patina import`. @throws CliError */

@@ -167,3 +167,12 @@ test("in a terminal it completes, asks, and ends a running write at Ctrl-C", {
     "SELECT * FROM notes WHERE nope;\n",
   );
 });
+
+test(".indexes lists the indexes of all tables, or of one", async () => {
+  const text = `BEGIN; CREATE TABLE seats (id INTEGER PRIMARY KEY, n);
+CREATE INDEX seats_n ON seats (n); CREATE INDEX by_body ON notes (body); COMMIT;
+.indexes
+.indexes SEATS
+.indexes by_body`;
+  expect((await script(text, "--yes")).stdout).toBe("by_body\nseats_n\nseats_n\n");
+});
