@@ -158,6 +158,7 @@ function objectsOf(source: SchemaSource): SchemaObject[] {
   for (const token of tokens) refuseOddCharacters(token);
   const objects: SchemaObject[] = [];
   let from = 0;
+  let [line, counted] = [1, 0];
   while (from < tokens.length) {
     if (isPunctuation(tokens[from], ";")) {
       from++;
@@ -165,8 +166,11 @@ function objectsOf(source: SchemaSource): SchemaObject[] {
     }
     const to = endOfStatement(tokens, from);
     const statement = tokens.slice(from, to);
-    if (statement.some((token) => token.kind !== "directive")) {
-      objects.push(readObject(source, statement));
+    const first = statement.find((token) => token.kind !== "directive");
+    if (first !== undefined) {
+      line += lineAt(source.text.slice(counted), first.at - counted) - 1;
+      counted = first.at;
+      objects.push(readObject(source, statement, line));
     }
     from = to + 1;
   }
@@ -237,7 +241,7 @@ const mends: Readonly<Record<string, string>> = {
 };
 
 /** @throws SchemaError */
-function readObject(source: SchemaSource, statement: readonly Token[]): SchemaObject {
+function readObject(source: SchemaSource, statement: readonly Token[], line: number): SchemaObject {
   const words = statement.filter((token) => token.kind !== "directive");
   const first = words[0] as Token;
   const verb = first.kind === "name" && first.quote === "" ? upperCase(first.name) : "";
@@ -292,7 +296,7 @@ function readObject(source: SchemaSource, statement: readonly Token[]): SchemaOb
     sql: source.text.slice(first.at, last.end),
     tokens: words,
     source: source.name,
-    line: lineAt(source.text, first.at),
+    line,
   };
 }
 
