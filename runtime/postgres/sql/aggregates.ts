@@ -24,8 +24,7 @@ export function sortKeys(
     const sort = open(item, "SortBy", "node sortby_dir sortby_nulls");
     const value = resolve(sort.node as Node);
     const sql = keyOf(value, "order");
-    // SQLite would read a constant integer as the number of a column.
-    if (value.known !== undefined || /^[-(\d)]+$/.test(sql)) return [];
+    if (value.known !== undefined) return [];
     const descending = sort.sortby_dir === "SORTBY_DESC";
     const nullsFirst =
       sort.sortby_nulls === "SORTBY_NULLS_DEFAULT"

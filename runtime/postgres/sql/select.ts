@@ -26,6 +26,9 @@ import { type Expr, isVolatile, list, type Named, shown } from "./typed.ts";
 const selectList = (expressions: readonly string[]): string =>
   expressions.map((sql, i) => `${sql} AS c${i}`).join(", ") || "NULL";
 
+/** In GROUP BY and ORDER BY, SQLite reads an integer as a column's number, even one that it folded from `'a' IS NULL`. */
+const term = (sql: string): string => (sql.startsWith("(") ? `coalesce(${sql}, NULL)` : sql);
+
 export function select(statement: SelectStmt, outer: Scope): Rows {
   const common = "op sortClause limitCount limitOffset limitOption withClause";
   refuseMany(statement.sortClause);
@@ -268,8 +271,7 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
         : scope.within("GROUP BY", () => scope.expr(target?.node ?? node));
     return { value: settled(context, value), node: target === undefined ? node : target.node };
   });
-  // SQLite would read a constant integer as the number of a column.
-  const keys = groups.map(({ value }) => keyOf(value, "equality").replace(/^[-(\d)]+$/, "NULL"));
+  const keys = groups.map(({ value }) => term(keyOf(value, "equality")));
   const grouping = groups.length === 0 ? "" : ` GROUP BY ${keys.join(", ")}`;
   const body = `${from === null ? "" : ` FROM ${from}`}${where}${grouping}${having}`;
   const inOrder = (node: Node): Expr => scope.within("ORDER BY", () => scope.expr(node));
@@ -379,7 +381,7 @@ function ordered(
     // By number where possible, so that a key such as random() is the value that the result shows.
     const numbered = keys.map((key) => ({
       ...key,
-      sql: String(expressions.indexOf(key.sql) + 1 || key.sql),
+      sql: String(expressions.indexOf(key.sql) + 1 || term(key.sql)),
     }));
     return rows.print(expressions) + orderBy(numbered) + range;
   };

@@ -61,6 +61,8 @@ describe("the same answer as PostgreSQL", () => {
     SELECT count(*), count(b), count(b.*) FROM a LEFT JOIN b ON a.id = b.a_id
     SELECT now() > '2020-01-01', current_date IS NULL, current_schema(), length(gen_random_uuid()::text)
     SELECT FROM a
+    SELECT count(*), 'a' IS NULL, 'a' IS NOT NULL FROM a GROUP BY 2, 3
+    SELECT s, id FROM a ORDER BY 'a' IS NOT NULL, b AND false, pg_is_in_recovery(), id
     SELECT 'Infinity'::float8, '-Infinity'::float8, (SELECT * FROM (SELECT 1 AS z) q)
     SELECT a.*, count(b.id) FROM a LEFT JOIN b ON b.a_id = a.id GROUP BY a.id
     SELECT coalesce(s LIKE 'a%', true), (a.i + 1) * 2 FROM a GROUP BY s LIKE 'a%', i + 1 HAVING i + 1 > 0
