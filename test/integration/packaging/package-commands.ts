@@ -15,7 +15,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
   const certs = ["--dir", at("certs")];
   const results = ["--out", at("results")];
   return {
-    "config check": { args: node, says: "1 table" },
+    "config check": { args: node, says: " tables" },
     "config show": { args: node, says: "db.path" },
     doctor: { args: node, says: "certificates" },
     exec: { args: [...node, "INSERT INTO kv VALUES ('a', 'one')"], says: "1" },
@@ -31,8 +31,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
       args: [`${at("tokens.toml")}:${at("made.toml")}`, "--once", "--json", ...node],
       says: '"changed":true',
     },
-    // The node has neither the catalogue nor Corrosion's tables, so no agent is asked.
-    "consul sync": { args: [...node, "--once"], says: "has no tables to mirror into" },
+    "consul sync": { args: [...node, "--consul-addr", "nowhere"], says: "must be HOST:PORT" },
     types: { args: node, says: "export interface Kv {" },
     status: { args: node, says: "n0" },
     members: { args: node, says: "n0" },

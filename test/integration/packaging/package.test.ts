@@ -110,12 +110,12 @@ describe("the package", () => {
 
   test("every command does its work", async () => {
     const at = (name: string): string => join(folder, "place", name);
-    const [plan] = await writeCluster({ dir: at(""), names: ["n0"], schema: kvSchema });
+    const settings = { "catalog.enabled": true };
+    const [plan] = await writeCluster({ dir: at(""), names: ["n0"], schema: kvSchema, settings });
     const token = `name = "old"\nhash = "sha256:${"0".repeat(64)}"`;
     writeFileSync(at("tokens.toml"), `inherit = false\n[[api.tokens]]\n${token}\n`);
     writeFileSync(at("more.sql"), `${kvSchema}\nCREATE TABLE more (id INTEGER PRIMARY KEY);`);
     const args = [program, "agent", "-c", plan?.configFile ?? "", "--json", "--until-stdin-ends"];
-    args.push("--set", "catalog.enabled=true");
     const agent = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "ignore"] });
     await once(agent.stdout, "data");
     const shard = ["--shard", "1/1", "--out", at("shards")];
