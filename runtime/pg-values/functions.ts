@@ -5,9 +5,12 @@
 import { hash } from "node:crypto";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { arithmetic, math } from "./arithmetic.ts";
+import { storedArray } from "./arrays.ts";
 import { cast, toJson } from "./casts.ts";
 import { intervalText } from "./intervals.ts";
 import { type Json, jsonbText, parseJson, stringOf } from "./json.ts";
+import { concatenated, contains, keysOf, without, withValue } from "./jsonb-operators.ts";
+import { fit, withZeros } from "./modifiers.ts";
 import { checkedInteger, roundEven } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
 import { changeCase, globOf, left, pad, repeat, right, splitPart, substring } from "./strings.ts";
@@ -28,15 +31,23 @@ import {
   intervalOf,
   truncate,
 } from "./time-arithmetic.ts";
+import { formatTime } from "./time-format.ts";
 import { dateText, day, floorTo, second, timestampText } from "./times.ts";
 
 const int = (value: Stored): number => Number(integerOf(value, "integer"));
+const json = (value: Stored): Json => parseJson(text(value));
+/** The elements of a `text[]` that are not NULL. */
+const strings = (array: Stored): string[] =>
+  (json(array).items ?? []).filter((item) => item.text !== "null").map(stringOf);
 
 /** Parameters with a default are optional. */
 const strict = {
   pg_cast: (value, from, to) => cast(value, text(from), text(to)),
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
   pg_math: (name, type, x, places = 0n) => math(text(name), text(type), x, places),
+  pg_fit: (value, size, scale = "") =>
+    fit(value, { size: int(size), scale: scale === "" ? null : int(scale) }),
+  pg_numeric_text: (value, scale) => withZeros(textForms.numeric.format(value), int(scale)),
   pg_fail(code, message) {
     throw new PgError(text(code), text(message));
   },
@@ -65,6 +76,7 @@ const strict = {
       `${floorTo(micros, 10n ** BigInt(String(micros).replace("-", "").length - 15))}e-6`,
     );
   },
+  pg_to_char: (time, format) => formatTime(instantOf(time), text(format)),
   pg_to_timestamp(value) {
     // PostgreSQL rounds after moving to its own epoch. Clamping keeps infinity out of range.
     const epoch = 946_684_800;
@@ -103,6 +115,29 @@ const strict = {
     if (booleanOf(asText) && found.text.startsWith('"')) return stringOf(found);
     return type === "jsonb" ? jsonbText(found) : found.text;
   },
+  pg_json_elements(document, type, asText) {
+    const { items } = json(document);
+    if (items === undefined) throw new PgError("22023", "cannot extract elements from a non-array");
+    return storedArray(
+      items.map((item) => {
+        const whole = type === "jsonb" ? jsonbText(item) : item.text;
+        if (!booleanOf(asText)) return whole;
+        return whole === "null" ? null : stringOf({ text: whole });
+      }),
+    );
+  },
+  pg_jsonb_contains: (a, b) => BigInt(contains(json(a), json(b))),
+  pg_jsonb_has(quantifier, document, keys) {
+    const found = keysOf(json(document));
+    return BigInt(strings(keys)[quantifier === "all" ? "every" : "some"]((key) => found.has(key)));
+  },
+  pg_jsonb_concat: (a, b) => jsonbText(concatenated(json(a), json(b))),
+  pg_jsonb_delete: (document, what) =>
+    jsonbText(
+      without(json(document), typeof what === "string" ? new Set(strings(what)) : int(what)),
+    ),
+  pg_jsonb_set: (document, path, value, create = 1n) =>
+    jsonbText(withValue(json(document), json(path).items ?? [], json(value), booleanOf(create))),
   pg_to_json: (value, type) => toJson(value, text(type)),
   pg_uuid(random) {
     const digits = textForms.uuid.format(random);

@@ -71,16 +71,12 @@ export function toPgError(error: unknown, schema: readonly string[] = []): PgErr
   }
   if (error.code !== "sql") {
     const isFatal = error.code === "unauthorized" || error.code === "shutting_down";
-    const isLimit = error.code === "refused" && exceedsLimit.test(error.message);
-    const code = isLimit ? "54000" : (ofService[error.code] ?? "XX000");
+    const code = ofService[error.code] ?? "XX000";
     return new PgError(code, error.message, isFatal ? { ...hint, severity: "FATAL" } : hint);
   }
   const { code, message, fields } = statementError(error, schema);
   return new PgError(code, message, { ...hint, ...fields });
 }
-
-/** The service has one code for what is not allowed and for what is too large. */
-const exceedsLimit = /\b(?:more|longer|larger) than \d|\btoo (?:large|long|many)\b|\bexceeds?\b/;
 
 function statementError({ message, sqlite }: ServiceError, schema: readonly string[]): PgError {
   const known = ofSqlite[sqlite ?? ""];

@@ -8,7 +8,7 @@ import { jsonResult, member, objectKey } from "./json.ts";
 import { distinctKey, keyOf } from "./operators.ts";
 import type { Scope } from "./scope.ts";
 import { constantText, only, open, unsupported } from "./tree.ts";
-import { type Expr, elementOf, isInteger, list, numbers, texts, times } from "./typed.ts";
+import { type Expr, elementOf, isInteger, list, numbers, scaleOf, texts, times } from "./typed.ts";
 
 export interface SortKey {
   readonly sql: string;
@@ -57,7 +57,8 @@ const sumOrAverage: Aggregate = (_, apply, [value], name) => {
   if (!numbers.includes(type)) return null;
   const result = apply(name, sql);
   if (type === "float8") return { sql: result, type };
-  if (name === "avg" || !isInteger(type)) return decimal(result);
+  if (name === "avg") return decimal(result);
+  if (!isInteger(type)) return { ...decimal(result), scale: scaleOf(value as Expr) };
   return { sql: result, type: type === "int8" ? "numeric" : "int8" };
 };
 
@@ -67,7 +68,11 @@ const extreme: Aggregate = (_, apply, [value], name) => {
     throw unsupported(`${name}() of this type`);
   }
   if (![...numbers, ...times, ...texts, "time"].includes(type)) return null;
-  return { sql: apply(name, sql), type: texts.includes(type) ? "text" : type };
+  return {
+    sql: apply(name, sql),
+    type: texts.includes(type) ? "text" : type,
+    scale: scaleOf(value as Expr),
+  };
 };
 
 const logical: Aggregate = (_, apply, [value], name) =>
@@ -128,7 +133,7 @@ const aggregates = new Map<string, readonly [number, Aggregate]>([
   ["jsonb_object_agg", [2, jsonObject]],
 ]);
 
-const rankings = /^(row_number|rank|dense_rank|percent_rank|cume_dist)$/;
+const rankings = /^(row_number|rank|dense_rank|percent_rank|cume_dist|ntile)$/;
 const neighbors = /^(lag|lead|first_value|last_value)$/;
 
 export function isAggregate(name: string): boolean {
@@ -208,6 +213,11 @@ function applier(scope: Scope, name: string, call: FuncCall, args: Expr[], over:
 
 function windowFunction(context: Context, name: string, args: readonly Expr[], over: string): Expr {
   const [first, offset, otherwise] = args;
+  if (name === "ntile") {
+    if (first?.type !== "int4" || args.length > 1 || !/^\([1-9]\d*\)$/.test(first.sql))
+      throw unsupported("ntile() of anything but a positive constant");
+    return { sql: `ntile(${first.sql})${over}`, type: "int4", notNull: true };
+  }
   if (rankings.test(name)) {
     if (first !== undefined) throw noFunction(name, args);
     const type = /^(percent|cume)/.test(name) ? "float8" : "int8";
@@ -222,7 +232,7 @@ function windowFunction(context: Context, name: string, args: readonly Expr[], o
     Expr,
   ];
   const all = [value, ...(offset === undefined ? [] : [offset]), ...rest];
-  return { sql: `${name}(${list(all)})${over}`, type: value.type };
+  return { sql: `${name}(${list(all)})${over}`, type: value.type, scale: scaleOf(value) };
 }
 
 /** The bits of `frameOptions`, from PostgreSQL's parsenodes.h. */

@@ -4,6 +4,7 @@ import type { PgFunctionName } from "../../pg-values/functions.ts";
 import { PgError } from "../errors.ts";
 import { typeNamed as knownType } from "../types/types.ts";
 import type { Context } from "./context.ts";
+import type { RelationColumn } from "./relations.ts";
 import { builtInName, constantText, only, unsupported } from "./tree.ts";
 import {
   type Expr,
@@ -12,6 +13,7 @@ import {
   isJson,
   numbers,
   pgType,
+  scaleOf,
   shown,
   texts,
   times,
@@ -32,6 +34,7 @@ function levelOf(from: Type, to: Type): number {
   if (family.includes(to)) {
     return family === texts || family.indexOf(from) < family.indexOf(to) ? implicit : assignment;
   }
+  if (from.startsWith("timestamp") && to === "time") return assignment;
   if (texts.includes(to) || (isJson(from) && isJson(to))) return assignment;
   if (family === texts || /^(int4 bool|bool int4)$/.test(`${from} ${to}`)) return explicit;
   return from === "jsonb" && (to === "bool" || numbers.includes(to)) ? explicit : never;
@@ -63,7 +66,9 @@ export function convert(context: Context, value: Expr, type: Type): Expr {
   if (literal !== undefined && (value.type === "unknown" || type.startsWith("float"))) {
     return context.constant(type, literal === null ? null : pgType(type).fromText(literal));
   }
-  if (isSameValue(value.type, type)) return { ...value, type };
+  const scale = scaleOf(value);
+  if (scale && texts.includes(type)) return context.call("pg_numeric_text", type, value, scale);
+  if (isSameValue(value.type, type)) return { ...value, type, scale };
   if (type === "float8" && numbers.includes(value.type) && value.known === undefined) {
     return { sql: `CAST(${value.sql} AS REAL)`, type };
   }
@@ -86,10 +91,19 @@ export function argumentOf(context: Context, place: string, value: Expr, type: T
   throw new PgError("42804", `argument of ${place} ${types}`);
 }
 
-export function assigned(context: Context, value: Expr, column: string, type: Type): Expr {
-  if (levelOf(value.type, type) <= assignment) return convert(context, value, type);
+export function assigned(
+  context: Context,
+  value: Expr,
+  { name, type, modifier }: RelationColumn,
+): Expr {
+  if (levelOf(value.type, type) <= assignment) {
+    const converted = convert(context, value, type);
+    if (modifier === null) return converted;
+    const { size, scale } = modifier;
+    return context.call("pg_fit", type, converted, size, ...(scale === null ? [] : [scale]));
+  }
   const types = `is of type ${shown(type)} but expression is of type ${shown(value.type)}`;
-  throw new PgError("42804", `column "${column}" ${types}`, {
+  throw new PgError("42804", `column "${name}" ${types}`, {
     hint: "You will need to rewrite or cast the expression.",
   });
 }
@@ -146,9 +160,7 @@ export function cast(context: Context, value: Expr, name: TypeName): Expr {
   }
   const converted = convert(context, value, type);
   if (type === "varchar") return context.call("pg_left", type, converted, size);
-  const { sql } = context.call("pg_math", type, "round", type, converted, scale);
-  const overflow = "pg_fail('22003', 'numeric field overflow')";
-  return { sql: `iif(abs(${sql}) >= 1e${size - scale}, ${overflow}, ${sql})`, type };
+  return { ...context.call("pg_fit", type, converted, size, scale), scale };
 }
 
 /** One form of a function or operator. */

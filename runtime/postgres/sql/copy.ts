@@ -2,6 +2,7 @@
 import type { CopyStmt, Node, SelectStmt } from "libpg-query";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { PgError } from "../errors.ts";
+import { fitting } from "../types/types.ts";
 import type { Context } from "./context.ts";
 import { relationOf } from "./from.ts";
 import type { CopyIn, CopyOptions } from "./statement.ts";
@@ -66,7 +67,10 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
   return {
     kind: "copyIn",
     table: relation.name,
-    columns: columns.map(({ name, type }) => ({ name, type: pgType(type) })),
+    columns: columns.map(({ name, type, modifier }) => ({
+      name,
+      type: modifier === null ? pgType(type) : fitting(pgType(type), modifier),
+    })),
     options,
     insert: (rows) => `${head} VALUES ${row}${`, ${row}`.repeat(rows - 1)}`,
   };

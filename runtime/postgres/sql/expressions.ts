@@ -119,6 +119,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
           return {
             sql: `coalesce(${list(values)}, NULL)`,
             type: (values[0] as Expr).type,
+            scale: (values[0] as Expr).scale,
             notNull,
           };
         }),

@@ -3,9 +3,10 @@ import type { Alias, JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } f
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { PgError } from "../errors.ts";
-import { convert, commonType, settled, unified } from "./casts.ts";
+import { applyBest, commonType, convert, isImplicit, overload, settled, unified } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { condition } from "./expressions.ts";
+import { noFunction } from "./functions.ts";
 import { compare } from "./operators.ts";
 import type { Relation, Right } from "./relations.ts";
 import { isNamed, pick, type Range, type RangeColumn, type Rows, type Scope } from "./scope.ts";
@@ -29,6 +30,7 @@ import {
   joined,
   type Named,
   storedColumn,
+  times,
   type Type,
 } from "./typed.ts";
 
@@ -132,9 +134,10 @@ export function relationOf(context: Context, name: RangeVar, right: Right): Rela
 }
 
 export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
-  return relation.columns.map(({ name, type, notNull, untyped }) => {
+  return relation.columns.map(({ name, type, notNull, untyped, modifier }) => {
     const sql = `${alias}.${quoteName(name)}`;
-    return { name, value: storedColumn(sql, type, notNull, untyped), anyCase: true };
+    const scale = modifier?.scale ?? undefined;
+    return { name, value: { ...storedColumn(sql, type, notNull, untyped), scale }, anyCase: true };
   });
 }
 
@@ -170,10 +173,12 @@ export function derived(
     // OFFSET keeps SQLite from copying the expressions into the outer query, once for each use.
     sql: isVolatile(query) ? `SELECT * FROM (${query}) LIMIT -1 OFFSET 0` : query,
     columns: (alias) =>
-      values.map(({ type, notNull = false, stored }, i) => {
+      values.map(({ type, notNull = false, stored, scale }, i) => {
         const sql = `${alias}.c${i}`;
         const value =
-          stored === undefined ? { sql, type, notNull } : storedColumn(sql, type, notNull, true);
+          stored === undefined
+            ? { sql, type, notNull, scale }
+            : storedColumn(sql, type, notNull, true);
         return { name: (rows.columns[i] as Named).name, value };
       }),
   };
@@ -305,10 +310,14 @@ function tableFunction(scope: Scope, node: RangeFunction): Source {
   const args = (call.args ?? []).map((arg) => scope.expr(arg));
   const alias = context.alias();
   const isSeries = name === "generate_series" && scope.references.own === 0;
-  if (name !== "unnest" && !isSeries) throw unsupported(`function ${name}() in FROM`);
-  const { sql, values } = isSeries ? series(context, args, alias) : unnest(args, alias);
+  const elements = jsonElements(context, name, args);
+  if (name !== "unnest" && !isSeries && !elements) throw unsupported(`function ${name}() in FROM`);
+  const { sql, values } = isSeries
+    ? series(context, args, alias)
+    : unnest(elements ? [elements] : args, alias);
   const scalar = values.length === 1;
-  const columns = values.map((value) => ({ name: (scalar && given?.aliasname) || name, value }));
+  const column = elements ? "value" : (scalar && given?.aliasname) || name;
+  const columns = values.map((value) => ({ name: column, value }));
   const number = {
     name: "ordinality",
     value: { sql: `(${alias}.key + 1)`, type: "int8", notNull: true },
@@ -324,6 +333,16 @@ function tableFunction(scope: Scope, node: RangeFunction): Source {
 interface Generated {
   readonly sql: string;
   readonly values: readonly Expr[];
+}
+
+/** For `jsonb_array_elements()` and the like, the array of their rows. */
+function jsonElements(context: Context, name: string, args: readonly Expr[]): Expr | null {
+  const [, type, asText] = /^(jsonb?)_array_elements(_text)?$/.exec(name) ?? [];
+  if (type === undefined) return null;
+  const body = `pg_json_elements($1, '${type}', ${asText ? 1 : 0})`;
+  const array = applyBest(context, [overload(`${type}: ${asText ? "text" : type}[]`, body)], args);
+  if (array === null) throw noFunction(name, args);
+  return array;
 }
 
 function unnest(arrays: readonly Expr[], alias: string): Generated {
@@ -351,16 +370,27 @@ function unnest(arrays: readonly Expr[], alias: string): Generated {
 }
 
 function series(context: Context, args: readonly Expr[], alias: string): Generated {
-  const type = commonType(args) ?? "";
-  if (!isInteger(type) || args.length < 2 || args.length > 3)
-    throw unsupported("generate_series() of anything but integers");
-  const [from, to, step = "1"] = args.map((arg) => convert(context, arg, type).sql);
+  const ends = commonType(args.slice(0, 2)) ?? "";
+  const stepType = args[2]?.type;
+  const isTime = (times.includes(ends) && stepType === "unknown") || stepType === "interval";
+  const timeType = ends === "timestamp" ? ends : "timestamptz";
+  const type = isTime ? timeType : (commonType(args) ?? "");
+  const fits = isTime
+    ? args.slice(0, 2).every((arg) => isImplicit(arg.type, type))
+    : isInteger(type);
+  if (!fits || args.length < 2 || args.length > 3)
+    throw unsupported("generate_series() of anything but integers and timestamps");
+  const [from, to, step = "1"] = args.map(
+    (arg, i) => convert(context, arg, isTime && i === 2 ? "interval" : type).sql,
+  );
+  const size = isTime ? `pg_interval_us(${step})` : step;
+  const next = isTime ? `pg_time_add(value, ${step}, 1)` : `value + ${step}`;
   const within = (value: string): string =>
-    `CASE sign(${step}) WHEN 1 THEN ${value} <= ${to} WHEN -1 THEN ${value} >= ${to} WHEN 0 THEN pg_fail('22023', 'step size cannot equal zero') END`;
+    `CASE sign(${size}) WHEN 1 THEN ${value} <= ${to} WHEN -1 THEN ${value} >= ${to} WHEN 0 THEN pg_fail('22023', 'step size cannot equal zero') END`;
   const name = context.alias();
-  const rest = `SELECT key + 1, value + ${step} FROM ${name} WHERE ${within(`value + ${step}`)}`;
+  const rest = `SELECT key + 1, ${next} FROM ${name} WHERE ${within(next)}`;
   return {
     sql: `(WITH RECURSIVE ${name} (key, value) AS (SELECT 0, ${from} WHERE ${within(from as string)} UNION ALL ${rest}) SELECT * FROM ${name})`,
-    values: [{ sql: `${alias}.value`, type: type === "int8" ? type : "int4", notNull: true }],
+    values: [{ sql: `${alias}.value`, type: type === "int2" ? "int4" : type, notNull: true }],
   };
 }

@@ -8,13 +8,27 @@ import type { Context } from "./context.ts";
 import { buildArray, buildObject, jsonResult, toJson } from "./json.ts";
 import type { SessionFacts } from "./statement.ts";
 import { unsupported } from "./tree.ts";
-import { type Expr, elementOf, list, numbers, shown, type Type } from "./typed.ts";
+import { type Expr, elementOf, list, numbers, shown, times, type Type } from "./typed.ts";
 
 const math = (name: string): Overload[] =>
   ["float8", "numeric"].map((type) => overload(`${type}: ${type}`, ["pg_math", name, type]));
 const rounding = (name: string): Overload[] => [
   ...math(name),
-  overload("numeric int4: numeric", ["pg_math", name, "numeric"]),
+  {
+    args: ["numeric", "int4"],
+    make: (context, value, places) => {
+      const rounded = context.call(
+        "pg_math",
+        "numeric",
+        name,
+        "numeric",
+        value as Expr,
+        places as Expr,
+      );
+      const [, scale] = /^\((\d+)\)$/.exec(places?.sql ?? "") ?? [];
+      return scale === undefined ? rounded : { ...rounded, scale: Number(scale) };
+    },
+  },
 ];
 const operator = (name: string, types: readonly Type[]): Overload[] =>
   types.map((type) => overload(`${type} ${type}: ${type}`, ["pg_arith", name, type]));
@@ -145,6 +159,9 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   date: ["timestamptz", "timestamp"].map((type) =>
     overload(`${type}: date`, `pg_cast($1, '${type}', 'date')`),
   ),
+  to_char: ["timestamptz", "timestamp"].map((type) =>
+    overload(`${type} text: text`, ["pg_to_char"]),
+  ),
   to_timestamp: [overload("float8: timestamptz", ["pg_to_timestamp"])],
   timezone: [inUtc("timestamptz", "timestamp"), inUtc("timestamp", "timestamptz")],
 
@@ -152,6 +169,9 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
   jsonb_typeof: [overload("jsonb: text", jsonType)],
   json_array_length: [overload("json: int4", arrayLength)],
   jsonb_array_length: [overload("jsonb: int4", arrayLength)],
+  jsonb_set: ["", " bool"].map((create) =>
+    overload(`jsonb text[] jsonb${create}: jsonb`, ["pg_jsonb_set"]),
+  ),
 
   version: [
     ofSession(": text", (session) => {
@@ -242,6 +262,9 @@ export function scalarFunction(
   // With a string as its second argument, it takes a regular expression.
   if (name === "substring" && args.slice(1).every(({ type }) => /^(unknown|text)$/.test(type))) {
     throw unsupported("substring() with a pattern", "Cast positions to integer.");
+  }
+  if (name === "to_char" && !times.includes(args[0]?.type ?? "")) {
+    throw unsupported("to_char() of anything but a date or timestamp", "Format it in the client.");
   }
   const result = applyBest(context, table[name] ?? [], args);
   if (result === null) throw noFunction(name, args);

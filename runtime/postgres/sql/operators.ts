@@ -9,6 +9,7 @@ import {
   isInteger,
   isJson,
   numbers,
+  scaleOf,
   shown,
   texts,
   times,
@@ -146,15 +147,21 @@ function arithmetic(context: Context, name: string, left: Expr, right: Expr): Ex
   if (type === "float4" && !isOpen && left.type !== right.type) type = "float8";
   if (name === "^" && type !== "numeric") type = "float8";
   const [a, b] = [convert(context, left, type), convert(context, right, type)];
-  if (type !== "float4") return context.call("pg_arith", type, name, type, a, b);
+  if (type !== "float4") {
+    const result = context.call("pg_arith", type, name, type, a, b);
+    const [x, y] = [scaleOf(left), scaleOf(right)];
+    if (x === undefined || y === undefined || name === "/" || name === "^") return result;
+    return { ...result, scale: name === "*" ? x + y : Math.max(x, y) };
+  }
   return convert(context, context.call("pg_arith", "float8", name, "float8", a, b), type);
 }
 
 function concatenate(context: Context, left: Expr, right: Expr): Expr | null {
   const types = [left.type, right.type];
   const type = commonType([left, right]);
-  if (type === "jsonb" || types.some((one) => elementOf(one) !== null)) {
-    throw unsupported("|| on jsonb or arrays");
+  if (types.some((one) => elementOf(one) !== null)) throw unsupported("|| on arrays");
+  if (type === "jsonb") {
+    return applyBest(context, [overload("jsonb jsonb: jsonb", ["pg_jsonb_concat"])], [left, right]);
   }
   if (type === "bytea") {
     const [a, b] = [convert(context, left, type), convert(context, right, type)];
@@ -207,6 +214,20 @@ function jsonStep(context: Context, name: string, document: Expr, step: Expr): E
   return applyBest(context, forms, [step]);
 }
 
+const oneKey = "nullif(json_array($2), '[null]')";
+const jsonbOperators: Readonly<Record<string, readonly Overload[]>> = {
+  "@>": [overload("jsonb jsonb: bool", ["pg_jsonb_contains"])],
+  "<@": [overload("jsonb jsonb: bool", "pg_jsonb_contains($2, $1)")],
+  "?": [overload("jsonb text: bool", `pg_jsonb_has('any', $1, ${oneKey})`)],
+  "?|": [overload("jsonb text[]: bool", ["pg_jsonb_has", "any"])],
+  "?&": [overload("jsonb text[]: bool", ["pg_jsonb_has", "all"])],
+  "-": [
+    overload("jsonb text: jsonb", `pg_jsonb_delete($1, ${oneKey})`),
+    overload("jsonb text[]: jsonb", ["pg_jsonb_delete"]),
+    overload("jsonb int4: jsonb", ["pg_jsonb_delete"]),
+  ],
+};
+
 function bitwise(context: Context, name: string, left: Expr, right: Expr): Expr | null {
   const type = commonType([left, right]);
   if (type === null || !isInteger(type)) return null;
@@ -218,7 +239,9 @@ export function binary(context: Context, name: string, left: Expr, right: Expr):
   if (comparisons.has(name)) return compare(context, name, left, right);
   if (/^!?~~\*?$/.test(name)) return like(context, name, left, right);
   let result: Expr | null;
-  if (/^[-+*/%^]$/.test(name) && left.type !== "jsonb") {
+  const onJsonb = [left.type, right.type].includes("jsonb") ? jsonbOperators[name] : undefined;
+  if (onJsonb !== undefined) result = applyBest(context, onJsonb, [left, right]);
+  else if (/^[-+*/%^]$/.test(name) && left.type !== "jsonb") {
     result = arithmetic(context, name, left, right);
   } else if (name === "||") result = concatenate(context, left, right);
   else if (/^[-#]>>?$/.test(name)) result = jsonStep(context, name, left, right);
@@ -241,5 +264,5 @@ export function prefix(context: Context, name: string, operand: Expr): Expr {
     context.constant("int2", -1),
     isInterval ? "int2" : operand.type,
   );
-  return binary(context, "*", operand, minusOne);
+  return { ...binary(context, "*", operand, minusOne), scale: scaleOf(operand) };
 }

@@ -1,13 +1,14 @@
 /** The tables and views of the node's schema, read on demand from an empty copy of it. */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../core/crdt/parse-schema.ts";
+import type { Modifier } from "../../pg-values/modifiers.ts";
 import type { Principal } from "../../rights/authenticator.ts";
 import { whyDenied } from "../../rights/rights.ts";
 import { SqlInspector } from "../../rights/sql-inspector.ts";
 import { quoteName } from "../../store/sql/quoting.ts";
 import { ownPrefix } from "../../store/sql/schema-source.ts";
 import { PgError } from "../errors.ts";
-import { typeOfDeclared } from "../types/types.ts";
+import { modifierOfDeclared, typeOfDeclared } from "../types/types.ts";
 import type { Type } from "./typed.ts";
 
 export type Right = "read" | "write";
@@ -15,6 +16,7 @@ export type Right = "read" | "write";
 export interface RelationColumn {
   readonly name: string;
   readonly type: Type;
+  readonly modifier: Modifier | null;
   /** It has no declared type, so it may hold anything, and is read as text. */
   readonly untyped: boolean;
   readonly notNull: boolean;
@@ -123,6 +125,7 @@ export class Relations {
       return {
         name: info.name,
         type: columnType,
+        modifier: modifierOfDeclared(declared),
         untyped: columnType === "text" && !/CHAR|CLOB|TEXT/i.test(declared),
         notNull: !isView && (info.notnull === 1 || isRowid),
         isKey: info.pk > 0,

@@ -124,9 +124,9 @@ function recursive(
 }
 
 function outputs(alias: string, names: readonly Named[], values: readonly Expr[]): Named[] {
-  return values.map(({ type, notNull = false }, i) => ({
+  return values.map(({ type, notNull = false, scale }, i) => ({
     name: (names[i] as Named).name,
-    value: { sql: `${alias}.c${i}`, type, notNull },
+    value: { sql: `${alias}.c${i}`, type, notNull, scale },
   }));
 }
 
@@ -184,6 +184,7 @@ function setOperation(
   const compound = `${head} ${name} ${all ? "ALL " : ""}${operand(right, b)}`;
   const types = pairs.map(([x, y]) => ({
     ...x,
+    scale: x.scale === y.scale ? x.scale : undefined,
     notNull: x.notNull === true && y.notNull === true,
   }));
   return { ...wrapped(context, compound, left.columns, types), compound };
@@ -280,10 +281,9 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
   let rows: Rows;
   if (distinctClause === undefined) {
     rows = ordered(scope, statement, { columns: targets, print, simple: true }, inOrder);
+  } else if (Object.keys(distinctClause[0] ?? {}).length > 0) {
+    rows = distinctOn(scope, statement, { columns: targets, print, simple: true }, inOrder);
   } else {
-    if (Object.keys(distinctClause[0] ?? {}).length > 0) {
-      throw unsupported("DISTINCT ON", "Use row_number() OVER (PARTITION BY ...) in a subquery.");
-    }
     const shownValues = targets.map(({ value }) => settled(context, value));
     const unique = wrapped(
       context,
@@ -325,6 +325,54 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
     !havingClause &&
     (scope.hasAggregate || !whereClause);
   return { ...rows, size: isCertain ? "one" : "optional" };
+}
+
+/** Numbers the rows of each group in the order of ORDER BY, and keeps the first. */
+function distinctOn(
+  scope: Scope,
+  statement: SelectStmt,
+  rows: Rows,
+  other: (node: Node) => Expr,
+): Rows {
+  const { context } = scope;
+  const { distinctClause = [], sortClause } = statement;
+  refuseMany(distinctClause);
+  const all = rows.columns.map(({ name, value }) => ({ name, value: settled(context, value) }));
+  const places = new Map<string, number>();
+  /** The position of a key in `all`, to which it is added if necessary. */
+  const place = (node: Node): number => {
+    const shape = shapeOf(node);
+    if (!places.has(shape)) {
+      const named = targetNamed(rows.columns, node, "DISTINCT ON")?.value;
+      const value = settled(context, named ?? other(node));
+      const found = all.findIndex((one) => one.value.sql === value.sql);
+      places.set(shape, found < 0 ? all.push({ name: "", value }) - 1 : found);
+    }
+    return places.get(shape) as number;
+  };
+  const keys = new Set(distinctClause.map(place));
+  const sorted = new Set(sortClause?.map((item) => place(as(item, "SortBy")?.node as Node)));
+  if (![...sorted].slice(0, keys.size).every((i) => keys.has(i))) {
+    const message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
+    throw new PgError("42P10", message);
+  }
+  const values = all.map(({ value }) => value);
+  const inner = wrapped(context, rows.print(values.map(({ sql }) => sql)), all, values);
+  const at = ({ columns }: Rows, i: number): Expr => (columns[i] as Named).value;
+  const partition = [...keys].map((i) => keyOf(at(inner, i), "equality")).join(", ");
+  const order = orderBy(sortKeys(sortClause, (node) => at(inner, place(node))));
+  const numbered = inner.print([
+    ...inner.columns.map(({ value }) => value.sql),
+    `row_number() OVER (PARTITION BY ${partition}${order})`,
+  ]);
+  const first = wrapped(
+    context,
+    `SELECT * FROM (${numbered}) WHERE c${all.length} = 1`,
+    all,
+    values,
+  );
+  const columns = first.columns.slice(0, rows.columns.length);
+  return ordered(scope, statement, { ...first, columns }, (node) => at(first, place(node)));
 }
 
 function lock(scope: Scope, { lockingClause = [], groupClause, distinctClause }: SelectStmt): void {

@@ -157,15 +157,15 @@ export function subquery(
   const query = rows.print(values.map(({ sql }) => sql));
   if (kind === "EXISTS_SUBLINK") return { ...bool(`(EXISTS (${query}))`), notNull: true };
   if (values.length !== 1) throw new PgError("42601", "subquery must return only one column");
-  const { type } = values[0] as Expr;
+  const { type, scale } = values[0] as Expr;
   if (kind === "ARRAY_SUBLINK") {
     return { ...arrayOf([], type), sql: `(SELECT json_group_array(c0) FROM (${query}))` };
   }
   if (kind !== "EXPR_SUBLINK") throw unsupportedSyntax(kind ?? "SubLink");
   const { name } = rows.columns[0] as Named;
-  if (rows.size !== undefined) return { sql: `(${query})`, type, name };
+  if (rows.size !== undefined) return { sql: `(${query})`, type, scale, name };
   // SQLite would take the first of several rows.
   const error =
     "pg_fail('21000', 'more than one row returned by a subquery used as an expression')";
-  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type, name };
+  return { sql: `(SELECT iif(count(*) > 1, ${error}, c0) FROM (${query}))`, type, scale, name };
 }

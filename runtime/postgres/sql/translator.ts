@@ -19,7 +19,7 @@ import { Scope } from "./scope.ts";
 import { select } from "./select.ts";
 import type { Parsed, Query, Translated } from "./statement.ts";
 import { as, kindOf, unsupported } from "./tree.ts";
-import { type Named, pgType, type Type } from "./typed.ts";
+import { type Named, pgType, resultType, type Type } from "./typed.ts";
 import { insert, remove, update } from "./writes.ts";
 
 type Schema = Pick<SchemaInfo, "statements" | "version">;
@@ -176,7 +176,7 @@ function queryOf(tree: Node, context: Context): Query {
     kind: "query",
     verb: kindOf(tree).replace("Stmt", "").toUpperCase() as Query["verb"],
     parameters: context.parameters.map(pgType),
-    columns: columns?.map(({ name, value }) => ({ name, type: pgType(value.type) })) ?? null,
+    columns: columns?.map(({ name, value }) => ({ name, type: resultType(value) })) ?? null,
     table,
     locks: [...context.locks],
     skipsLocked: context.skipsLocked,

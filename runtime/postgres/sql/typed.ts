@@ -1,6 +1,7 @@
 /** Translated expressions, and what is known about their types. */
 import type { Value } from "../../../core/crdt/value.ts";
-import { type PgType, typeNamed } from "../types/types.ts";
+import { decimalOf } from "../../pg-values/numbers.ts";
+import { numericWithScale, type PgType, typeNamed } from "../types/types.ts";
 import type { SessionFacts } from "./statement.ts";
 
 /** A name in pg_type, with [] after it for an array. `unknown`: a quoted literal, NULL or an open parameter. */
@@ -22,6 +23,8 @@ export interface Expr {
   readonly known?: Getter;
   /** The text of a quoted or decimal literal, or null for NULL. */
   readonly literal?: string | null;
+  /** The decimal places that a `numeric` is written with, if they are known. */
+  readonly scale?: number | undefined;
   /** The number of a parameter whose type was open. */
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
@@ -48,6 +51,23 @@ export const elementOf = (type: Type): Type | null =>
   type.endsWith("[]") ? type.slice(0, -2) : null;
 
 export const pgType = (type: Type): PgType => typeNamed(type) as PgType;
+
+/** The decimal places of an integer or `numeric`. Stored values have none, so only the statement can tell them. */
+export function scaleOf({ type, scale, literal }: Expr): number | undefined {
+  if (isInteger(type)) return 0;
+  if (type !== "numeric") return undefined;
+  const places = scale ?? decimalOf(literal ?? "")?.scale;
+  return places !== undefined && places <= maxScale ? places : undefined;
+}
+
+/** PostgreSQL's limit for a column. */
+const maxScale = 1000;
+
+/** The type that writes a result column. */
+export function resultType(value: Expr): PgType {
+  const scale = scaleOf(value);
+  return scale ? numericWithScale(scale) : pgType(value.type);
+}
 
 /** The type's name in messages. */
 export const shown = (type: Type): string => typeNamed(type)?.sqlName ?? type;

@@ -107,7 +107,7 @@ export function refuseGenerated({ name, generated }: RelationColumn): void {
 function stored(scope: Scope, column: RelationColumn, node: Node | undefined): string {
   if (as(node, "SetToDefault") !== undefined) return column.default;
   refuseGenerated(column);
-  return assigned(scope.context, scope.expr(node), column.name, column.type).sql;
+  return assigned(scope.context, scope.expr(node), column).sql;
 }
 
 const where = (scope: Scope, node: Node | undefined): string =>
@@ -153,8 +153,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     columns = given(rows.columns.length);
     columns.forEach(refuseGenerated);
     const values = columns.map(
-      ({ name, type }, i) =>
-        assigned(outer.context, (rows.columns[i] as Named).value, name, type).sql,
+      (column, i) => assigned(outer.context, (rows.columns[i] as Named).value, column).sql,
     );
     // Without WHERE, SQLite would read ON CONFLICT as a join's ON.
     source = `SELECT * FROM (${rows.print(values)}) WHERE 1`;

@@ -1,6 +1,7 @@
 /** The PostgreSQL types that a node knows, each with its conversions between the wire and stored values. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { arrayForm } from "../../pg-values/arrays.ts";
+import { fit, type Modifier, modifierOf, withZeros } from "../../pg-values/modifiers.ts";
 import {
   decodeUtf8,
   type ScalarName,
@@ -110,6 +111,37 @@ const declaredTypes: readonly (readonly [RegExp, ScalarName])[] = [
 /** The type of a column that the schema declares as `declared`. */
 export function typeOfDeclared(declared: string): PgType {
   return types[declaredTypes.find(([pattern]) => pattern.test(declared))?.[1] ?? "text"];
+}
+
+/** The size that the schema declares for a column, if its type has one. */
+export function modifierOfDeclared(declared: string): Modifier | null {
+  const modifier = modifierOf(declared);
+  const type = modifier?.scale === null ? types.text : types.numeric;
+  return typeOfDeclared(declared) === type ? modifier : null;
+}
+
+/** The type for reading values into a column that has this modifier. */
+export function fitting(type: PgType, modifier: Modifier): PgType {
+  const fitted = (value: Value): Value => fromSqlExact(fit(toSqlExact(value) as Stored, modifier));
+  return {
+    ...type,
+    fromText: (text) => fitted(type.fromText(text)),
+    fromBinary: (bytes) => fitted(type.fromBinary(bytes)),
+  };
+}
+
+/** `numeric`, written with at least this many decimal places. */
+export function numericWithScale(scale: number): PgType {
+  const { numeric } = types;
+  return {
+    ...numeric,
+    toText: (value) => withZeros(numeric.toText(value), scale),
+    toBinary(value) {
+      const bytes = numeric.toBinary(value);
+      bytes.writeUInt16BE(Math.max(scale, bytes.readUInt16BE(6)), 6);
+      return bytes;
+    },
+  };
 }
 
 /** Reads a parameter or a field of COPY. @throws PgError */

@@ -60,6 +60,22 @@ describe("the same answer as PostgreSQL", () => {
     SELECT sum(count(*)) OVER (), 1 FROM a GROUP BY b, 2
     SELECT count(*), count(b), count(b.*) FROM a LEFT JOIN b ON a.id = b.a_id
     SELECT now() > '2020-01-01', current_date IS NULL, current_schema(), length(gen_random_uuid()::text)
+    SELECT DISTINCT ON (a_id) a_id, id FROM b ORDER BY a_id, t DESC, id
+    SELECT DISTINCT ON (2, lower(s)) id, b, count(*) OVER () FROM a ORDER BY lower(s) DESC, b, i + 1, id LIMIT 5 OFFSET 1
+    SELECT DISTINCT ON (b) b AS c, max(id) FROM a GROUP BY b, i ORDER BY c, max(id) DESC
+    SELECT id, ntile(3) OVER (ORDER BY id), t::time FROM a
+    SELECT to_char(t, 'YYYY-MM-DD"T"HH24:MI:SS.US MS, HH12 am PM'), to_char(d, 'Day FMDay DY, FMDD Mon month FMMONTH yy Q D ID DDD IYYY-IW'), to_char(t, '') FROM a
+    SELECT * FROM generate_series('2024-01-31'::date, '2024-04-30', '1 month') WITH ORDINALITY
+    SELECT g FROM generate_series($1::timestamp, $2, interval '-12 hours') g <- ["2024-03-01 00:00:00.5", "2024-02-28"]
+    SELECT x, y, x @> y, x <@ y, x || y FROM unnest($1::jsonb[]) x, unnest($1::jsonb[]) y <- ["{1,1.0,null,\"null\",[],\"{}\",\"[1,[2,3]]\",[[2]],[2],\"{\\\"a\\\":[1,2],\\\"b\\\":1}\",\"{\\\"a\\\":[2]}\",\"{\\\"a\\\":2}\"}"]
+    SELECT id, j ? 'n', j ?| ARRAY['s', NULL], j ?& $1, j ? NULL, j @> '{"n":5}', '["a"]'::jsonb ? 'a', '"a"'::jsonb ? 'a' FROM a <- ["{n,s}"]
+    SELECT x - 'a', x - ARRAY['a', 'b'], y - 'a', y - 0, y - -1, y - 9 FROM (SELECT '{"a":1,"b":2}'::jsonb x, '["a",1,"a"]'::jsonb y) v
+    SELECT p, c, jsonb_set('{"a":[1,{"b":2}]}', p::text[], '"x"', c), jsonb_set('[]', '{0}', '1') FROM unnest(ARRAY['{}', '{a}', '{z}', '{z,y}', '{a,0}', '{a,0,y}', '{a,-1,b}', '{a,5}', '{a,-5}']) p, unnest(ARRAY[true, false]) c
+    SELECT e, t.value, u.* FROM jsonb_array_elements('[1,"a",null,{"b":1}]') e, jsonb_array_elements_text('[1.0,"a",null]') t, json_array_elements($1) u <- ["[{\"a\" :1}]"]
+    SELECT id, e FROM a, jsonb_array_elements_text(jsonb_build_array(s, i)) e
+    SELECT p::text, (p * 1.5)::text, (p + 1)::text, (-p)::text, round(p, 3)::text, (sum(p) OVER ())::text, 1.50 || '' FROM (SELECT id::numeric(9, 2) AS p FROM a) c
+    UPDATE b SET price = id * 1.005 RETURNING price::text
+    INSERT INTO b (id, price) SELECT id + 100, id / 3.0 FROM a RETURNING price::text
     SELECT FROM a
     SELECT count(*), 'a' IS NULL, 'a' IS NOT NULL FROM a GROUP BY 2, 3
     SELECT s, id FROM a ORDER BY 'a' IS NOT NULL, b AND false, pg_is_in_recovery(), id
@@ -109,6 +125,11 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     SELECT DISTINCT s FROM a ORDER BY i
     SELECT $2::int <- ["1", "2"]
     SELECT 1 UNION SELECT 1, 2
+    SELECT DISTINCT ON (s) id FROM a ORDER BY i, s
+    SELECT '1'::jsonb - 'a'
+    SELECT jsonb_set('[1]', '{a}', '1')
+    SELECT * FROM jsonb_array_elements('{}')
+    UPDATE b SET price = 999.995
     SELEC 1
     UPDATE a SET i = 'old'
     UPDATE a SET i = s

@@ -6,6 +6,7 @@ import type { Program } from "../../../../runtime/analysis/bytecode.ts";
 import { addPgFunctions } from "../../../../runtime/pg-values/functions.ts";
 import type { PgError } from "../../../../runtime/postgres/errors.ts";
 import type {
+  CopyIn,
   Parsed,
   Query,
   SessionFacts,
@@ -19,6 +20,7 @@ const statements = [
   "CREATE TABLE Users (id INTEGER PRIMARY KEY, name TEXT, createdAt TIMESTAMPTZ, u UUID UNIQUE, doc JSON, mood DEFAULT calm)",
   "CREATE TABLE pairs (a TEXT NOT NULL, b INTEGER NOT NULL, n INTEGER COUNTER NOT NULL DEFAULT 0, PRIMARY KEY (a, b))",
   "CREATE TABLE secrets (id INTEGER PRIMARY KEY, password TEXT)",
+  "CREATE TABLE sized (code VARCHAR(3) PRIMARY KEY, price DECIMAL(5, 2))",
   "CREATE INDEX by_time ON Users (createdAt)",
   "CREATE INDEX by_name ON Users (name)",
   "CREATE UNIQUE INDEX by_lower ON Users (lower(name)) WHERE mood IS NULL",
@@ -64,6 +66,22 @@ function errorOf(sql: string, who = operator): PgError {
   }
   throw new Error(`translated: ${sql}`);
 }
+
+test("a column's size applies to writes and COPY, and its scale to results", () => {
+  expect(rows("INSERT INTO sized VALUES ($1, 1.005) RETURNING *", ["aé😀  "])).toEqual([
+    ["aé😀", 1.01],
+  ]);
+  expect(() => rows("UPDATE sized SET code = code || 'x' RETURNING 1")).toThrow("22001");
+  const [code, price] = (translate("COPY sized FROM STDIN") as CopyIn).columns;
+  expect(() => code?.type.fromText("four")).toThrow("too long");
+  expect(price?.type.fromText("-1.005")).toEqual(price?.type.fromText("-1.01"));
+  expect(() => price?.type.fromText("1000")).toThrow("overflow");
+  const { columns } = translate(
+    "SELECT sum(price), max(price * price), avg(price) FROM sized",
+  ) as Query;
+  expect(columns?.map(({ type }) => type.toText(5))).toEqual(["5.00", "5.0000", "5"]);
+  expect(columns?.[0]?.type.toBinary(5).toString("hex")).toBe("00010000000000020005");
+});
 
 describe("indexes", () => {
   test.each<[string, Value[], number[]]>([
@@ -212,7 +230,7 @@ test("drivers' first queries are answered without the catalog", () => {
 });
 
 test.each([
-  "SELECT DISTINCT ON (name) id FROM users",
+  "SELECT to_char(1.5, '9.9')",
   "SELECT 1 FROM users, LATERAL (SELECT * FROM pairs WHERE b = id) p",
   "WITH d AS (DELETE FROM users RETURNING id) SELECT * FROM d",
   "SELECT 1 EXCEPT ALL SELECT 2",
