@@ -414,7 +414,7 @@ function checkUnchanged(
   const isSame =
     columns?.length === fields?.length &&
     (columns ?? []).every(
-      ({ name, type }, i) => name === fields?.[i]?.name && type === fields[i].type,
+      ({ name, type }, i) => name === fields?.[i]?.name && type.oid === fields[i].type.oid,
     ) &&
     parameters.every(({ oid }, i) => oid === parameterOids[i]);
   // Drivers recognize the routine's name, and prepare the statement again.

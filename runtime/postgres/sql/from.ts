@@ -214,7 +214,7 @@ function subquery(scope: Scope, node: RangeSubselect, left: Names): Source {
   const scalar = (what: string): string => `(SELECT ${what} FROM (${sql}) AS ${alias})`;
   const inlined = columns(alias).map(({ name, value }) => ({
     name,
-    value: { sql: scalar(value.sql), type: value.type },
+    value: { sql: scalar(value.sql), type: value.type, scale: value.scale },
   }));
   const { ranges, ...rest } = single(null, { name: "", columns: inlined, inlined: true }, given);
   const optional = rows.size !== "one";

@@ -371,7 +371,11 @@ function distinctOn(
     all,
     values,
   );
-  const columns = first.columns.slice(0, rows.columns.length);
+  // A column that is listed twice stays one expression, so that ORDER BY can name it.
+  const columns = all.slice(0, rows.columns.length).map(({ name, value }, i) => {
+    const isSame = ({ sql, type }: Expr): boolean => sql === value.sql && type === value.type;
+    return { name, value: at(first, isVolatile(value.sql) ? i : values.findIndex(isSame)) };
+  });
   return ordered(scope, statement, { ...first, columns }, (node) => at(first, place(node)));
 }
 

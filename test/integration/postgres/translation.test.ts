@@ -60,7 +60,7 @@ describe("the same answer as PostgreSQL", () => {
     SELECT sum(count(*)) OVER (), 1 FROM a GROUP BY b, 2
     SELECT count(*), count(b), count(b.*) FROM a LEFT JOIN b ON a.id = b.a_id
     SELECT now() > '2020-01-01', current_date IS NULL, current_schema(), length(gen_random_uuid()::text)
-    SELECT DISTINCT ON (a_id) a_id, id FROM b ORDER BY a_id, t DESC, id
+    SELECT DISTINCT ON (a_id) a_id, id, id FROM b ORDER BY a_id, t DESC, id
     SELECT DISTINCT ON (2, lower(s)) id, b, count(*) OVER () FROM a ORDER BY lower(s) DESC, b, i + 1, id LIMIT 5 OFFSET 1
     SELECT DISTINCT ON (b) b AS c, max(id) FROM a GROUP BY b, i ORDER BY c, max(id) DESC
     SELECT id, ntile(3) OVER (ORDER BY id), t::time FROM a
