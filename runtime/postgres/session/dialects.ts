@@ -104,13 +104,9 @@ async function planOf(
 /** Keeps only types whose values SQLite holds as they are. */
 function plainType(type: PgType | undefined): PgType {
   if (type === types.int2 || type === types.int4) return types.int8;
-  const kept: readonly unknown[] = [
-    types.int8,
-    types.float8,
-    types.numeric,
-    types.bool,
-    types.bytea,
-  ];
+  // Without its scale, which SQLite does not have.
+  if (type?.name === "numeric") return types.numeric;
+  const kept: readonly unknown[] = [types.int8, types.float8, types.bool, types.bytea];
   return type !== undefined && kept.includes(type) ? type : types.text;
 }
 
