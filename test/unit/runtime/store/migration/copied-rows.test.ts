@@ -207,7 +207,9 @@ test("SC13: if the disk fills at any point of a key change, no row is lost and t
     const before = a.sqlite.holdings();
     db.pragma(`max_page_count = ${(db.pragma("page_count", { simple: true }) as number) + room}`);
     try {
-      ends.add(apply(a, keyed("k")).news.join().includes("lacks the disk space") ? "unfinished" : "done");
+      ends.add(
+        apply(a, keyed("k")).news.join().includes("lacks the disk space") ? "unfinished" : "done",
+      );
     } catch (error) {
       expect([String(error), a.sqlite.holdings()]).toEqual([
         expect.stringMatching(/full/i),
