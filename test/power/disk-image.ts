@@ -234,8 +234,9 @@ export class DiskImage {
     if (kind === "made") this.#make(inode, at === 1, body.toString());
     else if (kind === "removed") this.#folderOf(body.toString()).name([[nameOf(body), null]]);
     else if (kind === "renamed") this.#rename(body.toString().split("\n") as [string, string]);
-    else if (kind === "syncs") this.#of(inode).unsynced.begin(at);
-    else if (kind === "synced") this.#of(inode).sync(at);
+    // A sync of a file whose creation is not in the log is ignored. That can only leave less on the disk.
+    else if (kind === "syncs") this.#byInode.get(inode)?.unsynced.begin(at);
+    else if (kind === "synced") this.#byInode.get(inode)?.sync(at);
     else if (kind === "written" || kind === "resized") {
       const file = this.#of(inode);
       if (!(file instanceof File)) throw new Error("a folder was written to");
