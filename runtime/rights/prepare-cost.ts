@@ -71,6 +71,8 @@ export class PrepareCost {
         size.queries++;
         inTables = false;
       } else if (word === "OVER" || word === "WINDOW") size.windows++;
+      // Each clause of an upsert is compiled as a statement of its own.
+      else if (word === "CONFLICT") size.queries++;
       else if (endsTables.has(word)) inTables = false;
       else if (writes.has(word)) isWrite = true;
       names.push(text);

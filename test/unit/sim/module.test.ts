@@ -513,7 +513,7 @@ describe("mistakes", () => {
     ["the first argument is a node", step((c) => c.query("SELECT 1" as never, ""))],
     ["use --store sqlite", step((c) => c.query(0, "SELECT 1"))],
     ['did you mean "partition"?', step((c) => c.fault({ kind: "partion" as never }))],
-    ["always.a: must return true, false or a text", { always: { a: () => {} } }],
+    ["always.a: must return true, false or a string", { always: { a: () => {} } }],
     ["sometimes.a: must return true or false, not 1", { sometimes: { a: () => 1 } }],
     [
       'eventually.a: rows: "kvs" is not known',

@@ -67,7 +67,7 @@ test("a member that sends bytes without messages is disconnected", async () => {
   await until("it is cut off", () => member.connection.peerError() !== null);
   // On a slow machine the time for its hello runs out first.
   expect(Buffer.from(member.connection.peerError()?.reason ?? []).toString()).toMatch(
-    /unknown stream|did not identify itself/,
+    /carry no message|did not identify itself/,
   );
   expect(bytes).toBeGreaterThan(maxIdleBytes);
   await takesOthers(a);
