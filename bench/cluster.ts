@@ -12,23 +12,27 @@ import {
   measureBareServer,
   measureThroughput,
 } from "./cluster-driver.ts";
+import { measureFleet } from "./cluster-fleet.ts";
 import { type Caught, measureCatchUp, measureJoin, OwnCluster } from "./cluster-own.ts";
 import { measureSwim, type SwimPhase } from "./cluster-swim.ts";
+import { type CorrosionNode, startCorrosion } from "./corrosion.ts";
+import { has } from "./installed.ts";
 import { buildProgram, measureBareProcesses, measureIdle } from "./idle.ts";
 import type { TransportKind } from "../runtime/transport/transport.ts";
 import { quantile } from "./http-load.ts";
 import { measurePropagation } from "./propagation.ts";
 import { cpuOf } from "./process-use.ts";
 
-const parts = ["three", "http", "thirty", "idle", "catch-up", "join", "swim"] as const;
+const parts = ["three", "fleet", "http", "thirty", "idle", "catch-up", "join", "swim"] as const;
 type Part = (typeof parts)[number];
 
 const kinds: readonly TransportKind[] = ["auto", "quic", "tcp"];
 
 const usage = `usage: npm run bench cluster -- [PART…] [--against URL,URL…] [--seconds N] [--nodes N] [--no-sign] [--transport KIND]
-       [--synchronous normal] [--workers N] [--dir DIR]
+       [--writers N] [--rates N,N…] [--synchronous normal] [--workers N] [--set KEY=VALUE] [--dir DIR]
 
   three           three nodes, 200 one-row transactions a second: time until other nodes can read them
+  fleet           CPU of a node that only receives, at several rates; beside corrosion, if that is on the PATH
   http            one node, 32 connections: transactions and queries a second, using wrk if it is installed
   thirty          thirty nodes (or --nodes N) on this machine, 50 a second
   idle            CPU and memory of one of thirty idle nodes
@@ -37,12 +41,15 @@ const usage = `usage: npm run bench cluster -- [PART…] [--against URL,URL…] 
   swim            how long a node takes to answer pings under load
   --against URLS  nodes of another system with this API: three, to run three and http on as well, or
                   more for thirty; they need the table: ${benchSchema}
-  --nodes N       how many nodes thirty starts (default 30)
+  --nodes N       how many nodes thirty starts (default 30), or fleet (default 3)
+  --writers N     how many of them fleet writes to (default 1, and more above 1,000 a second)
+  --rates N,N…    the writes a second of fleet (default 50,200,500,2000)
   --seconds N     how long each load lasts (default 10)
   --no-sign       nodes that do not sign their versions
   --transport KIND the transport: ${kinds.join(", ")} (default auto)
   --synchronous X full (default) or normal, which waits for the disk only at checkpoints
   --workers N     API workers of each node (default auto)
+  --set KEY=VALUE a setting of each node, such as gossip.batch_ms=100; may be repeated
   --dir DIR       folder for the databases (default: ${tmpdir()})
 `;
 
@@ -50,11 +57,14 @@ interface Plan {
   readonly parts: readonly Part[];
   readonly against: readonly string[];
   readonly seconds: number;
-  readonly nodes: number;
+  readonly nodes: number | undefined;
+  readonly writers: number;
+  readonly rates: readonly number[];
   readonly sign: boolean;
   readonly transport: TransportKind;
   readonly synchronous: string;
   readonly workers: string | number;
+  readonly settings: readonly string[];
   readonly dir: string;
 }
 
@@ -75,7 +85,13 @@ export async function run(args: readonly string[]): Promise<void> {
     process.stderr.write(`${part}…\n`);
     rows.push(...(await measure(part, plan)));
   }
-  const head: Row = ["", "Patina", plan.against.length > 0 ? "the other" : "", "", "goal"];
+  const head: Row = [
+    "",
+    "Patina",
+    rows.some(([, , , ratio]) => ratio.includes("×")) ? "the other" : "",
+    "",
+    "goal",
+  ];
   const aligns = ["left", "right", "right", "right", "right"] as const;
   process.stdout.write(`${formatTable([head, ...rows], [...aligns]).join("\n")}\n`);
 }
@@ -87,39 +103,55 @@ function planOf(args: readonly string[]): Plan | null {
     options: {
       against: { type: "string", default: "" },
       seconds: { type: "string", default: "10" },
-      nodes: { type: "string", default: "30" },
+      nodes: { type: "string" },
+      writers: { type: "string", default: "1" },
+      rates: { type: "string", default: "50,200,500,2000" },
       "no-sign": { type: "boolean", default: false },
       transport: { type: "string", default: "auto" },
       synchronous: { type: "string", default: "full" },
       workers: { type: "string", default: "auto" },
+      set: { type: "string", multiple: true, default: [] },
       dir: { type: "string", default: join(tmpdir(), "patina-bench") },
       help: { type: "boolean", default: false },
     },
   });
   const seconds = Number(values.seconds);
-  const nodes = Number(values.nodes);
+  const nodes = values.nodes === undefined ? undefined : Number(values.nodes);
+  const writers = Number(values.writers);
+  const rates = values.rates.split(",").map(Number);
   const unknown = positionals.some((word) => !parts.includes(word as Part));
   const transport = kinds.find((kind) => kind === values.transport);
-  if (values.help || unknown || !(seconds >= 1) || !(nodes >= 2)) return null;
+  if (values.help || unknown || !(seconds >= 1) || !((nodes ?? 2) >= 2)) return null;
+  if (!(writers >= 1 && writers < (nodes ?? 3)) || !rates.every((rate) => rate >= 1)) return null;
   if (transport === undefined || !["full", "normal"].includes(values.synchronous)) return null;
   return {
     parts: positionals.length === 0 ? parts : parts.filter((part) => positionals.includes(part)),
     against: values.against.split(",").filter((url) => url !== ""),
     seconds,
     nodes,
+    writers,
+    rates,
     sign: !values["no-sign"],
     transport,
     synchronous: values.synchronous,
     workers: values.workers === "auto" ? values.workers : Number(values.workers),
+    settings: values.set,
     dir: values.dir,
   };
 }
 
 async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
   const { seconds, against, nodes } = plan;
-  const count = { three: 3, http: 1, thirty: nodes, idle: 30, "catch-up": 3, join: 3, swim: 3 }[
-    part
-  ];
+  const count = {
+    three: 3,
+    fleet: nodes ?? 3,
+    http: 1,
+    thirty: nodes ?? 30,
+    idle: 30,
+    "catch-up": 3,
+    join: 3,
+    swim: 3,
+  }[part];
   const { dir, sign, transport, synchronous, workers } = plan;
   const cluster = await OwnCluster.make(
     dir,
@@ -130,11 +162,15 @@ async function measure(part: Part, plan: Plan): Promise<readonly Row[]> {
     benchSchema,
     workers,
   );
+  cluster.argsOf = () => plan.settings.flatMap((setting) => ["--set", setting]);
   try {
     switch (part) {
       case "three":
         await cluster.startAll();
         return await propagationRows(cluster, against.slice(0, 3), 200, seconds);
+      case "fleet":
+        await cluster.startAll();
+        return await fleetRows(cluster, plan);
       case "http": {
         await cluster.startAll();
         const [node] = cluster.urls as [string];
@@ -209,6 +245,30 @@ async function propagationRows(
   return sideBySide(own, await measurePropagation({ urls: against, perSecond, seconds }));
 }
 
+async function fleetRows(cluster: OwnCluster, plan: Plan): Promise<readonly Row[]> {
+  const own = await measureFleet(
+    cluster.nodes.filter((node) => node !== null),
+    plan,
+  );
+  await cluster.stopAll();
+  if (!has("corrosion")) return sideBySide(own, []);
+  const others: CorrosionNode[] = [];
+  try {
+    for (let i = 0; i < cluster.nodes.length; i++) {
+      const seeds = others.map(({ gossip }) => gossip);
+      others.push(await startCorrosion(join(cluster.dir, `corrosion${i}`), seeds));
+    }
+    const theirs = await measureFleet(others, plan);
+    // Corrosion's threads have other jobs, so only the sums compare.
+    return sideBySide(
+      own,
+      theirs.map((figure) => (/thread|process/.test(figure.label) ? undefined : figure)),
+    );
+  } finally {
+    await Promise.all(others.map((node) => node.stop()));
+  }
+}
+
 function swimRows(phases: readonly SwimPhase[]): Row[] {
   return phases.flatMap(({ what, times: { answers, unanswered, shortened } }): Row[] => {
     const ms = (part: number): string => text(quantile(answers, part), "ms");
@@ -239,15 +299,15 @@ function caughtRows(what: string, caught: Caught, goal: string): Row[] {
   ];
 }
 
-function sideBySide(own: readonly Figure[], other: readonly Figure[]): Row[] {
+function sideBySide(own: readonly Figure[], other: readonly (Figure | undefined)[]): Row[] {
   return own.map((figure, i) => {
     const theirs = other[i];
     const ratio =
-      theirs === undefined || figure.unit === "s" || figure.unit === "µs"
+      theirs === undefined || figure.unit === "s"
         ? ""
         : figure.unit === "ms"
           ? `${(theirs.value / figure.value).toFixed(1)}× sooner`
-          : `${(figure.value / theirs.value).toFixed(1)}×`;
+          : `${(figure.value / theirs.value).toFixed(figure.unit === "a second" ? 1 : 2)}×`;
     const goal =
       figure.goal === undefined
         ? ""

@@ -1,5 +1,5 @@
 /** `npm run bench postgres`: pgbench on a node, beside the node's HTTP API, PostgreSQL and Corrosion. */
-import { execFile, spawn, spawnSync } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +12,9 @@ import { writeCluster } from "../runtime/cluster/cluster-files.ts";
 import { freePorts } from "../runtime/cluster/free-ports.ts";
 import { NodeProcess } from "../runtime/cluster/node-process.ts";
 import { benchSchema, insert } from "./cluster-driver.ts";
+import { startCorrosion } from "./corrosion.ts";
 import { quantile } from "./http-load.ts";
+import { has } from "./installed.ts";
 import { takeLoad } from "./load.ts";
 import { cpuOfEnded, cpuOfTree } from "./process-use.ts";
 
@@ -45,8 +47,6 @@ interface Plan {
   /** What to stop at the end. */
   readonly stops: (() => Promise<unknown>)[];
 }
-
-const has = (program: string): boolean => spawnSync(program, ["--version"]).error === undefined;
 
 export async function run(args: readonly string[]): Promise<void> {
   const options = { seconds: { type: "string", default: "3" }, help: { type: "boolean" } } as const;
@@ -235,18 +235,8 @@ async function postgres(plan: Plan): Promise<string[]> {
 }
 
 async function corrosion(plan: Plan): Promise<string[]> {
-  const [port = 0, api, gossip] = await freePorts(3);
-  const cwd = join(plan.dir, "corrosion");
-  mkdirSync(join(cwd, "schema"), { recursive: true });
-  writeFileSync(join(cwd, "schema", "bench.sql"), benchSchema);
-  const config = [
-    '[db]\npath = "./state.db"\nschema_paths = ["./schema"]',
-    `[api]\naddr = "127.0.0.1:${api}"\npg.addr = "127.0.0.1:${port}"`,
-    `[gossip]\naddr = "127.0.0.1:${gossip}"\nplaintext = true`,
-    '[admin]\npath = "./admin.sock"',
-  ];
-  writeFileSync(join(cwd, "config.toml"), config.join("\n"));
-  const pid = serve(plan, "corrosion", ["agent", "-c", "config.toml"], { cwd });
-  await prepare(port, fill);
-  return measure("Corrosion", pid, pgbench(port, plan), plan);
+  const { pid, postgresPort, stop } = await startCorrosion(join(plan.dir, "corrosion"));
+  plan.stops.push(stop);
+  await prepare(postgresPort, fill);
+  return measure("Corrosion", pid, pgbench(postgresPort, plan), plan);
 }

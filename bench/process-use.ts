@@ -45,6 +45,17 @@ export function cpuOfTree(pid: number): number {
   return cpuSeconds;
 }
 
+/** Like `cpuOfTree`, divided. */
+export function cpuByPart(pid: number): Record<"mainThread" | "otherThreads" | "children", number> {
+  const mainNs = Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "latin1"), 10);
+  const own = cpuOf(pid);
+  return {
+    mainThread: mainNs / 1e9,
+    otherThreads: own - mainNs / 1e9,
+    children: cpuOfTree(pid) - own,
+  };
+}
+
 /** For one process, without its descendants. */
 export function cpuOf(pid: number): number {
   return cpuAt(pid, 11);

@@ -26,6 +26,8 @@ export interface PropagationPlan {
   readonly urls: readonly string[];
   readonly perSecond: number;
   readonly seconds: number;
+  /** Default: enough for nodes that have just started. */
+  readonly warmUpVersions?: number;
   /** CPU seconds that the nodes have used so far, if that can be measured. */
   readonly nodesCpu?: () => number;
 }
@@ -50,7 +52,9 @@ interface Looks {
 /** From the answer to a commit until a query on another node shows the row. */
 export async function measurePropagation(plan: PropagationPlan): Promise<Figure[]> {
   const { urls, perSecond, seconds } = plan;
-  const uncounted = Math.max(Math.ceil(perSecond * warmUpSeconds), warmUpVersions(urls.length));
+  const uncounted =
+    plan.warmUpVersions ??
+    Math.max(Math.ceil(perSecond * warmUpSeconds), warmUpVersions(urls.length));
   const [writer, ...others] = urls as [string, ...string[]];
   const written: Written = {
     firstId: freshIds(),
