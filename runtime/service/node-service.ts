@@ -408,9 +408,9 @@ export interface NodeService {
    * Listens for the rows changed by each local commit and merge, in order and before the transaction is answered.
    * `changes` is null in the first call and whenever something may have been missed: earlier reads may then be stale.
    * Returns a function that unsubscribes.
-   * @param changed called for every commit, even with no rows to report. `versions`: for each actor, the version up to
-   *   which all its writes are here. `commit` rises with each commit (see `patina_log`); null if more of the same
-   *   commit follows.
+   * @param changed called for every commit, even with no rows to report; merges without any may share one call, up to
+   *   250 ms later. `versions`: for each actor, the version up to which all its writes are here. `commit` rises with
+   *   each commit (see `patina_log`); null if more of the same commit follows.
    */
   onChange(
     changed: (

@@ -27,6 +27,7 @@ import type {
   StoreCommand,
   TransactAnswer,
 } from "../messages.ts";
+import { ChangeReports } from "./change-reports.ts";
 import { NodeStore } from "./node-store.ts";
 import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/engine/upgrade-copy.ts";
@@ -60,6 +61,7 @@ export class StoreServer {
   #isAdmitted = false;
   /** The mode of the database file at the last check. */
   #mode: number | undefined;
+  #reports: ChangeReports | null = null;
   #outsideWrites: NodeJS.Timeout | undefined;
 
   carryOut(command: StoreCommand): StoreAnswer {
@@ -93,6 +95,8 @@ export class StoreServer {
   runGroup({ group, members }: GroupCommand): GroupDone {
     try {
       const { results, committed } = this.#opened().groups.run(Date.now(), group, members);
+      // A client's commit is reported before it is answered.
+      this.#reports?.flush();
       return { answer: { type: "group", results }, committed };
     } catch (error) {
       return { answer: this.#failed(error), committed: [] };
@@ -120,7 +124,8 @@ export class StoreServer {
 
   /** Reports only the requested tables from now on: first null, then the changes, each with the new versions. */
   listen(order: ListenOrder | null, onChanges: ReportChanges): void {
-    listenTo(this.#opened().sqlite, order, { take: onChanges });
+    this.#reports ??= new ChangeReports(onChanges);
+    listenTo(this.#opened().sqlite, order, this.#reports);
     clearInterval(this.#outsideWrites);
     if (order === null) return;
     this.#outsideWrites = setInterval(() => this.#noticeOutsideWrites(), outsideWritesMs).unref();
