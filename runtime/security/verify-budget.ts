@@ -2,6 +2,7 @@
  * Limits signature checking per turn of the event loop, so that pings are answered in between. All peers and channels
  * share one budget: many senders at once cause many turns, not one long turn.
  */
+import { performance } from "node:perf_hooks";
 
 /** The budget of a turn, in bytes hashed. With unpacking and delivery that is about two milliseconds. */
 export const turnCost = 128 * 1024;
@@ -13,9 +14,15 @@ export class VerifyBudget {
   #waiting = 0;
   #resting = 0;
   #next: Promise<void> | null = null;
+  #idleMs = 0;
 
   /** The budget left in this turn. While it is positive, at least one more piece is taken, whatever its size. */
   get left(): number {
+    // A thread that has been idle is in a new turn. Otherwise a light load would use up the budget now and then, in
+    // the middle of a batch.
+    const { idleTime } = performance.nodeTiming;
+    if (idleTime > this.#idleMs) this.#left = turnCost;
+    this.#idleMs = idleTime;
     return this.#left;
   }
 
